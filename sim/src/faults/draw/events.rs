@@ -252,13 +252,14 @@ pub(super) fn cut_in_rare_sync(d: &mut Draw<'_>) {
         half_open: d.stream.per_mille(200),
     };
     d.then(at, "cut", amid, reset, None);
+    let delay_us = d.length(100, 5_000);
     let again = Trigger::After {
         label: format!("{}-cut", d.label),
-        delay_us: d.length(100, 5_000),
+        delay_us,
     };
     let crash = crash_of(Target::AnyFollower, 0, Unsynced::Drawn);
     let down = d.briefly();
-    d.then(at, "again", again, crash, Some(down));
+    d.then(at + delay_us, "again", again, crash, Some(down));
 }
 
 /// One end stops in the middle of a synchronization, and goes on when the other has given up, or just before.
