@@ -4,8 +4,10 @@ use super::Fault;
 use super::calls::{Calls, Fate, RawCall, wrong};
 use super::json::integer;
 use super::keys::{self, CallInput, Group};
-use super::parts::{ModelAction, Names, change, each, part};
+use super::names::Names;
+use super::parts::{ModelAction, change, each, in_time, part};
 use super::{bank, etcd, queues, transactions};
+use crate::linear::History;
 use crate::linear::models::{
     Counter, CounterAction, Fenced, FencedAction, Mutex, MutexAction, Register, RegisterAction,
     Set, SetAction, Text, TextAction,
@@ -95,14 +97,27 @@ fn registers(
     groups: BTreeMap<String, Group<'_>>,
     initial: &Value,
 ) -> Result<Vec<Part<Register>>, Fault> {
-    let register = |(key, group)| {
+    let register = |(name, group): (String, Group<'_>)| {
         let mut names = Names::new(initial);
         let always_held = !initial.is_null();
-        let actions = each(&group, |call| {
-            register_action(call, &mut names, always_held)
-        })?;
+        // The longest histories are of registers: no list of them stands between the group and its part.
+        let (mut places, mut calls) = (
+            Vec::with_capacity(group.len()),
+            Vec::with_capacity(group.len()),
+        );
+        for (place, call) in group {
+            if let Some(action) = register_action(call, &mut names, always_held)? {
+                places.push(place);
+                calls.push(in_time(&call, action));
+            }
+        }
         let values = names.count() as u32;
-        Ok(part(key, Register { values }, actions))
+        Ok(Part {
+            name,
+            spec: Register { values },
+            history: History::new(calls),
+            places,
+        })
     };
     groups.into_iter().map(register).collect()
 }

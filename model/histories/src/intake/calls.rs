@@ -7,8 +7,9 @@ pub(super) mod steps;
 use super::entry::{Entry, Kind, Whole, brief, name};
 use super::{Fault, fields};
 use crate::linear::{NEVER, Position};
+use hashbrown::{HashMap, HashSet};
+use rustc_hash::FxBuildHasher;
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// What became of a call.
@@ -76,8 +77,8 @@ pub struct Calls {
     pub span: Option<(i64, i64)>,
     /// Whether keys were taken out of the pairs that they stood in.
     pub(super) is_unpaired: bool,
-    open: BTreeMap<i64, usize>,
-    seen: BTreeMap<i64, ()>,
+    open: HashMap<i64, usize, FxBuildHasher>,
+    seen: HashSet<i64, FxBuildHasher>,
     last_index: Option<i64>,
     entries: Position,
     /// Of calls that were one entry each: when they were called and when they ended.
@@ -98,6 +99,11 @@ impl Calls {
     /// How many calls were neither answered nor given up by the last entry.
     pub fn open(&self) -> usize {
         self.open.len()
+    }
+
+    /// The place of the call that a process waits for.
+    pub(super) fn open_of(&self, process: i64) -> Option<usize> {
+        self.open.get(&process).copied()
     }
 
     /// What follows stands in this file.
@@ -125,7 +131,7 @@ impl Calls {
             let (first, last) = self.span.unwrap_or((time, time));
             self.span = Some((first.min(time), last.max(time)));
         }
-        let Some(process) = entry.process.as_i64().filter(|process| *process >= 0) else {
+        let Some(process) = entry.client() else {
             // The nemesis, and whoever else writes notes.
             self.notes += 1;
             let name = entry.process.as_str().unwrap_or_default();
@@ -134,7 +140,7 @@ impl Calls {
             }
             return Ok(());
         };
-        self.seen.insert(process, ());
+        self.seen.insert(process);
         self.processes = self.seen.len();
         self.entries += 1;
         if self.entries == NEVER {
@@ -249,7 +255,7 @@ impl Calls {
                 true => self.calls[at].ret = position,
             }
         }
-        self.calls.sort_by_key(|call| call.call);
+        self.calls.sort_unstable_by_key(|call| call.call);
         const UNIT: i128 = 1_000_000_000;
         let moments = || {
             wholes

@@ -98,7 +98,10 @@ impl<'s, 'a> Reader<'s, 'a> {
         self.began = self.source.read();
         match self.skip()? {
             None => Ok(None),
-            Some(_) => self.any(0).map(Some),
+            Some(_) => match self.source.take_plain(self.json, |plain| plain.value())? {
+                None => self.any(0).map(Some),
+                plain => Ok(plain),
+            },
         }
     }
 

@@ -2,11 +2,11 @@
 
 use super::Fault;
 use super::edn::Reader;
-use super::needs::Needs;
+use super::needs::{Has, Needs};
 use super::source::Source;
 use super::table::Heading;
 use super::text::NO_TEXT;
-use super::{fields, lines, maps};
+use super::{fields, lines, maps, usual};
 use serde_json::Value;
 
 pub use super::entry::{Entry, Format, Kind, Whole};
@@ -170,10 +170,19 @@ impl<'s, 'a> Entries<'s, 'a> {
                 "the file ends before the history's closing `]`",
             )),
             None => Ok(None),
-            Some(_) => match reader.value()? {
-                Some(value) => self.entry(value, line),
-                None => Ok(None),
-            },
+            Some(_) => self.next_map(line),
+        }
+    }
+
+    fn next_map(&mut self, line: u64) -> Result<Option<Entry>, Fault> {
+        let json = self.format != Format::Edn;
+        if let Some(entry) = (self.source).take_plain(json, |plain| usual::entry(plain, line))? {
+            self.needs.push(&entry, Has::ALL);
+            return Ok(Some(entry));
+        }
+        match Reader::new(self.source, json).value()? {
+            Some(value) => self.entry(value, line),
+            None => Ok(None),
         }
     }
 

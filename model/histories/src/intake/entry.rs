@@ -28,6 +28,12 @@ impl Kind {
         }
     }
 
+    /// By its name, letter for letter.
+    pub(super) fn spelled(name: &[u8]) -> Option<Kind> {
+        let mut all = Kind::ALL.into_iter();
+        all.find(|kind| kind.name().as_bytes() == name)
+    }
+
     /// By its name, in capitals or not.
     pub(super) fn by_name(name: &str) -> Option<Kind> {
         let mut all = Kind::ALL.into_iter();
@@ -58,6 +64,13 @@ pub struct Entry {
     pub time: Option<i64>,
     /// Where one entry is a whole operation, with its argument as the value: what became of it.
     pub whole: Option<Whole>,
+}
+
+impl Entry {
+    /// Its process, if that is a client: what others say is a note.
+    pub(super) fn client(&self) -> Option<i64> {
+        self.process.as_i64().filter(|process| *process >= 0)
+    }
 }
 
 /// What became of an operation that is one entry.

@@ -36,3 +36,7 @@ pub(super) const OUTPUT: &[&str] = &["output", "result", "response"];
 /// What came back, where that is no time: it is one behind a start without another end.
 pub(super) const RETURNED: &[&str] = &["ret", "return"];
 pub(super) const KIND: &[&str] = &["type", "status", "outcome"];
+/// Every list above.
+pub(super) const ALL: &[&[&str]] = &[
+    PROCESS, OPERATION, VALUE, ERROR, CALL, END, INPUT, OUTPUT, RETURNED, KIND,
+];

@@ -7,6 +7,8 @@
 use super::Fault;
 use super::calls::{Calls, Fate, RawCall, steps, wrong};
 use super::object::Object;
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -162,7 +164,7 @@ pub fn part_keys(calls: &mut Calls, object: Object) -> Result<(), Fault> {
 /// The calls of each key, by its text; those without one have none.
 pub(super) fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, Group<'_>>, Fault> {
     let paired = is_paired(calls, object);
-    let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
+    let mut groups: HashMap<Option<&Value>, Group<'_>, FxBuildHasher> = HashMap::default();
     for (place, raw) in (0u32..).zip(&calls.calls) {
         let (key, asked) = match paired {
             true => {
@@ -178,8 +180,8 @@ pub(super) fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, G
                 (raw.key.as_ref(), asked)
             }
         };
-        let key = key.map_or(String::new(), Value::to_string);
         groups.entry(key).or_default().push((place, asked));
     }
-    Ok(groups)
+    let text = |key: Option<&Value>| key.map_or(String::new(), Value::to_string);
+    Ok((groups.into_iter().map(|(key, group)| (text(key), group))).collect())
 }

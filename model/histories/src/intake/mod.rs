@@ -26,20 +26,25 @@ mod keys;
 pub mod left;
 mod lines;
 mod maps;
+mod names;
 mod needs;
 mod object;
 pub mod packed;
+mod pairs;
 mod parts;
+mod plain;
 mod queues;
 pub mod source;
 mod table;
 pub mod text;
 mod transactions;
 mod typed;
+mod usual;
 pub mod verdict;
 mod words;
 
 pub use keys::part_keys;
+pub use pairs::Pairs;
 pub use transactions::held_at_first;
 
 use std::fmt;

@@ -38,6 +38,14 @@ pub(super) struct Has {
 }
 
 impl Has {
+    /// Nothing is missing.
+    pub const ALL: Has = Has {
+        argument: true,
+        result: true,
+        end: true,
+        names: Vec::new(),
+    };
+
     /// Whether a field may hold what is missing.
     fn has_other(&self) -> bool {
         let known = [PROCESS, OPERATION, ERROR, CALL, END, KIND];
@@ -66,7 +74,7 @@ pub(super) struct Needs(BTreeMap<Need, BTreeMap<String, Option<Lacking>>>);
 impl Needs {
     /// Looks at the next entry.
     pub fn push(&mut self, entry: &Entry, has: Has) {
-        if entry.process.as_i64().is_none_or(|process| process < 0) {
+        if entry.client().is_none() {
             return;
         }
         let is_whole = entry.whole.is_some();

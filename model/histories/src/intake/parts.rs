@@ -7,8 +7,6 @@ use crate::linear::models::{
     Bag, Bank, Counter, Drained, Etcd, Fenced, Mutex, Queue, Register, Registers, Set, Text,
 };
 use crate::linear::{Call, History, NEVER, Spec};
-use serde_json::Value;
-use std::collections::BTreeMap;
 
 /// One part of an object, with its history, and which call of the whole each of its calls is.
 #[derive(Clone, Debug)]
@@ -68,17 +66,22 @@ pub(super) fn part<S: Spec>(
     actions: Vec<IndexedCall<'_, S::Action>>,
 ) -> Part<S> {
     let places = actions.iter().map(|(place, ..)| *place).collect();
-    let calls = actions.into_iter().map(|(_, raw, (action, known))| Call {
-        call: raw.call,
-        ret: if known { raw.ret } else { NEVER },
-        known,
-        action,
-    });
+    let calls = (actions.into_iter()).map(|(_, raw, action)| in_time(&raw, action));
     Part {
         name,
         spec,
         history: History::new(calls.collect()),
         places,
+    }
+}
+
+/// An action with the times of its call.
+pub(super) fn in_time<A>(raw: &RawCall, (action, known): ModelAction<A>) -> Call<A> {
+    Call {
+        call: raw.call,
+        ret: if known { raw.ret } else { NEVER },
+        known,
+        action,
     }
 }
 
@@ -102,43 +105,5 @@ pub(super) fn change<A>(call: &RawCall, action: A) -> Option<ModelAction<A>> {
         Fate::Ok => Some((action, true)),
         Fate::Refused => None,
         Fate::Unknown => Some((action, false)),
-    }
-}
-
-/// Numbers for values; of registers, 0 is what was there at first.
-pub(super) struct Names(BTreeMap<String, u32>);
-
-impl Names {
-    /// No value has a number yet.
-    pub fn none() -> Names {
-        Names(BTreeMap::new())
-    }
-
-    /// How many values have a number.
-    pub fn count(&self) -> usize {
-        self.0.len()
-    }
-
-    /// The number of what is written so.
-    pub fn of_text(&mut self, text: &str) -> u32 {
-        let next = self.0.len() as u32;
-        *self.0.entry(text.to_owned()).or_insert(next)
-    }
-
-    /// The values' texts, in the order of their numbers.
-    pub fn names(self) -> Vec<String> {
-        let mut names: Vec<(u32, String)> =
-            self.0.into_iter().map(|(name, at)| (at, name)).collect();
-        names.sort_unstable();
-        names.into_iter().map(|(_, name)| name).collect()
-    }
-
-    pub fn new(initial: &Value) -> Names {
-        Names(BTreeMap::from([(initial.to_string(), 0)]))
-    }
-
-    /// The number of a value.
-    pub fn of(&mut self, value: &Value) -> u32 {
-        self.of_text(&value.to_string())
     }
 }

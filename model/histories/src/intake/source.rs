@@ -2,6 +2,7 @@
 
 use super::Fault;
 use super::json_lines::JsonLines;
+use super::plain::Plain;
 use super::text::{NO_TEXT, Utf8};
 use super::typed::{Whole, is_quote};
 use std::io::{BufRead, Read};
@@ -105,6 +106,21 @@ impl<'a> Source<'a> {
         let line = self.line;
         let bytes = self.input.fill_buf();
         bytes.map_err(|error| ends_badly(line, &error))
+    }
+
+    /// Takes what `read` makes of the present line, as far as that is at hand; nothing if it gives up.
+    #[inline]
+    pub(super) fn take_plain<T>(
+        &mut self,
+        json: bool,
+        read: impl FnOnce(&mut Plain<'_>) -> Option<T>,
+    ) -> Result<Option<T>, Fault> {
+        let found = Plain::read(self.ahead()?, json, read);
+        Ok(found.map(|(found, length)| {
+            self.input.consume(length);
+            self.read += length as u64;
+            found
+        }))
     }
 
     /// Whether what follows begins with a key as JSON writes it, in quotes.

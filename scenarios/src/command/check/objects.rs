@@ -13,7 +13,7 @@ use zabsim_model::intake::entries::{EXAMPLE, Entries, Entry, Format};
 use zabsim_model::intake::left::{Left, left_behind};
 use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::{Counterexample, Verdict, decide};
-use zabsim_model::intake::{Fault, held_at_first, part_keys};
+use zabsim_model::intake::{Fault, Pairs, held_at_first, part_keys};
 use zabsim_model::linear::{Effort, Limit, MEMORY_MAX, Prefix};
 use zabsim_types::{run, text::short};
 
@@ -142,7 +142,7 @@ fn read(inputs: Inputs, model: Option<Object>, output: &mut Output<'_>) -> Resul
     let paths = inputs.iter().map(|input| input.file().to_string_lossy());
     let file = paths.collect::<Vec<_>>().join(", ");
     let name = files.join(", ");
-    let mut calls = Calls::default();
+    let (mut calls, mut pairs) = (Calls::default(), Pairs::new(model));
     let (mut format, mut marks_end) = (Format::Edn, true);
     // Of several files, the entries with their times: the order of the lines counts in each.
     let mut timed: Vec<(i64, usize, Entry)> = Vec::new();
@@ -165,7 +165,7 @@ fn read(inputs: Inputs, model: Option<Object>, output: &mut Output<'_>) -> Resul
             is_begun = true;
             progress.read(entries.read());
             if is_one || entry.whole.is_some() {
-                calls.push(entry).map_err(at(file))?;
+                pairs.push(&mut calls, entry).map_err(at(file))?;
                 continue;
             }
             let Some(time) = entry.time else {
@@ -193,9 +193,9 @@ fn read(inputs: Inputs, model: Option<Object>, output: &mut Output<'_>) -> Resul
         if last.replace(which) != Some(which) {
             calls.begin_file(&files[which]);
         }
-        calls.push(entry).map_err(at(&files[which]))?;
+        pairs.push(&mut calls, entry).map_err(at(&files[which]))?;
     }
-    calls.finish().map_err(at(&name))?;
+    pairs.finish(&mut calls).map_err(at(&name))?;
     if calls.calls.is_empty()
         && let Some((line, process)) = &calls.first_stranger
     {

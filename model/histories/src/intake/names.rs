@@ -1,0 +1,77 @@
+//! Numbers for the values of a history, in the order in which they come: two values have the same one if they are written the same.
+
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
+use serde_json::Value;
+
+/// Of registers, 0 is what was there at first.
+pub(super) struct Names {
+    /// Most values are whole numbers, and need no text.
+    integers: HashMap<i64, u32, FxBuildHasher>,
+    texts: HashMap<String, u32, FxBuildHasher>,
+}
+
+impl Names {
+    /// No value has a number yet.
+    pub fn none() -> Names {
+        Names {
+            integers: HashMap::default(),
+            texts: HashMap::default(),
+        }
+    }
+
+    pub fn new(initial: &Value) -> Names {
+        let mut names = Names::none();
+        names.of(initial);
+        names
+    }
+
+    /// How many values have a number.
+    pub fn count(&self) -> usize {
+        self.integers.len() + self.texts.len()
+    }
+
+    /// The number of a value.
+    pub fn of(&mut self, value: &Value) -> u32 {
+        let next = self.count() as u32;
+        match value.as_i64() {
+            Some(integer) => *self.integers.entry(integer).or_insert(next),
+            None => *self.texts.entry(value.to_string()).or_insert(next),
+        }
+    }
+
+    /// The number of what is written so.
+    pub fn of_text(&mut self, text: &str) -> u32 {
+        let next = self.count() as u32;
+        match text.parse::<i64>() {
+            Ok(integer) if integer.to_string() == text => self.of(&integer.into()),
+            _ => *self.texts.entry_ref(text).or_insert(next),
+        }
+    }
+
+    /// The values' texts, in the order of their numbers.
+    pub fn names(self) -> Vec<String> {
+        let mut names = vec![String::new(); self.count()];
+        let integers = (self.integers.into_iter()).map(|(integer, at)| (integer.to_string(), at));
+        for (name, at) in integers.chain(self.texts) {
+            names[at as usize] = name;
+        }
+        names
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_written_the_same_has_the_same_number() {
+        let mut names = Names::new(&Value::Null);
+        assert_eq!([7.into(), "7".into()].map(|value| names.of(&value)), [1, 2]);
+        assert_eq!(
+            ["07", "7", "null"].map(|text| names.of_text(text)),
+            [3, 1, 0]
+        );
+        assert_eq!(names.names(), ["null", "7", "\"7\"", "07"]);
+    }
+}

@@ -1,0 +1,137 @@
+//! Takes keys out of their pairs while a history of registers is read: `[7 3]` is the value 3 of the key 7.
+//!
+//! Whether pairs are keys and values is only known at the end ([`part_keys`](super::part_keys)), but kept until then they are nearly half of a
+//! history's memory. So they are taken apart at once, and put together again as soon as anything speaks against it.
+
+use super::Fault;
+use super::calls::Calls;
+use super::entry::{Entry, Kind};
+use super::object::Object;
+use serde_json::Value;
+
+/// Stands before [`Calls`], from their first entry to their last.
+pub struct Pairs {
+    /// For each call, whether its result was a pair too. `None`: all calls are as they were written.
+    results: Option<Vec<bool>>,
+}
+
+impl Pairs {
+    /// For a history about that object, if somebody has said which.
+    pub fn new(object: Option<Object>) -> Pairs {
+        let may_be_registers = matches!(object, None | Some(Object::Register | Object::Cas));
+        Pairs {
+            results: may_be_registers.then(Vec::new),
+        }
+    }
+
+    /// In place of [`Calls::push`].
+    pub fn push(&mut self, calls: &mut Calls, mut entry: Entry) -> Result<(), Fault> {
+        if let Some(process) = entry.client()
+            && self.take_apart(calls, process, &mut entry).is_none()
+        {
+            self.put_together(calls);
+        }
+        calls.push(entry)
+    }
+
+    /// In place of [`Calls::finish`].
+    pub fn finish(mut self, calls: &mut Calls) -> Result<(), Fault> {
+        // Without reads, pairs may be the values; with nothing but reads, it may be another object.
+        let has = |reads: bool| calls.calls.iter().any(|call| (call.f == "read") == reads);
+        match self.results.is_some() && has(true) && has(false) {
+            true => calls.is_unpaired = true,
+            false => self.put_together(calls),
+        }
+        calls.finish()
+    }
+
+    /// `None`: the entry does not fit, and is unchanged.
+    fn take_apart(&mut self, calls: &Calls, process: i64, entry: &mut Entry) -> Option<()> {
+        let results = self.results.as_mut().filter(|_| entry.whole.is_none())?;
+        if entry.kind != Kind::Invoke && entry.value.is_null() {
+            return Some(());
+        }
+        let [key, value] = entry.value.as_array_mut()?.as_mut_slice() else {
+            return None;
+        };
+        // These two have another meaning outside of a pair.
+        if *value == "timed-out" || entry.f == "cas" && value.get(2).is_some() {
+            return None;
+        }
+        if entry.kind == Kind::Invoke {
+            if entry.key.is_some() || !Object::Cas.operations().contains(&entry.f.as_str()) {
+                return None;
+            }
+            entry.key = Some(key.take());
+            results.push(false);
+        } else {
+            let has_key = |open: &usize| calls.calls[*open].key.as_ref() == Some(key);
+            results[calls.open_of(process).filter(has_key)?] = true;
+        }
+        entry.value = value.take();
+        Some(())
+    }
+
+    fn put_together(&mut self, calls: &mut Calls) {
+        let results = self.results.take().unwrap_or_default();
+        for (call, was_pair) in calls.calls.iter_mut().zip(results) {
+            let key = call.key.take().expect("it was taken out of its pair");
+            if was_pair {
+                call.result = Value::Array(vec![key.clone(), call.result.take()]);
+            }
+            call.argument = Value::Array(vec![key, call.argument.take()]);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::intake::entries::Entries;
+    use crate::intake::part_keys;
+    use crate::intake::source::Source;
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
+    /// The calls as they are judged, and what they are about.
+    fn read(text: &str, mut pairs: Pairs) -> Result<(Calls, Option<Object>), Fault> {
+        let mut source = Source::new(text.as_bytes())?;
+        let mut entries = Entries::new(&mut source)?;
+        let mut calls = Calls::default();
+        while let Some(entry) = entries.read_next()? {
+            pairs.push(&mut calls, entry)?;
+        }
+        pairs.finish(&mut calls)?;
+        let object = Object::guess(&calls);
+        part_keys(&mut calls, object.unwrap_or(Object::Cas))?;
+        Ok((calls, object))
+    }
+
+    fn operation() -> impl Strategy<Value = String> {
+        let odd =
+            "nil|3|[2 3]|[1 2 3]|[1 [2 3 4]]|:timed-out|[1 :timed-out]|[1 {0 5}]|[1 2], :key 1";
+        let value = || {
+            prop_oneof![
+                5 => select(vec!["[1 nil]", "[1 2]", "[1 [2 3]]"]),
+                1 => select(odd.split('|').collect::<Vec<_>>()),
+            ]
+        };
+        let f = select(vec!["read", "read", "write", "write", "cas", "add"]);
+        let end = select(vec!["ok", "ok", "fail", "info"]);
+        (f, value(), end, value()).prop_map(|(f, asked, end, told)| {
+            let entry =
+                |kind, value| format!("{{:process 0, :type :{kind}, :f :{f}, :value {value}}}\n");
+            entry("invoke", asked) + &entry(end, told)
+        })
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(3_000))]
+
+        #[test]
+        fn it_comes_to_the_same_as_at_the_end(operations in prop::collection::vec(operation(), 1..5)) {
+            let text = operations.concat();
+            prop_assert_eq!(read(&text, Pairs::new(None)), read(&text, Pairs { results: None }));
+        }
+    }
+}

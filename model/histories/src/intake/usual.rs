@@ -1,0 +1,110 @@
+//! An entry with the fields that Jepsen writes, read without making a map of it.
+//!
+//! It gives up at every spelling that [`maps`](super::maps) has a rule for, and that reads the entry then. A test holds the two together.
+
+use super::entry::{Entry, Kind};
+use super::fields;
+use super::maps::operation;
+use super::plain::Plain;
+use serde_json::Value;
+
+/// The entry, if it has a process, a type, an operation and a value under these very names.
+pub(super) fn entry(plain: &mut Plain<'_>, line: u64) -> Option<Entry> {
+    let (mut process, mut kind, mut f, mut value) = (None, None, None, None);
+    let (mut key, mut error, mut index, mut time) = (None, None, None, None);
+    let unless_nil = |value: Value| (!value.is_null()).then_some(value);
+    if !plain.takes(b'{') {
+        return None;
+    }
+    while !plain.takes(b'}') {
+        match plain.name()? {
+            b"process" => process = Some(plain.integer()?),
+            b"type" => kind = Some(Kind::spelled(plain.name()?)?),
+            b"f" => f = Some(plain.text().filter(|f| !f.starts_with(':'))?),
+            b"value" => value = Some(plain.value()?),
+            b"index" => index = Some(plain.integer()?),
+            b"time" => time = Some(plain.integer()?),
+            b"key" => key = unless_nil(plain.value()?),
+            b"error" => error = unless_nil(plain.value()?),
+            other if means_nothing(other) => drop(plain.value()?),
+            _ => return None,
+        }
+    }
+    Some(Entry {
+        line,
+        process: process?.into(),
+        kind: kind?,
+        f: operation(f?),
+        key,
+        value: value?,
+        error,
+        index,
+        time,
+        whole: None,
+    })
+}
+
+/// Whether a field of that name is one that recorders add for themselves: `:node`.
+fn means_nothing(name: &[u8]) -> bool {
+    let is_as_read = |byte: &u8| byte.is_ascii() && !byte.is_ascii_uppercase() && *byte != b':';
+    let mut known = fields::ALL.iter().copied().flatten();
+    name.iter().all(is_as_read) && known.all(|known| known.as_bytes() != name)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::intake::Fault;
+    use crate::intake::entries::{Entries, Entry};
+    use crate::intake::plain::Plain;
+    use crate::intake::source::Source;
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
+    const EDN: &str = r#"{:type :ok, :f :read, :value [7 {:a "é"} nil], :process 3, :time -12, :index 5, :node "n1"}"#;
+    const JSON: &str = r#"{"type": "invoke", "f": "W", "value": [7, null, true], "process": 3, "key": "k", "error": null}"#;
+
+    /// What may stand in an entry, rightly or not.
+    const PIECES: &str = "| |,|:|\"|\\|\n|\t|;|#|#_|/|-|+|.5|N|e3|0|9223372036854775808|[|]|{|}|(|nil|null|X|é|\u{a0}|\u{201c}\
+        | :value 1| :Value 1| :result 2| :err 3| :start 4| :key nil| :type :info| :process :nemesis| :status \":ok\"\
+        |,\"val\":1|,\":f\":\"cas\"|,\"f\":\":read\"|,\"time\":\"7\"|,\"call\":1|,\"key\":null";
+
+    fn read(text: &str) -> Result<Vec<Entry>, Fault> {
+        let mut source = Source::new(text.as_bytes())?;
+        let mut entries = Entries::new(&mut source)?;
+        std::iter::from_fn(|| entries.read_next().transpose()).collect()
+    }
+
+    #[test]
+    fn what_jepsen_writes_is_read_here_and_what_has_a_tab_is_not() {
+        for (text, json) in [(EDN, false), (JSON, true)] {
+            let length = |text: &str| {
+                let found = Plain::read(text.as_bytes(), json, |plain| super::entry(plain, 1));
+                found.map(|(_, length)| length)
+            };
+            assert_eq!(length(text), Some(text.len()));
+            assert_eq!(length(&text[..text.len() - 1]), None);
+            let with_tab = text.replacen('{', "{\t", 1);
+            assert_eq!(length(&with_tab), None);
+            assert_eq!(Plain::read(with_tab.as_bytes(), json, Plain::value), None);
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(10_000))]
+
+        #[test]
+        fn both_readers_come_to_the_same(
+            usual in select(vec![EDN, JSON]),
+            changes in prop::collection::vec((0..110usize, 0..3usize, select(PIECES.split('|').collect::<Vec<_>>())), 1..3),
+        ) {
+            let mut letters: Vec<char> = usual[1..usual.len() - 1].chars().collect();
+            for (at, lost, piece) in changes {
+                let [from, to] = [at, at + lost].map(|at| at.min(letters.len()));
+                letters.splice(from..to, piece.chars());
+            }
+            let fields = String::from_iter(letters);
+            let [quick, general] = [' ', '\t'].map(|blank| read(&format!("{usual}\n{{{blank}{fields}}}\n{usual}\n")));
+            prop_assert_eq!(quick, general, "{}", fields);
+        }
+    }
+}
