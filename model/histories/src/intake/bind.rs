@@ -55,32 +55,32 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         let what = format!("the `{}` of process {} has no `key`", call.f, call.process);
         return Err(Fault::new(call.line, what));
     }
-    let groups = keys::by_key(calls, object)?;
+    let groups = || keys::by_key(calls, object);
     match object {
         Object::Register | Object::Cas => {
-            registers(groups, initial.unwrap_or(&Value::Null)).map(Bound::Registers)
+            registers(calls, object, initial.unwrap_or(&Value::Null)).map(Bound::Registers)
         }
-        Object::Kv => stores(groups),
+        Object::Kv => stores(groups()?),
         Object::Counter => {
             let counter = |(key, group)| Ok(part(key, Counter, each(&group, counter_action)?));
-            let counters: Result<_, Fault> = groups.into_iter().map(counter).collect();
+            let counters: Result<_, Fault> = groups()?.into_iter().map(counter).collect();
             counters.map(Bound::Counter)
         }
         Object::Set => {
             let by_element = !keys::has_keys(calls, object);
-            let sets: Result<Vec<_>, Fault> = (groups.into_iter())
+            let sets: Result<Vec<_>, Fault> = (groups()?.into_iter())
                 .map(|(key, group)| sets(key, &group, by_element))
                 .collect();
             Ok(Bound::Sets(sets?.into_iter().flatten().collect()))
         }
-        Object::Queue => queues::queues(groups),
-        Object::UnorderedQueue => queues::bags(groups),
-        Object::Mutex => mutexes(groups, true),
-        Object::OwnerlessMutex => mutexes(groups, false),
-        Object::MultiRegister => transactions::registers(groups, initial),
-        Object::Bank => bank::banks(groups, initial),
+        Object::Queue => queues::queues(groups()?),
+        Object::UnorderedQueue => queues::bags(groups()?),
+        Object::Mutex => mutexes(groups()?, true),
+        Object::OwnerlessMutex => mutexes(groups()?, false),
+        Object::MultiRegister => transactions::registers(groups()?, initial),
+        Object::Bank => bank::banks(groups()?, initial),
         Object::Etcd => {
-            let stores: Result<_, Fault> = groups.values().map(etcd::store).collect();
+            let stores: Result<_, Fault> = groups()?.values().map(etcd::store).collect();
             stores.map(Bound::Etcd)
         }
     }
@@ -93,33 +93,28 @@ fn number(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fault> {
     }
 }
 
-fn registers(
-    groups: BTreeMap<String, Group<'_>>,
-    initial: &Value,
-) -> Result<Vec<Part<Register>>, Fault> {
-    let register = |(name, group): (String, Group<'_>)| {
-        let mut names = Names::new(initial);
-        let always_held = !initial.is_null();
-        // The longest histories are of registers: no list of them stands between the group and its part.
-        let (mut places, mut calls) = (
-            Vec::with_capacity(group.len()),
-            Vec::with_capacity(group.len()),
-        );
-        for (place, call) in group {
-            if let Some(action) = register_action(call, &mut names, always_held)? {
-                places.push(place);
-                calls.push(in_time(&call, action));
-            }
+/// The longest histories are of registers: they are gone through once, in the order in which they lie in memory.
+fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<Register>>, Fault> {
+    let always_held = !initial.is_null();
+    let begin = || (Names::new(initial), Vec::new(), Vec::new());
+    let by_key = keys::fold_by_key(calls, object, begin, |register, place, call| {
+        let (names, places, actions) = register;
+        if let Some(action) = register_action(call, names, always_held)? {
+            places.push(place);
+            actions.push(in_time(&call, action));
         }
-        let values = names.count() as u32;
-        Ok(Part {
-            name,
-            spec: Register { values },
-            history: History::new(calls),
-            places,
-        })
-    };
-    groups.into_iter().map(register).collect()
+        Ok(())
+    })?;
+    let registers = by_key.into_iter();
+    let parts = registers.map(|(name, (names, places, actions))| Part {
+        name,
+        spec: Register {
+            values: names.count() as u32,
+        },
+        history: History::new(actions),
+        places,
+    });
+    Ok(parts.collect())
 }
 
 fn register_action(

@@ -5,6 +5,7 @@
 
 use super::Fault;
 use super::json::whole_number;
+use super::plain::Plain;
 use super::source::{ENTRY_BYTES_MAX, Source, too_long};
 use super::text::NO_TEXT;
 use super::typed;
@@ -96,13 +97,16 @@ impl<'s, 'a> Reader<'s, 'a> {
     /// The next value; `None` at the end.
     pub fn value(&mut self) -> Result<Option<Value>, Fault> {
         self.began = self.source.read();
-        match self.skip()? {
-            None => Ok(None),
-            Some(_) => match self.source.take_plain(self.json, |plain| plain.value())? {
-                None => self.any(0).map(Some),
-                plain => Ok(plain),
-            },
+        if self.skip()?.is_none() {
+            return Ok(None);
         }
+        let mut plain = Plain::new(self.source.ahead()?, self.json);
+        let Some(value) = plain.value() else {
+            return self.any(0).map(Some);
+        };
+        let length = plain.taken();
+        self.source.take_of_line(length);
+        Ok(Some(value))
     }
 
     fn fault<T>(&self, what: impl Into<String>) -> Result<T, Fault> {

@@ -3,6 +3,7 @@
 use super::Fault;
 use super::edn::Reader;
 use super::needs::{Has, Needs};
+use super::plain::Plain;
 use super::source::Source;
 use super::table::Heading;
 use super::text::NO_TEXT;
@@ -133,11 +134,12 @@ impl<'s, 'a> Entries<'s, 'a> {
 
     /// The next entry; `None` at the end.
     pub fn read_next(&mut self) -> Result<Option<Entry>, Fault> {
-        let entry = self.next_entry()?;
-        if entry.is_none() {
+        // Handed on as it is: an entry is large, and taking it out of its result would copy it.
+        let entry = self.next_entry();
+        if matches!(entry, Ok(None)) {
             self.needs.check()?;
         }
-        Ok(entry)
+        entry
     }
 
     fn next_entry(&mut self) -> Result<Option<Entry>, Fault> {
@@ -176,7 +178,10 @@ impl<'s, 'a> Entries<'s, 'a> {
 
     fn next_map(&mut self, line: u64) -> Result<Option<Entry>, Fault> {
         let json = self.format != Format::Edn;
-        if let Some(entry) = (self.source).take_plain(json, |plain| usual::entry(plain, line))? {
+        let mut plain = Plain::new(self.source.ahead()?, json);
+        if let Some(entry) = usual::entry(&mut plain, line) {
+            let length = plain.taken();
+            self.source.take_of_line(length);
             self.needs.push(&entry, Has::ALL);
             return Ok(Some(entry));
         }

@@ -163,8 +163,21 @@ pub fn part_keys(calls: &mut Calls, object: Object) -> Result<(), Fault> {
 
 /// The calls of each key, by its text; those without one have none.
 pub(super) fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, Group<'_>>, Fault> {
+    fold_by_key(calls, object, Group::new, |group, place, call| {
+        group.push((place, call));
+        Ok(())
+    })
+}
+
+/// What `add` makes of the calls of each key, which it gets in the order of the history, with their places.
+pub(super) fn fold_by_key<'a, T>(
+    calls: &'a Calls,
+    object: Object,
+    begin: impl Fn() -> T,
+    add: impl Fn(&mut T, u32, CallInput<'a>) -> Result<(), Fault>,
+) -> Result<BTreeMap<String, T>, Fault> {
     let paired = is_paired(calls, object);
-    let mut groups: HashMap<Option<&Value>, Group<'_>, FxBuildHasher> = HashMap::default();
+    let mut folded: HashMap<Option<&Value>, T, FxBuildHasher> = HashMap::default();
     for (place, raw) in (0u32..).zip(&calls.calls) {
         let (key, asked) = match paired {
             true => {
@@ -180,8 +193,8 @@ pub(super) fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, G
                 (raw.key.as_ref(), asked)
             }
         };
-        groups.entry(key).or_default().push((place, asked));
+        add(folded.entry(key).or_insert_with(&begin), place, asked)?;
     }
     let text = |key: Option<&Value>| key.map_or(String::new(), Value::to_string);
-    Ok((groups.into_iter().map(|(key, group)| (text(key), group))).collect())
+    Ok((folded.into_iter().map(|(key, made)| (text(key), made))).collect())
 }

@@ -25,6 +25,7 @@ impl Pairs {
     }
 
     /// In place of [`Calls::push`].
+    #[inline]
     pub fn push(&mut self, calls: &mut Calls, mut entry: Entry) -> Result<(), Fault> {
         if let Some(process) = entry.client()
             && self.take_apart(calls, process, &mut entry).is_none()

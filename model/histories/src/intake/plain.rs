@@ -23,19 +23,23 @@ const IS_IN_NAME: [bool; 256] = {
 /// What is left of the slice. After a `None` it is of no more use.
 pub(super) struct Plain<'a> {
     rest: &'a [u8],
+    /// Of the whole slice.
+    length: usize,
     json: bool,
 }
 
 impl<'a> Plain<'a> {
-    /// What `read` makes of the first of these bytes, and how many those are.
-    pub fn read<T>(
-        bytes: &'a [u8],
-        json: bool,
-        read: impl FnOnce(&mut Plain<'a>) -> Option<T>,
-    ) -> Option<(T, usize)> {
-        let mut plain = Plain { rest: bytes, json };
-        let found = read(&mut plain)?;
-        Some((found, bytes.len() - plain.rest.len()))
+    pub fn new(bytes: &'a [u8], json: bool) -> Plain<'a> {
+        Plain {
+            rest: bytes,
+            length: bytes.len(),
+            json,
+        }
+    }
+
+    /// How many bytes were read.
+    pub fn taken(&self) -> usize {
+        self.length - self.rest.len()
     }
 
     /// The next byte that has a meaning, left in place.

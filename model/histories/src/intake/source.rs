@@ -2,7 +2,6 @@
 
 use super::Fault;
 use super::json_lines::JsonLines;
-use super::plain::Plain;
 use super::text::{NO_TEXT, Utf8};
 use super::typed::{Whole, is_quote};
 use std::io::{BufRead, Read};
@@ -102,25 +101,16 @@ impl<'a> Source<'a> {
     }
 
     /// What follows, as far as it is at hand: some thousand bytes mostly.
-    fn ahead(&mut self) -> Result<&[u8], Fault> {
+    pub(super) fn ahead(&mut self) -> Result<&[u8], Fault> {
         let line = self.line;
         let bytes = self.input.fill_buf();
         bytes.map_err(|error| ends_badly(line, &error))
     }
 
-    /// Takes what `read` makes of the present line, as far as that is at hand; nothing if it gives up.
-    #[inline]
-    pub(super) fn take_plain<T>(
-        &mut self,
-        json: bool,
-        read: impl FnOnce(&mut Plain<'_>) -> Option<T>,
-    ) -> Result<Option<T>, Fault> {
-        let found = Plain::read(self.ahead()?, json, read);
-        Ok(found.map(|(found, length)| {
-            self.input.consume(length);
-            self.read += length as u64;
-            found
-        }))
+    /// Takes so many bytes that were looked at, of which none ends a line.
+    pub(super) fn take_of_line(&mut self, length: usize) {
+        self.input.consume(length);
+        self.read += length as u64;
     }
 
     /// Whether what follows begins with a key as JSON writes it, in quotes.
@@ -149,8 +139,7 @@ impl<'a> Source<'a> {
 
     /// Takes a letter that was looked at.
     pub(super) fn take_letter(&mut self, letter: char) {
-        self.input.consume(letter.len_utf8());
-        self.read += letter.len_utf8() as u64;
+        self.take_of_line(letter.len_utf8());
     }
 
     /// Whether a tag of EDN and its value follow (`#jepsen.history.Op{…`), or a set.

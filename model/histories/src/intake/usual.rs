@@ -9,6 +9,7 @@ use super::plain::Plain;
 use serde_json::Value;
 
 /// The entry, if it has a process, a type, an operation and a value under these very names.
+#[inline]
 pub(super) fn entry(plain: &mut Plain<'_>, line: u64) -> Option<Entry> {
     let (mut process, mut kind, mut f, mut value) = (None, None, None, None);
     let (mut key, mut error, mut index, mut time) = (None, None, None, None);
@@ -78,14 +79,14 @@ mod tests {
     fn what_jepsen_writes_is_read_here_and_what_has_a_tab_is_not() {
         for (text, json) in [(EDN, false), (JSON, true)] {
             let length = |text: &str| {
-                let found = Plain::read(text.as_bytes(), json, |plain| super::entry(plain, 1));
-                found.map(|(_, length)| length)
+                let mut plain = Plain::new(text.as_bytes(), json);
+                super::entry(&mut plain, 1).map(|_| plain.taken())
             };
             assert_eq!(length(text), Some(text.len()));
             assert_eq!(length(&text[..text.len() - 1]), None);
             let with_tab = text.replacen('{', "{\t", 1);
             assert_eq!(length(&with_tab), None);
-            assert_eq!(Plain::read(with_tab.as_bytes(), json, Plain::value), None);
+            assert_eq!(Plain::new(with_tab.as_bytes(), json).value(), None);
         }
     }
 
