@@ -422,6 +422,12 @@ pub enum Action {
         /// The servers that it strikes.
         target: Target,
     },
+    /// The process is killed and comes back with its disk at another address, as a pod does. Its name stands for that one from now on, and the
+    /// old one refuses. Only users' programs know addresses: for all others it is a crash. Lasts as a crash does.
+    NewAddress {
+        /// The servers that it strikes.
+        target: Target,
+    },
     /// The next change of the disk fails, and those after it succeed: whoever overlooks the error goes on.
     DiskErrorOnce {
         /// The servers that it strikes.

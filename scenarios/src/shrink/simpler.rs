@@ -239,6 +239,7 @@ fn fault(index: usize, all: &mut Changes) {
             | Action::SlowDisk { .. }
             | Action::FsyncError { .. }
             | Action::DiskErrorOnce { .. }
+            | Action::NewAddress { .. }
             | Action::DiskFull { .. }
             | Action::Wipe { .. }
             | Action::BadRead { .. }

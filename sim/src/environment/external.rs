@@ -124,6 +124,8 @@ pub enum ProgramOrder {
     Resume,
     /// Set its calendar ahead by so many microseconds, or back.
     MoveClock(i64),
+    /// Let the name of that server stand for another address, and refuse connections to the old one.
+    NewAddress(ServerId),
 }
 
 /// How a user's program ended.

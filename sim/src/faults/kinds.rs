@@ -42,6 +42,10 @@ pub const FAULT_KINDS: &[(&str, &str)] = &[
         "pause",
         "A process stops without dying, as in a long garbage collection.",
     ),
+    (
+        "new-address",
+        "A server is killed and comes back at another address: programs must look its name up again.",
+    ),
     ("partition", "The links between groups of servers are cut."),
     (
         "bridge",
@@ -183,6 +187,7 @@ impl Action {
             Action::Bandwidth { .. } => "bandwidth",
             Action::ElectionLoss { .. } => "election-loss",
             Action::SlowDisk { .. } => "slow-disk",
+            Action::NewAddress { .. } => "new-address",
             Action::FsyncError { .. } => "fsync-error",
             Action::DiskErrorOnce { .. } => "disk-error-once",
             Action::DiskFull { .. } => "disk-full",

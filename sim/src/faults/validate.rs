@@ -500,6 +500,7 @@ impl Known<'_> {
             | Action::Pause { target }
             | Action::FsyncError { target }
             | Action::DiskErrorOnce { target }
+            | Action::NewAddress { target }
             | Action::DiskFull { target }
             | Action::Wipe { target }
             | Action::BadRead { target } => on(target),

@@ -8,7 +8,7 @@ use crate::environment::real_processes::{due, in_words, nanoseconds, time};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use zabsim_programs::{End, Input, Launch, Output, Program};
-use zabsim_types::{ProgramId, Time};
+use zabsim_types::{ProgramId, ServerId, Time};
 
 /// A program prints so many lines at most: each is kept, and takes more room than its bytes.
 const LINES_MAX: u32 = 100_000;
@@ -143,6 +143,12 @@ impl Actor {
     pub(super) fn move_clock(&mut self, by_us: i64) {
         self.ahead_us += by_us;
         self.set_calendar();
+    }
+
+    pub(super) fn move_server(&mut self, server: ServerId) {
+        self.start.move_server(server);
+        let names = self.start.launch.names.clone();
+        self.notes.push(Input::Names { names });
     }
 
     fn set_calendar(&mut self) {

@@ -7,14 +7,14 @@
 use super::actor::{Actor, Doing};
 use super::connection::Connection;
 use super::launch::Processes;
-use crate::environment::real_processes::{PORT, server_at};
+use crate::environment::real_processes::PORT;
 use crate::{
     ConnectionId, ExternalInput, ExternalOutput, Live, ProgramEnd, ProgramEvent, ProgramOrder,
 };
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 use zabsim_programs::{Input, Output};
-use zabsim_types::{ProgramId, ServerId, Time};
+use zabsim_types::{ProgramId, Time};
 
 /// Programs start when all servers serve, as if those had run for long; where something prevents that, at this time.
 const START_US: u64 = 10_000_000;
@@ -131,6 +131,7 @@ impl Stage {
             ProgramOrder::Pause => actor.pause(true),
             ProgramOrder::Resume => actor.pause(false),
             ProgramOrder::MoveClock(by_us) => actor.move_clock(by_us),
+            ProgramOrder::NewAddress(server) => actor.move_server(server),
         }
     }
 
@@ -279,9 +280,10 @@ impl Stage {
 
     fn connect(&mut self, place: usize, number: u32, to: SocketAddrV4, live: &mut Live<'_>) {
         let actor = &mut self.actors[place];
-        match server_at(*to.ip(), self.servers).filter(|_| to.port() == PORT) {
+        let server = actor.start.server_at(*to.ip(), self.servers);
+        match server.filter(|_| to.port() == PORT) {
             Some(server) => {
-                let id = live.connect(live.now(), actor.id, ServerId(server));
+                let id = live.connect(live.now(), actor.id, server);
                 self.by_id.insert(id, (place, number));
                 let connection = Connection::new(number, id);
                 actor.connections.insert(number, connection);

@@ -8,6 +8,7 @@ use crate::plan::streams;
 use std::env;
 use std::net::Ipv4Addr;
 use zabsim_programs::{Launch, Limits};
+use zabsim_types::ServerId;
 
 /// A program prints so many bytes at most.
 const OUTPUT_BYTES_MAX: u64 = 4 << 20;
@@ -32,6 +33,22 @@ pub(super) struct Start {
     pub(super) claims: ClaimReader,
     /// After how many microseconds it starts again when it has failed, if it does.
     pub(super) restart_us: Option<u64>,
+}
+
+// The names that it can look up begin with those of the servers, in their order.
+impl Start {
+    /// Which of so many servers has that address now.
+    pub(super) fn server_at(&self, address: Ipv4Addr, servers: u32) -> Option<ServerId> {
+        let mut known = (1..=servers).zip(&self.launch.names);
+        known.find_map(|(id, (_, at))| (*at == address).then_some(ServerId(id as u8)))
+    }
+
+    /// Gives a server its next address: after 10.0.0.3 comes 10.1.0.3.
+    pub(super) fn move_server(&mut self, server: ServerId) {
+        let (_, address) = &mut self.launch.names[usize::from(server.0) - 1];
+        let [net, moves, group, id] = address.octets();
+        *address = Ipv4Addr::new(net, moves % u8::MAX + 1, group, id);
+    }
 }
 
 /// All copies of all programs, in their order.

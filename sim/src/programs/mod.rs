@@ -156,7 +156,12 @@ fn drive(
 ) {
     use crate::plan::Action;
     let mut faults = plan.faults.iter();
-    let are_struck = faults.any(|fault| matches!(fault.action, Action::Program { .. }));
+    let are_struck = faults.any(|fault| {
+        matches!(
+            fault.action,
+            Action::Program { .. } | Action::NewAddress { .. }
+        )
+    });
     let until = drive::Until {
         healed: Time(plan.safety_us),
         calm_us,

@@ -20,6 +20,7 @@ pub(crate) fn each_target(fault: &mut Fault, visit: &mut dyn FnMut(&mut Target))
         | Action::SlowDisk { target, .. }
         | Action::FsyncError { target }
         | Action::DiskErrorOnce { target }
+        | Action::NewAddress { target }
         | Action::DiskFull { target }
         | Action::Wipe { target }
         | Action::BitRot { target, .. }
@@ -109,6 +110,7 @@ pub(crate) fn each_client_list(action: &mut Action, visit: &mut dyn FnMut(&mut V
         | Action::SlowDisk { .. }
         | Action::FsyncError { .. }
         | Action::DiskErrorOnce { .. }
+        | Action::NewAddress { .. }
         | Action::DiskFull { .. }
         | Action::Wipe { .. }
         | Action::BitRot { .. }
@@ -246,6 +248,7 @@ pub(crate) fn each_duration(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut 
             | Action::ElectionLoss { .. }
             | Action::FsyncError { .. }
             | Action::DiskErrorOnce { .. }
+            | Action::NewAddress { .. }
             | Action::DiskFull { .. }
             | Action::Wipe { .. }
             | Action::BitRot { .. }

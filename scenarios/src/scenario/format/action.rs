@@ -12,6 +12,7 @@ pub const ACTIONS: &[&str] = &[
     "restart",
     "pause",
     "rolling_restart",
+    "new_address",
     "partition",
     "one_way",
     "flap",
@@ -118,6 +119,7 @@ fn read_named(name: &str, value: &Value<'_>, options: &Table<'_>) -> Result<Acti
             target: target()?,
             extra_us: extra_us()?,
         },
+        "new_address" => Action::NewAddress { target: target()? },
         "fsync_error" => Action::FsyncError { target: target()? },
         "disk_error_once" => Action::DiskErrorOnce { target: target()? },
         "disk_full" => Action::DiskFull { target: target()? },
@@ -441,6 +443,7 @@ pub(super) fn write(action: &Action) -> String {
             t(target),
             range_text(*extra_us)
         ),
+        Action::NewAddress { target } => format!("new_address = {}", t(target)),
         Action::FsyncError { target } => format!("fsync_error = {}", t(target)),
         Action::DiskErrorOnce { target } => format!("disk_error_once = {}", t(target)),
         Action::DiskFull { target } => format!("disk_full = {}", t(target)),

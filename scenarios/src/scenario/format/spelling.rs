@@ -31,6 +31,7 @@ pub const FAULTS: &[(&str, &str)] = &[
     ("restart", r#"do = { restart = ["s1", "s2"] }"#),
     ("rolling-restart", r#"do = { rolling_restart = "5s" }"#),
     ("pause", r#"do = { pause = "leader" }"#),
+    ("new-address", r#"do = { new_address = "s1" }"#),
     (
         "partition",
         r#"do = { partition = [["leader"], ["rest"]] }"#,

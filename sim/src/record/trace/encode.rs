@@ -281,6 +281,7 @@ impl Encode for Action {
             Action::ClientDelay { .. } => 29,
             Action::ClientStall { .. } => 30,
             Action::DiskErrorOnce { .. } => 31,
+            Action::NewAddress { .. } => 32,
         };
         out.push(number);
     }

@@ -273,6 +273,7 @@ impl World {
                 after_effects,
                 unsynced,
             } => self.crash(context, target, *after_effects, *unsynced),
+            Action::NewAddress { target } => self.give_new_address(context, target),
             Action::Restart { target } => self.restart(context, target),
             Action::Pause { target } => self.pause(context, target),
             Action::RollingRestart { gap_us } => {
@@ -353,6 +354,7 @@ impl World {
                 | Action::ElectionLoss { .. }
                 | Action::BitRot { .. }
                 | Action::BadRead { .. }
+                | Action::NewAddress { .. }
         );
         is_ours_alone && self.foreign.is_some()
     }

@@ -3,6 +3,7 @@
 use super::super::World;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
+use crate::environment::external::ProgramOrder;
 use crate::environment::server_process::{PendingCrash, STAGES};
 use crate::plan::{Action, Target, Unsynced, streams};
 
@@ -15,21 +16,43 @@ impl World {
         unsynced: Unsynced,
     ) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        let lasts_us = self.plan.faults[context.fault].lasts_us;
         self.each(&servers, "crashes", |world, server| {
-            let restart = world.restart_after(server, lasts_us);
-            // A server that is not at work now counts the effects of its next steps: after NEWLEADER reached it, for one.
-            if world.stepping == Some(server) || after_effects > 0 {
-                let crash = PendingCrash {
-                    after_effects,
-                    unsynced,
-                    restart_after_us: Some(restart),
-                };
-                world.crash_after(server, crash);
-            } else {
-                world.crash_server(server, unsynced, Some(restart));
-            }
+            world.crash_one(context, server, after_effects, unsynced);
         })
+    }
+
+    pub(super) fn give_new_address(
+        &mut self,
+        context: FaultContext,
+        target: &Target,
+    ) -> Option<String> {
+        let servers = self.resolve_up(context, target);
+        self.each(&servers, "changes the address of", |world, server| {
+            world.crash_one(context, server, 0, Unsynced::Kept);
+            world.order_all(ProgramOrder::NewAddress(world.servers[server].id));
+        })
+    }
+
+    fn crash_one(
+        &mut self,
+        context: FaultContext,
+        server: usize,
+        after_effects: u32,
+        unsynced: Unsynced,
+    ) {
+        let lasts_us = self.plan.faults[context.fault].lasts_us;
+        let restart = self.restart_after(server, lasts_us);
+        // A server that is not at work now counts the effects of its next steps: after NEWLEADER reached it, for one.
+        if self.stepping == Some(server) || after_effects > 0 {
+            let crash = PendingCrash {
+                after_effects,
+                unsynced,
+                restart_after_us: Some(restart),
+            };
+            self.crash_after(server, crash);
+        } else {
+            self.crash_server(server, unsynced, Some(restart));
+        }
     }
 
     pub(super) fn restart_after(&mut self, server: usize, lasts_us: Option<u64>) -> u64 {

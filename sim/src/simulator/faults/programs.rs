@@ -149,6 +149,12 @@ impl World {
         self.outside().orders.push((program, order));
     }
 
+    /// For each program, whether it runs or not.
+    pub(super) fn order_all(&mut self, order: ProgramOrder) {
+        let all = (self.external.as_ref()).map_or(0, |outside| outside.programs.len());
+        (0..all).for_each(|place| self.order(place, order));
+    }
+
     /// A program has one more client, whose ways are as its others'.
     pub(in crate::simulator) fn strike_new_client(&mut self, program: ProgramId, client: usize) {
         let program = &self.outside().programs[program.0 as usize - 1];

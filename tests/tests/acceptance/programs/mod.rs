@@ -61,6 +61,45 @@ fn unchanged_programs_are_judged_by_what_they_ask_and_repeat() {
 }
 
 #[test]
+fn a_server_at_a_new_address_is_found_by_its_name_alone() {
+    let temp = tempfile::tempdir().expect("a directory");
+    // The second copy is down while the server moves.
+    let programs = r#"
+        [[program]]
+        name = "caller"
+        copies = 2
+        run = ["bash", "-c", """
+            try() { if (: </dev/tcp/$1/2181) 2>/dev/null; then echo yes; else echo no; fi; }
+            before=$(try 10.0.0.2); sleep 6
+            echo {name} before $before, old $(try 10.0.0.2), name $(try s2), other $(try 10.0.0.1)"""]
+
+        [[fault]]
+        at = "2s"
+        do = { client_crash = "caller-2" }
+        for = "3s"
+
+        [[fault]]
+        at = "3s"
+        do = { new_address = "s2" }
+        for = "1s"
+    "#;
+    let dir = temp.path().join("saved");
+    let ran = run(temp.path(), programs, &["-v", "--out", text(&dir)]);
+    assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
+    for line in [
+        "changes the address of s2",
+        "caller-1 before yes, old no, name yes, other yes",
+        "caller-2 before no, old no, name yes, other yes",
+    ] {
+        assert!(ran.out.contains(line), "{line}: {}", ran.out);
+    }
+    for command in ["replay", "explain"] {
+        let again = zabsim([command, text(&dir)]);
+        assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
+    }
+}
+
+#[test]
 fn a_bad_end_is_the_runs_verdict() {
     let temp = tempfile::tempdir().expect("a directory");
     for (run_words, code, why) in [
