@@ -412,7 +412,7 @@ class Diagram {
       if (run.disk.failed[i]) this.sign("◆", run.disk.since[i] + Math.max(0, run.disk.took[i]), run.disk.server[i]);
     }
     for (const fault of run.faults) {
-      const sign = { "clock-jump": "◷", "clock-drift": "◷", "fsync-error": "◆", "disk-full": "◆", wipe: "◆", "bit-rot": "◆", "bad-read": "◆", "slow-disk": "◇" }[fault.kind];
+      const sign = { "clock-jump": "◷", "clock-drift": "◷", "fsync-error": "◆", "disk-error-once": "◆", "disk-full": "◆", wipe: "◆", "bit-rot": "◆", "bad-read": "◆", "slow-disk": "◇" }[fault.kind];
       if (sign) for (const lane of fault.lanes) this.sign(sign, fault.since, lane);
     }
   }

@@ -96,7 +96,7 @@ function legend(run) {
     [{ look: "joins" }, "on its way there"], [{ look: "looks" }, "looks for a leader"],
     run.messages.lost.some(Boolean) && [{ look: "lost", sign: "×" }, "message that never arrives"], run.faults.length && [{ look: "fault" }, "fault"],
     died && [{ look: "sign", sign: "×" }, "dies"], paused && [{ look: "paused" }, "is paused"], run.cuts.length && [{ look: "cut" }, "cut off"],
-    (run.disk.failed.some(Boolean) || isThere(["fsync-error", "disk-full", "wipe", "bit-rot", "bad-read"])) && [{ look: "sign", sign: "◆" }, "disk fails"], isThere(["slow-disk"]) && [{ look: "sign", sign: "◇" }, "disk is slow"],
+    (run.disk.failed.some(Boolean) || isThere(["fsync-error", "disk-error-once", "disk-full", "wipe", "bit-rot", "bad-read"])) && [{ look: "sign", sign: "◆" }, "disk fails"], isThere(["slow-disk"]) && [{ look: "sign", sign: "◇" }, "disk is slow"],
     isThere(["clock-jump", "clock-drift"]) && [{ look: "sign", sign: "◷" }, "clock is wrong"],
     outcome.length && [{ look: "write" }, "client writes"], outcome.length && [{ look: "read" }, "reads"], outcome.includes(1) && [{ look: "refused" }, "is refused"],
     outcome.some((how) => how > 1) && [{ look: "unknown" }, "never learns the outcome"],
