@@ -30,7 +30,7 @@ pub mod testing;
 
 pub use environment::executor::BoxFuture;
 pub use environment::external::{
-    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEnd, ProgramEvent,
+    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Lapse, ProgramEnd, ProgramEvent,
     ProgramOrder, RecordedInputs, ServerView,
 };
 pub use environment::program::{Program, ProgramContext, Stopping};
@@ -42,7 +42,8 @@ pub use faults::{
 pub use plan::random::Stream;
 pub use plan::seed::{parse_seed, parse_seeds, seed_text};
 pub use programs::{
-    COPIES_MAX, ClaimSpec, HeldInCalm, ProgramSpec, WHAT, hold_to_claims, run_with_programs,
+    COPIES_MAX, ClaimSpec, HeldInCalm, ProgramSpec, Unclaimed, WHAT, hold_to_claims,
+    run_with_programs,
 };
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use real_servers::find_servers;

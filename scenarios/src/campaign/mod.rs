@@ -174,6 +174,7 @@ pub fn run(wanted: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
     };
     let was_over = campaign.is_over(wanted);
     if wanted.resume && was_over.is_none() {
+        campaign.charter.check_programs()?;
         campaign.take_back(&dir)?;
     }
     let broken = campaign.make_runs(wanted, &conditions, &stop, log).err();
@@ -244,6 +245,7 @@ impl Campaign {
                 charter.shard, charter.seeds
             ));
         }
+        charter.check_programs()?;
         let endless = (seeds.last == u64::MAX).then_some(FOR);
         let duration = wanted.duration.or(endless);
         charter.for_ms = duration.map(|d| d.as_millis() as u64);

@@ -66,6 +66,13 @@ impl CampaignScenario {
 }
 
 impl CampaignSpec {
+    /// Whether the programs of its scenarios are there: without them each seed would count as tried, and as crashed.
+    pub(super) fn check_programs(&self) -> Result<(), String> {
+        let scenarios = self.scenarios.iter().flat_map(CampaignScenario::scenario);
+        let mut programs = scenarios.flat_map(|scenario| scenario.programs);
+        programs.try_for_each(|program| program.check_path())
+    }
+
     /// A charter of this program.
     pub fn new(
         scenarios: Vec<CampaignScenario>,

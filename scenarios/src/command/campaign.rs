@@ -1,6 +1,6 @@
 //! `zabsim campaign`: many seeds, in worker processes.
 
-use super::run::{plant, remark, run_on};
+use super::run::{plant, remarks, run_on};
 use super::{MEMORY_MIB, Output, cores};
 use crate::campaign::known::Known;
 use crate::campaign::{self, CampaignScenario, Ended, Seeds, Shard, TestFailure, Wanted};
@@ -210,7 +210,7 @@ fn subjects(
         let mut scenario = library::find_named(named).map_err(|error| error.to_string())?;
         plant(&mut scenario, &arguments.bugs)?;
         run_on(&mut scenario, arguments.zookeeper.as_deref())?;
-        if let Some(remark) = remark(&scenario) {
+        for remark in remarks(&scenario) {
             output.complain(&format!("{name}: {remark}"));
         }
         subjects.push(CampaignScenario {

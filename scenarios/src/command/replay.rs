@@ -5,6 +5,7 @@ use super::saved::{Again, Evidence, SavedRun, first_difference};
 use crate::run::How;
 use std::fs;
 use std::path::PathBuf;
+use zabsim::ProgramSpec;
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -16,6 +17,7 @@ pub(super) struct Arguments {
 pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let run = SavedRun::read(&arguments.file)?;
     run.must_be_of_a_scenario()?;
+    (run.scenario.programs.iter()).try_for_each(ProgramSpec::check_path)?;
     let saved = &run.report;
     let trace_file = run.file.with_file_name("trace.txt");
     let how = How {

@@ -10,8 +10,10 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use zabsim::plan::{ForeignServer, ServerProgram};
-use zabsim::{find_servers, parse_seed, parse_seeds, seed_text, unjudged_lock};
+use zabsim::plan::{Action, Fault, ForeignServer, ServerProgram};
+use zabsim::{
+    RANDOM_PREFIX, Unclaimed, find_servers, parse_seed, parse_seeds, seed_text, unjudged_lock,
+};
 use zabsim_reports::{Detail, obstacle, reason, render};
 use zabsim_types::run::Verdict;
 
@@ -58,7 +60,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     let mut scenario = found.map_err(|error| error.to_string())?;
     plant(&mut scenario, &arguments.bugs)?;
     run_on(&mut scenario, arguments.zookeeper.as_deref())?;
-    if let Some(remark) = remark(&scenario) {
+    for remark in remarks(&scenario) {
         output.complain(&remark);
     }
     let corpus = arguments.corpus.as_deref().map(Corpus::read).transpose()?;
@@ -180,8 +182,10 @@ fn run_several(
     let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
     // The first run that was not as expected, as somebody types it.
     let mut first: Option<String> = None;
+    let mut unclaimed = Unclaimed::new(scenario.programs.iter().flat_map(|one| &one.claims));
     for seed in seeds {
         let finished = run(seed);
+        unclaimed.see(&finished.history);
         let report = &finished.report;
         runs += 1;
         events += report.events;
@@ -244,6 +248,10 @@ fn run_several(
             ));
         }
     }
+    if let Some(why) = unclaimed.complaint().filter(|_| worst == 0) {
+        output.complain(&why);
+        worst = u8::from(runs > 1);
+    }
     Ok(if worst == 0 && is_unreached { 1 } else { worst })
 }
 
@@ -275,8 +283,25 @@ pub(super) fn run_on(scenario: &mut Scenario, zookeeper: Option<&str>) -> Result
     foreign.map_or(Ok(()), find_servers)
 }
 
-/// Something the user should know that is no error.
-pub(super) fn remark(scenario: &Scenario) -> Option<String> {
+/// What the user should know and is no error.
+pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
+    even_voters(scenario).into_iter().chain(no_return(scenario))
+}
+
+/// Scenarios and runs that 0.1.0 saved have such a `for`, and would be other ones if it meant something.
+fn no_return(scenario: &Scenario) -> Option<String> {
+    let expects_return = |fault: &&Fault| {
+        let is_written = !fault.label.starts_with(RANDOM_PREFIX);
+        matches!(fault.action, Action::ClientCrash { .. }) && fault.lasts_us.is_some() && is_written
+    };
+    let label = &scenario.plan.faults.iter().find(expects_return)?.label;
+    Some(format!(
+        "remark: the client that `{label}` kills stays dead, whatever `for` says; only a [[program]] starts again. \
+         Let another client play the new process, with operations `after` that fault"
+    ))
+}
+
+fn even_voters(scenario: &Scenario) -> Option<String> {
     let ensemble = &scenario.plan.ensemble;
     (ensemble.voters.is_multiple_of(2) && ensemble.groups.is_empty() && ensemble.weights.is_empty())
         .then(|| {

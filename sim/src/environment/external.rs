@@ -102,6 +102,9 @@ pub enum ProgramEvent {
         /// How many microseconds it may take to notice what it could not know, where not as usual.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         grace_us: Option<u64>,
+        /// What ends it without a word.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        lapse: Option<Lapse>,
     },
     /// It holds that no longer.
     Releases(Arc<str>),
@@ -109,6 +112,16 @@ pub enum ProgramEvent {
     Ends(ProgramEnd),
     /// It has ended so, and will start again.
     Stops(ProgramEnd),
+}
+
+/// What ends a program's claim although the program says nothing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Lapse {
+    /// So many microseconds, unless it is claimed anew before: a lease.
+    AfterUs(u64),
+    /// The end of the newest session that the program has when it claims.
+    WithSession,
 }
 
 /// What whoever runs a user's program is to do with its process: a fault strikes it, or is over.

@@ -1,9 +1,11 @@
 //! Claims by a line of output: which lines of a program say that it holds something from now on, or no longer.
 
-use crate::ProgramEvent;
+use crate::{Lapse, ProgramEvent};
 use regex::Regex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use zabsim_types::text::quoted;
+use zabsim_types::{HistoryEvent, HistoryKind};
 
 /// The group of a pattern that names what is held.
 pub const WHAT: &str = "what";
@@ -17,10 +19,49 @@ pub struct ClaimSpec {
     pub from: String,
     /// A line that matches this says that it is held no longer, whatever else it matches; `None`: it is to the program's end.
     pub until: Option<String>,
+    /// What ends it without such a line.
+    pub lapse: Option<Lapse>,
     /// How many microseconds the program may take to notice what it could not know, where not as usual.
     pub grace_us: Option<u64>,
     /// Once the world has healed, it is held by nobody for less than so many microseconds; `None`: for any time.
     pub within_us: Option<u64>,
+}
+
+/// The patterns by which nothing was claimed in any run so far. With a slip in one, every run passes.
+#[derive(Debug)]
+pub struct Unclaimed(Vec<Regex>);
+
+impl Unclaimed {
+    /// Before the first run.
+    ///
+    /// # Panics
+    /// Where a pattern is no regular expression.
+    pub fn new<'a>(specs: impl IntoIterator<Item = &'a ClaimSpec>) -> Unclaimed {
+        Unclaimed(specs.into_iter().map(|spec| regex(&spec.from)).collect())
+    }
+
+    /// Looks at one more run.
+    pub fn see(&mut self, history: &[HistoryEvent]) {
+        for event in history {
+            if let HistoryKind::Claim(claim) = &event.kind
+                && let Some(line) = &claim.line
+            {
+                self.0.retain(|pattern| !pattern.is_match(line));
+            }
+        }
+    }
+
+    /// What is to be said, if one is left.
+    pub fn complaint(&self) -> Option<String> {
+        let pattern = quoted(self.0.first()?.as_str());
+        Some(format!(
+            "in no run did a line claim anything by {pattern}: who holds it was not judged; compare the pattern with what the program prints"
+        ))
+    }
+}
+
+fn regex(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("whoever took the pattern has tried it")
 }
 
 /// Reads the claims of one program from its lines.
@@ -33,18 +74,18 @@ struct Rule {
     what: Option<Arc<str>>,
     from: Regex,
     until: Option<Regex>,
+    lapse: Option<Lapse>,
     grace_us: Option<u64>,
     held: BTreeSet<Arc<str>>,
 }
 
 impl ClaimReader {
     pub(super) fn new(specs: &[ClaimSpec]) -> ClaimReader {
-        let regex =
-            |pattern: &String| Regex::new(pattern).expect("the scenario's reader has tried it");
         let rules = specs.iter().map(|spec| Rule {
             what: spec.what.as_deref().map(Into::into),
             from: regex(&spec.from),
-            until: spec.until.as_ref().map(regex),
+            until: spec.until.as_deref().map(regex),
+            lapse: spec.lapse,
             grace_us: spec.grace_us,
             held: BTreeSet::new(),
         });
@@ -89,6 +130,7 @@ impl Rule {
             what,
             line: line.into(),
             grace_us: self.grace_us,
+            lapse: self.lapse,
         }]
     }
 }
@@ -103,6 +145,7 @@ mod tests {
             what: what.map(String::from),
             from: from.to_string(),
             until: until.map(String::from),
+            lapse: None,
             grace_us: None,
             within_us: None,
         }]);

@@ -13,16 +13,18 @@ mod drive;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod launch;
 
-pub use claims::{ClaimSpec, WHAT};
+pub use claims::{ClaimSpec, Unclaimed, WHAT};
 
 use crate::environment::external::{CALENDAR_US, ExternalInput, ExternalSettings};
 use crate::environment::program::Program;
 use crate::plan::Plan;
 use crate::run::live::{Live, run_live};
 use crate::run::{RunOptions, RunOutcome};
+use std::path::Path;
 use zabsim_model::holders;
 use zabsim_types::Time;
 use zabsim_types::run::Verdict;
+use zabsim_types::text::quoted;
 
 /// Most processes that a program is started as.
 pub const COPIES_MAX: u32 = 50;
@@ -68,6 +70,23 @@ impl ProgramSpec {
                     "reports use that for something else; take a longer one, as \"scheduler\"";
                 Err(why.to_string())
             }
+            false => Ok(()),
+        }
+    }
+
+    /// Whether its file is there, if its command names one by a path; if not, what to do. Such paths lead from the present folder, so that
+    /// whatever was begun in another one would only find that the program cannot be started.
+    pub fn check_path(&self) -> Result<(), String> {
+        let path = self
+            .run
+            .first()
+            .map_or(String::new(), |word| word.replace("{here}", "."));
+        match path.contains('/') && !path.contains('{') && !Path::new(&path).exists() {
+            true => Err(format!(
+                "the program {} runs {}, and there is no such file; build it, or call zabsim in the folder from which that path leads",
+                self.name,
+                quoted(&path)
+            )),
             false => Ok(()),
         }
     }

@@ -3,13 +3,13 @@
 
 use super::World;
 use super::claims::{Claimant, Terms};
-use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
+use crate::environment::external::{ConnectionId, Lapse, ProgramEnd, ProgramEvent, ProgramOrder};
 use crate::plan::ProgramFault;
 use crate::record::trace::{Entry, Place, program_words};
 use std::sync::Arc;
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::run::{Topic, Verdict, Violation};
-use zabsim_types::{ProcessId, ProgramId, Time};
+use zabsim_types::{ClaimEnd, ProcessId, ProgramId, SessionId, Time};
 
 /// A user's program.
 #[derive(Debug)]
@@ -17,6 +17,8 @@ pub(crate) struct ProgramProcess {
     name: Arc<str>,
     /// When and how it ended.
     end: Option<(Time, ProgramEnd)>,
+    /// When and how it last failed, and was to start again, after the world had healed.
+    failed_in_calm: Option<(Time, ProgramEnd)>,
     /// Faults that are at work on it.
     pub(super) struck: Struck,
 }
@@ -50,7 +52,7 @@ impl ProgramProcess {
 impl World {
     /// A program does something that is for no server.
     pub(super) fn program_event(&mut self, id: ProgramId, event: &ProgramEvent) {
-        let now = self.now;
+        let (now, is_calm) = (self.now, self.healed);
         let programs = &mut self.outside().programs;
         if let ProgramEvent::Starts(name) = event
             && programs.len() < id.0 as usize
@@ -58,6 +60,7 @@ impl World {
             programs.push(ProgramProcess {
                 name: name.as_str().into(),
                 end: None,
+                failed_in_calm: None,
                 struck: Struck::default(),
             });
         }
@@ -67,6 +70,10 @@ impl World {
             ProgramEvent::Prints(_) => Topic::Output,
             ProgramEvent::PrintsError(_) => Topic::ErrorOutput,
             ProgramEvent::Misses(_) => Topic::Connection,
+            ProgramEvent::Stops(end) if is_calm => {
+                program.failed_in_calm = Some((now, end.clone()));
+                Topic::Process
+            }
             ProgramEvent::Starts(_) | ProgramEvent::Stops(_) => Topic::Process,
             ProgramEvent::Ends(end) => {
                 program.end = Some((now, end.clone()));
@@ -76,11 +83,20 @@ impl World {
                 what,
                 line,
                 grace_us,
+                lapse,
             } => {
+                let end = match lapse {
+                    None => ClaimEnd::ByWord,
+                    Some(Lapse::AfterUs(us)) => ClaimEnd::After(*us),
+                    Some(Lapse::WithSession) => {
+                        let newest = self.sessions_of(id.0 as usize - 1).pop();
+                        ClaimEnd::WithSession(newest.unwrap_or(SessionId::NONE))
+                    }
+                };
                 let terms = Terms {
                     grace_us: *grace_us,
                     line: Some(line.clone()),
-                    ..Terms::default()
+                    end,
                 };
                 return self.claim(claimant, what.clone(), terms);
             }
@@ -160,8 +176,11 @@ impl World {
     /// The first program that came to a bad end, and what that makes of the run.
     pub(crate) fn failed_program(&self) -> Option<(Verdict, Violation)> {
         let programs = self.external.as_ref().map(|external| &external.programs)?;
-        let ended = programs.iter().filter_map(|program| {
-            let (at, end) = program.end.as_ref()?;
+        let ended = programs.iter().enumerate().filter_map(|(place, program)| {
+            // A supervisor must not hide that a program never got as far as a server.
+            let in_vain =
+                (program.failed_in_calm.as_ref()).filter(|_| self.clients_of(place).is_empty());
+            let (at, end) = program.end.as_ref().or(in_vain)?;
             (*end != ProgramEnd::Exited(0)).then_some((at, program, end))
         });
         let (at, program, end) = ended.min_by_key(|(at, ..)| **at)?;
@@ -170,10 +189,14 @@ impl World {
             _ => Verdict::Crashed,
         };
         let how = program_words(&ProgramEvent::Ends(end.clone()));
+        let again = match program.end {
+            Some(_) => "",
+            None => "; however often it was started, it never connected to a server",
+        };
         let violation = Violation {
             check: PROGRAM.to_string(),
             at_ms: at.as_ms(),
-            message: format!("{} {how}", program.name),
+            message: format!("{} {how}{again}", program.name),
         };
         Some((verdict, violation))
     }

@@ -24,6 +24,7 @@ use crate::programs::{
     COPIES_MAX, ClaimSpec, HeldInCalm, ProgramSpec, hold_to_claims, run_with_programs,
 };
 use crate::run::{RunOptions, RunOutcome};
+use crate::{Lapse, Unclaimed};
 use regex::Regex;
 use std::cell::Cell;
 use std::error::Error;
@@ -131,6 +132,7 @@ impl Programs {
             what: None,
             from: format!("^{HOLDS} (?<what>.+)$"),
             until: Some(format!("^{GIVES_UP} (?<what>.+)$")),
+            lapse: None,
             grace_us: None,
             within_us: None,
         };
@@ -188,9 +190,28 @@ impl Programs {
             what: Some(what.to_string()),
             from: from.to_string(),
             until: Some(until.to_string()),
+            lapse: None,
             grace_us: None,
             within_us: None,
         });
+        self
+    }
+
+    /// The last claim is a lease: it ends after so long, unless the program claims it anew before.
+    pub fn lease(self, lasts: Duration) -> Programs {
+        self.lapse(Lapse::AfterUs(Time::micros(lasts)))
+    }
+
+    /// The last claim ends with the program's session, whether the program knows that or not.
+    pub fn with_session(self) -> Programs {
+        self.lapse(Lapse::WithSession)
+    }
+
+    fn lapse(mut self, lapse: Lapse) -> Programs {
+        let claim = self.last().claims.last_mut();
+        claim
+            .expect("what is held is named first, by `claims`")
+            .lapse = Some(lapse);
         self
     }
 
@@ -218,7 +239,8 @@ impl Programs {
     /// Runs them once for each seed, on all processors. `ZABSIM_SEED=7` in the environment runs that seed alone.
     ///
     /// # Panics
-    /// Where one run does not pass, with the first of those seeds, what happened, and the command that repeats it.
+    /// Where one run does not pass, with the first of those seeds, what happened, and the command that repeats it; and where
+    /// none of several runs has a line that [`claims`](Self::claims) looks for.
     #[track_caller]
     pub fn run(self) {
         // A process of a later test of the same function passes by here.
@@ -239,8 +261,16 @@ impl Programs {
         let told = Told::of_this_test(move |report, line| matters(&names, report, line));
         match wanted {
             Wanted::These(seeds) => {
-                if let Some((seed, outcome)) = self.first_failure(&seeds) {
+                // Those without a name are how processes of the test could claim, which they need not.
+                let claims = self.specs.iter().flat_map(|spec| &spec.claims);
+                let unclaimed =
+                    Mutex::new(Unclaimed::new(claims.filter(|claim| claim.what.is_some())));
+                if let Some((seed, outcome)) = self.first_failure(&seeds, &unclaimed) {
                     panic!("{}", told.failure(&outcome, seed).whole);
+                }
+                let unclaimed = unclaimed.into_inner().expect("nobody panics with it");
+                if let Some(why) = unclaimed.complaint().filter(|_| seeds.len() > 1) {
+                    panic!("{why}");
                 }
             }
             Wanted::Search { seeds, time } => search(seeds, time, &told, |seed| {
@@ -265,7 +295,11 @@ impl Programs {
 
     /// The first seed in their order whose run does not pass. Programs wait for their processes half of the time, so that several runs go on
     /// at once.
-    fn first_failure(&self, seeds: &[u64]) -> Option<(u64, Box<RunOutcome>)> {
+    fn first_failure(
+        &self,
+        seeds: &[u64],
+        unclaimed: &Mutex<Unclaimed>,
+    ) -> Option<(u64, Box<RunOutcome>)> {
         let next = AtomicUsize::new(0);
         let failed: Mutex<Option<(usize, u64, Box<RunOutcome>)>> = Mutex::new(None);
         let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get());
@@ -277,6 +311,8 @@ impl Programs {
                         let Some(seed) = seeds.get(place) else { return };
                         let outcome = self.outcome(*seed);
                         if outcome.report.verdict == Verdict::Pass {
+                            let mut unclaimed = unclaimed.lock().expect("nobody panics with it");
+                            unclaimed.see(&outcome.history);
                             continue;
                         }
                         // No later one matters, and those before are under way.
@@ -421,6 +457,17 @@ mod tests {
                 drop(office);
                 Ok(())
             })
+    }
+
+    #[test]
+    #[should_panic(expected = "in no run did a line claim anything")]
+    fn a_pattern_that_never_matches_fails_the_test() {
+        crate::programs()
+            .start("leader", 2, ["echo", "I lead"])
+            .claims("office", "^I leed", "^I go")
+            .faults("calm", Duration::from_secs(2))
+            .seeds(1..=2)
+            .run();
     }
 
     #[test]

@@ -6,7 +6,7 @@ use super::{Scenario, action, duration_text, quoted};
 use regex::Regex;
 use std::collections::BTreeSet;
 use zabsim::plan::Action;
-use zabsim::{COPIES_MAX, ClaimSpec, Part, PlanEntry, ProgramSpec, RANDOM_PREFIX, WHAT};
+use zabsim::{COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, RANDOM_PREFIX, WHAT};
 
 /// A program that fails at once must not be started thousands of times.
 const RESTART_US_MIN: u64 = 100_000;
@@ -174,11 +174,28 @@ fn read_claim(value: &Value<'_>) -> Result<ClaimSpec, FormatError> {
             None => None,
             Some(until) => Some(read_pattern(&until)?.to_string()),
         },
+        lapse: read_lapse(&table)?,
         grace_us: table.get("grace").map(|v| v.duration_us()).transpose()?,
         within_us: within.map(|v| v.duration_us()).transpose()?,
     };
     table.finish()?;
     Ok(claim)
+}
+
+fn read_lapse(table: &Table<'_>) -> Result<Option<Lapse>, FormatError> {
+    let with_session = table.get("with_session").map_or(Ok(false), |v| v.bool())?;
+    let Some(lease) = table.get("for") else {
+        return Ok(with_session.then_some(Lapse::WithSession));
+    };
+    match (lease.duration_us()?, with_session) {
+        (_, true) => {
+            Err(lease.error("a claim ends after `for` or `with_session`: say one of them"))
+        }
+        (0, _) => {
+            Err(lease.error("`for` is no time at all; say how long the lease lasts, as \"5s\""))
+        }
+        (us, _) => Ok(Some(Lapse::AfterUs(us))),
+    }
 }
 
 fn read_pattern(value: &Value<'_>) -> Result<Regex, FormatError> {
@@ -238,6 +255,10 @@ fn write_claim(claim: &ClaimSpec) -> String {
         text("what", &claim.what),
         text("from", &Some(claim.from.clone())),
         text("until", &claim.until),
+        claim.lapse.map(|lapse| match lapse {
+            Lapse::AfterUs(us) => format!("for = {}", quoted(&duration_text(us))),
+            Lapse::WithSession => "with_session = true".to_string(),
+        }),
         text("grace", &grace),
         text("within", &within),
     ];

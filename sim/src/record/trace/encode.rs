@@ -4,7 +4,7 @@
 //! hashed are names that never change (of marks, of ZooKeeper's messages, a fault's label) and the data of a run.
 
 use super::{FaultStage, ProcessEvent};
-use crate::environment::external::{ProgramEnd, ProgramEvent};
+use crate::environment::external::{Lapse, ProgramEnd, ProgramEvent};
 use crate::plan::Action;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -316,13 +316,14 @@ impl Encode for ProgramEnd {
 }
 
 enums! {
+    Lapse { 0 AfterUs(us), 1 WithSession }
     ProgramEvent {
         0 Starts(name),
         1 Prints(line),
         2 PrintsError(line),
         3 Misses(address),
         4 Ends(end),
-        5 Claims { what, line, grace_us },
+        5 Claims { what, line, grace_us, lapse },
         6 Releases(what),
         7 Stops(end),
     }

@@ -197,7 +197,7 @@ impl World {
         external.and_then(|external| external.program) == Some(ProgramId(place as u32 + 1))
     }
 
-    fn clients_of(&self, place: usize) -> Vec<usize> {
+    pub(in crate::simulator) fn clients_of(&self, place: usize) -> Vec<usize> {
         let clients = 0..self.clients.len();
         clients
             .filter(|client| self.is_client_of(place, *client))
@@ -213,7 +213,7 @@ impl World {
     }
 
     /// The sessions of a program that have not ended.
-    fn sessions_of(&mut self, place: usize) -> Vec<SessionId> {
+    pub(in crate::simulator) fn sessions_of(&mut self, place: usize) -> Vec<SessionId> {
         let clients = self.clients_of(place).into_iter();
         let sessions: Vec<SessionId> = clients
             .map(|client| self.clients[client].session_id())

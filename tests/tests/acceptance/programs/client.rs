@@ -116,3 +116,12 @@ fn program() {
     println!("{name} has found it");
     client.answer(Op::CloseSession).expect("it has a session");
 }
+
+/// Opens a session, leads, and is silent: after 6 s the session is over.
+#[test]
+#[ignore = "a program for the tests of claims, which start it"]
+fn silent_leader() {
+    let _client = Client::connect(&env::var("SERVERS").expect("where to go"));
+    println!("I lead");
+    thread::sleep(Duration::from_secs(20));
+}

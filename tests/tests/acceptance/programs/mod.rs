@@ -1,5 +1,6 @@
 //! Users' own programs in a run, by `zabsim` as people call it. The examples of other languages are in `examples/`.
 
+mod claims;
 mod client;
 
 use std::fs;
@@ -97,6 +98,61 @@ fn a_server_at_a_new_address_is_found_by_its_name_alone() {
         let again = zabsim([command, text(&dir)]);
         assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
     }
+}
+
+#[test]
+fn a_supervisor_does_not_hide_a_program_that_never_works() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let programs =
+        "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"missing.sh\"]\nrestart = \"5s\"\n";
+    let ran = run(temp.path(), programs, &["--json"]);
+    assert_eq!(ran.code, 5, "{ran:?}");
+    assert!(
+        ran.out.contains("it never connected to a server"),
+        "{ran:?}"
+    );
+}
+
+#[test]
+fn a_program_that_is_gone_is_no_divergence_and_no_finding() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let [program, scenario, saved, night] =
+        ["true", "programs.toml", "saved", "night"].map(|name| temp.path().join(name));
+    std::os::unix::fs::symlink("/bin/true", &program).expect("the directory is ours");
+    let programs = format!(
+        "[[program]]\nname = \"worker\"\nrun = [{:?}]\n",
+        text(&program)
+    );
+    assert_eq!(
+        run(temp.path(), &programs, &["--out", text(&saved)]).code,
+        0
+    );
+    fs::remove_file(program).expect("it is there");
+    for ran in [
+        zabsim(["replay", text(&saved)]),
+        zabsim([
+            "campaign",
+            text(&scenario),
+            "--seeds",
+            "1..2",
+            "--out",
+            text(&night),
+        ]),
+    ] {
+        assert!(
+            ran.code == 2 && ran.err.contains("no such file; build it"),
+            "{ran:?}"
+        );
+    }
+}
+
+#[test]
+fn it_is_said_that_only_programs_start_again() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let crash = "clients = 2\n[[fault]]\nat = \"2s\"\ndo = { client_crash = [1] }\n";
+    assert_eq!(run(temp.path(), crash, &[]).err, "");
+    let ran = run(temp.path(), &format!("{crash}for = \"1s\"\n"), &[]);
+    assert!(ran.code == 0 && ran.err.contains("stays dead"), "{ran:?}");
 }
 
 #[test]

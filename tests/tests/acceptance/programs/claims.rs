@@ -1,0 +1,63 @@
+//! What ends the claims of programs, and claims that are never made.
+
+use super::{run, text};
+use zabsim_tests::{Ran, zabsim};
+
+/// One program leads at once, on these terms, and another one after so many seconds. What was saved of it must repeat.
+fn succeeded_after(seconds: u32, terms: &str) -> Ran {
+    let temp = tempfile::tempdir().expect("a directory");
+    let this = std::env::current_exe().expect("this program has a path");
+    let programs = format!(
+        r#"
+        [[program]]
+        name = "first"
+        run = [{this:?}, "programs::client::silent_leader", "--exact", "--ignored", "--nocapture"]
+        environment = {{ SERVERS = "{{servers}}" }}
+        claims = {{ what = "office", from = 'I lead$', {terms} }}
+
+        [[program]]
+        name = "second"
+        run = ["sh", "-c", "sleep {seconds}; echo I lead; sleep 1"]
+        claims = {{ what = "office", from = 'I lead$' }}
+        "#
+    );
+    let saved = temp.path().join("saved");
+    let ran = run(temp.path(), &programs, &["--out", text(&saved)]);
+    for command in ["replay", "explain"].into_iter().filter(|_| ran.code == 0) {
+        let again = zabsim([command, text(&saved)]);
+        assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
+    }
+    ran
+}
+
+#[test]
+fn a_claim_ends_with_its_lease_or_its_session_and_no_sooner() {
+    for (seconds, terms, code) in [
+        (9, "with_session = false", 1),
+        (9, "with_session = true", 0),
+        (4, "with_session = true", 1),
+        (4, "for = '3s'", 0),
+        (2, "for = '3s'", 1),
+        (4, "for = '0s'", 2),
+        (4, "for = '3s', with_session = true", 2),
+    ] {
+        let ran = succeeded_after(seconds, terms);
+        assert_eq!(ran.code, code, "{seconds} s, {terms}: {ran:?}");
+    }
+}
+
+#[test]
+fn seeds_in_which_a_pattern_never_matches_do_not_pass() {
+    let temp = tempfile::tempdir().expect("a directory");
+    for (from, code) in [("lead", 0), ("leed", 1)] {
+        let programs = format!(
+            "[[program]]\nname = 'leader'\nrun = ['echo', 'I lead']\nclaims = {{ what = 'office', from = '{from}' }}\n"
+        );
+        let ran = run(temp.path(), &programs, &["--seeds", "1..2"]);
+        assert_eq!(
+            (ran.code, ran.err.contains("was not judged")),
+            (code, code == 1),
+            "{ran:?}"
+        );
+    }
+}
