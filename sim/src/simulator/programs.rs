@@ -9,7 +9,10 @@ use crate::record::trace::{Entry, Place, program_words};
 use std::sync::Arc;
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::run::{Topic, Verdict, Violation};
-use zabsim_types::{ClaimEnd, ProcessId, ProgramId, SessionId, Time};
+use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
+
+/// Who fails so often when no fault is at work will not get better by starting again.
+const FAILURES_MAX: u32 = 3;
 
 /// A user's program.
 #[derive(Debug)]
@@ -17,8 +20,10 @@ pub(crate) struct ProgramProcess {
     name: Arc<str>,
     /// When and how it ended.
     end: Option<(Time, ProgramEnd)>,
-    /// When and how it last failed, and was to start again, after the world had healed.
-    failed_in_calm: Option<(Time, ProgramEnd)>,
+    /// When and how it last failed, unless it has started again and may be well.
+    failing: Option<(Time, ProgramEnd)>,
+    /// How often it has failed since the world healed.
+    failures_in_calm: u32,
     /// Faults that are at work on it.
     pub(super) struck: Struck,
 }
@@ -60,7 +65,8 @@ impl World {
             programs.push(ProgramProcess {
                 name: name.as_str().into(),
                 end: None,
-                failed_in_calm: None,
+                failing: None,
+                failures_in_calm: 0,
                 struck: Struck::default(),
             });
         }
@@ -70,11 +76,19 @@ impl World {
             ProgramEvent::Prints(_) => Topic::Output,
             ProgramEvent::PrintsError(_) => Topic::ErrorOutput,
             ProgramEvent::Misses(_) => Topic::Connection,
-            ProgramEvent::Stops(end) if is_calm => {
-                program.failed_in_calm = Some((now, end.clone()));
+            ProgramEvent::Starts(_) => {
+                if program.failures_in_calm < FAILURES_MAX {
+                    program.failing = None;
+                }
                 Topic::Process
             }
-            ProgramEvent::Starts(_) | ProgramEvent::Stops(_) => Topic::Process,
+            ProgramEvent::Stops(end) => {
+                if program.struck.killed == 0 {
+                    program.failing = Some((now, end.clone()));
+                    program.failures_in_calm += u32::from(is_calm);
+                }
+                Topic::Process
+            }
             ProgramEvent::Ends(end) => {
                 program.end = Some((now, end.clone()));
                 Topic::Process
@@ -85,13 +99,8 @@ impl World {
                 grace_us,
                 lapse,
             } => {
-                let end = match lapse {
-                    None => ClaimEnd::ByWord,
-                    Some(Lapse::AfterUs(us)) => ClaimEnd::After(*us),
-                    Some(Lapse::WithSession) => {
-                        let newest = self.sessions_of(id.0 as usize - 1).pop();
-                        ClaimEnd::WithSession(newest.unwrap_or(SessionId::NONE))
-                    }
+                let Some(end) = self.claim_end(id, *lapse) else {
+                    return;
                 };
                 let terms = Terms {
                     grace_us: *grace_us,
@@ -110,6 +119,22 @@ impl World {
         self.record(Place::Program(id.0), &Entry::Program(event));
         if matches!(event, ProgramEvent::Ends(_) | ProgramEvent::Stops(_)) {
             self.end_claims_of(&claimant);
+        }
+    }
+
+    /// What ends a claim that a program makes now; `None`: that has happened already.
+    fn claim_end(&mut self, id: ProgramId, lapse: Option<Lapse>) -> Option<ClaimEnd> {
+        let place = id.0 as usize - 1;
+        match lapse {
+            None => Some(ClaimEnd::ByWord),
+            Some(Lapse::AfterUs(us)) => Some(ClaimEnd::After(us)),
+            Some(Lapse::WithSession) => {
+                // Without a session whose end the committed log would tell, it is taken at its word.
+                let is_unknown =
+                    self.plan.ensemble.local_sessions || self.clients_of(place).is_empty();
+                let newest = self.sessions_of(place).pop().map(ClaimEnd::WithSession);
+                newest.or(is_unknown.then_some(ClaimEnd::ByWord))
+            }
         }
     }
 
@@ -178,8 +203,7 @@ impl World {
         let programs = self.external.as_ref().map(|external| &external.programs)?;
         let ended = programs.iter().enumerate().filter_map(|(place, program)| {
             // A supervisor must not hide that a program never got as far as a server.
-            let in_vain =
-                (program.failed_in_calm.as_ref()).filter(|_| self.clients_of(place).is_empty());
+            let in_vain = (program.failing.as_ref()).filter(|_| self.clients_of(place).is_empty());
             let (at, end) = program.end.as_ref().or(in_vain)?;
             (*end != ProgramEnd::Exited(0)).then_some((at, program, end))
         });

@@ -47,6 +47,15 @@ fn a_claim_ends_with_its_lease_or_its_session_and_no_sooner() {
 }
 
 #[test]
+fn who_never_had_a_session_is_taken_at_its_word() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let programs = "[[program]]\nname = 'leader'\ncopies = 2\nrun = ['sh', '-c', 'sleep $(echo {name} | cut -d- -f2); echo I lead; sleep 5']\n\
+        claims = { what = 'office', from = 'lead', with_session = true }\n";
+    let ran = run(temp.path(), programs, &[]);
+    assert_eq!(ran.code, 1, "{ran:?}");
+}
+
+#[test]
 fn seeds_in_which_a_pattern_never_matches_do_not_pass() {
     let temp = tempfile::tempdir().expect("a directory");
     for (from, code) in [("lead", 0), ("leed", 1)] {

@@ -117,11 +117,13 @@ fn program() {
     client.answer(Op::CloseSession).expect("it has a session");
 }
 
-/// Opens a session, leads, and is silent: after 6 s the session is over.
+/// Opens a session, leads, and is silent: after 6 s the session is over. Later it says again that it leads.
 #[test]
 #[ignore = "a program for the tests of claims, which start it"]
 fn silent_leader() {
     let _client = Client::connect(&env::var("SERVERS").expect("where to go"));
-    println!("I lead");
-    thread::sleep(Duration::from_secs(20));
+    for _ in 0..2 {
+        println!("I lead");
+        thread::sleep(Duration::from_millis(9_300));
+    }
 }

@@ -103,14 +103,19 @@ fn a_server_at_a_new_address_is_found_by_its_name_alone() {
 #[test]
 fn a_supervisor_does_not_hide_a_program_that_never_works() {
     let temp = tempfile::tempdir().expect("a directory");
-    let programs =
-        "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"missing.sh\"]\nrestart = \"5s\"\n";
-    let ran = run(temp.path(), programs, &["--json"]);
-    assert_eq!(ran.code, 5, "{ran:?}");
-    assert!(
-        ran.out.contains("it never connected to a server"),
-        "{ran:?}"
-    );
+    let recovers = "test -e once && sleep 99; : >once; sleep 12; exit 1";
+    for (script, restart, code) in [
+        ("exit 1", "120s", 5),
+        ("sleep 7; exit 1", "100ms", 5),
+        (recovers, "1s", 0),
+    ] {
+        let programs = format!(
+            "[[program]]\nname = 'worker'\nrun = ['sh', '-c', '{script}']\nrestart = '{restart}'\n"
+        );
+        let ran = run(temp.path(), &programs, &["--json"]);
+        let is_said = ran.out.contains("it never connected to a server");
+        assert_eq!((ran.code, is_said), (code, code == 5), "{script}: {ran:?}");
+    }
 }
 
 #[test]
