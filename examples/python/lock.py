@@ -1,4 +1,5 @@
-"""A lock with kazoo that is held only while the connection stands, and given back only by whoever has it. It knows nothing of zabsim."""
+"""A lock with kazoo that is held only while the connection stands and the session cannot have ended, and given back only by whoever has it.
+It knows nothing of zabsim."""
 
 import sys
 import threading
@@ -8,6 +9,8 @@ from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import KazooException, NodeExistsError
 
 LOCK = "/lock"
+# Half of a session. kazoo's listener is not enough: after a pause of the process it pings and waits anew, when the session may be over.
+LEASE_S = 5
 servers, name = sys.argv[1:]
 client = KazooClient(hosts=servers)
 lost = threading.Event()
@@ -47,9 +50,11 @@ while True:
         release()
         lost.clear()
         acquire()
-        if not lost.is_set():
+        until = time.monotonic() + LEASE_S
+        client.sync(LOCK)
+        if is_ours(client.exists(LOCK)) and not lost.is_set() and time.monotonic() < until:
             print(f"{name} has the lock")
-            lost.wait(15)
+            lost.wait(until - time.monotonic())
             print(f"{name} gives it back")
         release()
     except KazooException as error:
