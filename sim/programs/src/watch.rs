@@ -40,7 +40,7 @@ impl Watch {
 
     /// A new wait begins.
     pub fn begin(&mut self) {
-        (self.since, self.asleep) = (None, 0);
+        (self.since, self.asleep, self.asked) = (None, 0, false);
     }
 
     fn number(&mut self, at: usize) -> i32 {

@@ -135,6 +135,8 @@ pub struct Kernel {
     pub sent: Option<u64>,
     /// When a thread that waits wants to go on.
     pub alarm: u64,
+    /// How often a thread was found spinning, and let others go on.
+    pub spins: u32,
     /// What was done since all threads last waited: calls and looks at the clock, and how long they took.
     pub worked: u32,
     pub busy: u64,
@@ -172,6 +174,7 @@ impl Kernel {
             sent: None,
             // Who is next is asked at once, and from then on.
             alarm: 0,
+            spins: 0,
             worked: 0,
             busy: 0,
             current: FIRST,

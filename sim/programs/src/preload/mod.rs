@@ -117,6 +117,9 @@ fn stack(context: &mut Context) {
         );
         return;
     }
+    if turn.ends_spin() {
+        return;
+    }
     context.as_caller();
     let (thread, stack) = standing();
     turn.tell(&protocol::Output::Stack { thread, stack });

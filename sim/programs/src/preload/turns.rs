@@ -27,6 +27,9 @@ const WAKES: u64 = 1;
 const PLACE: u64 = 2;
 const CHANCE: u64 = 3;
 
+/// So often a program is helped out of a spin: each takes seconds to notice.
+const SPINS_MAX: u32 = 8;
+
 /// Printing without end must not fill the memory: what waits to be told goes out at this length.
 const OUT_BYTES: usize = 1 << 20;
 
@@ -243,6 +246,23 @@ impl Turn {
         if self.drawn(chance, self.current, now) % 1000 < switches {
             self.give_turn();
         }
+    }
+
+    /// This thread has made no call for long. Where threads lose their turn by chance, it may spin until one of those has done its next
+    /// step, as Java's conditions do: then the others go on first. Whether they did.
+    ///
+    /// Nowhere else: where a long computation is interrupted depends on the machine, and the other seeds are to call it hung.
+    pub fn ends_spin(mut self) -> bool {
+        let mut threads = self.threads.iter();
+        let is_in_the_way = threads.any(|(id, thread)| *id != self.current && self.ready(thread));
+        if !is_in_the_way || self.setup.switches == 0 || self.spins == SPINS_MAX {
+            return false;
+        }
+        self.spins += 1;
+        // Whoever watches begins anew.
+        self.report(0, 0);
+        let _ = self.sleep(self.now + SLICE, 0);
+        true
     }
 
     /// Tells the world what was done, and goes on when it says so.

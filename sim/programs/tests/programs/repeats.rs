@@ -2,7 +2,7 @@
 
 use crate::world::compiled;
 use std::collections::BTreeSet;
-use zabsim_programs::{Launch, Program, Step};
+use zabsim_programs::{End, Launch, Program, Step};
 
 fn run(program: &str, seed: u64, switches: u32) -> Step {
     let launch = Launch {
@@ -44,4 +44,12 @@ fn a_race_is_found_where_threads_lose_their_turn_often() {
     };
     assert_eq!(lost(0), 0);
     assert!(lost(200) > 5);
+}
+
+#[test]
+fn who_spins_for_a_thread_that_lost_its_turn_does_not_hang() {
+    let program = compiled("spinlock");
+    let step = run(&program, 1, 1000);
+    assert_eq!(step.end, Some(End::Exited(0)));
+    assert_eq!(step, run(&program, 1, 1000));
 }
