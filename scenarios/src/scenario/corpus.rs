@@ -163,6 +163,10 @@ impl Entry {
         {
             // Editors add and take away blanks and line ends.
             text = scenario.to_toml();
+            if name_of(&text) != name {
+                // As the first release wrote it.
+                text = text.replacen("\n[environment]\n", "\n[climate]\n", 1);
+            }
         }
         if name_of(&text) != name {
             return Err(format!(

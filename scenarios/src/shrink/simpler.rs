@@ -5,7 +5,10 @@
 use crate::scenario::edit::visit::{each_client_list, each_target, ends};
 use crate::scenario::format::Scenario;
 use crate::workload::Workload;
-use zabsim::plan::{Action, Climate, Ensemble, Plan, Target, Trigger, Unsynced};
+use zabsim::plan::action_table::Presence;
+use zabsim::plan::fields::Field;
+use zabsim::plan::settings::{ENVIRONMENT, SETTINGS};
+use zabsim::plan::{Action, Ensemble, Environment, Plan, Target, Trigger, Unsynced};
 use zabsim_types::{CreateMode, Op, ServerId, SyncMode, Time};
 
 /// More of a big ensemble's servers are not tried for one target.
@@ -22,7 +25,7 @@ pub(super) fn simpler(scenario: &Scenario) -> Vec<Change> {
         for target in targets(scenario, index) {
             all.add(move |out| replace_target(out, index, &target));
         }
-        fault(index, &mut all);
+        fault(scenario, index, &mut all);
         groups(scenario, index, &mut all);
         clients(scenario, index, &mut all);
         programs(scenario, index, &mut all);
@@ -46,7 +49,7 @@ impl Changes {
     }
 }
 
-/// The ensemble and its climate as they are where a file says nothing; clocks that agree.
+/// The ensemble and its environment as they are where a file says nothing; clocks that agree.
 fn settings(all: &mut Changes) {
     all.add(move |out| {
         let plain = Ensemble::of(out.plan.ensemble.voters);
@@ -58,14 +61,12 @@ fn settings(all: &mut Changes) {
         };
     });
     all.add(move |out| {
-        out.plan.climate = Climate {
+        out.plan.climate = Environment {
             clock_offset_us_max: 0,
             clock_drift_ppm_max: 0,
-            ..Climate::default()
+            ..Environment::default()
         };
     });
-    all.add(move |out| out.plan.session_timeout_ms = Plan::of(1, 0).session_timeout_ms);
-    all.add(move |out| out.plan.leave_broken = false);
     all.add(move |out| {
         out.plan.ensemble.read_only_mode = false;
         out.plan.read_only_clients.clear();
@@ -75,64 +76,18 @@ fn settings(all: &mut Changes) {
         out.plan.climate.clock_offset_us_max = 0;
         out.plan.climate.clock_drift_ppm_max = 0;
     });
-    let plain = |out: &mut Scenario, set: fn(&mut Ensemble, &Ensemble)| {
-        let plain = Ensemble::of(out.plan.ensemble.voters);
-        set(&mut out.plan.ensemble, &plain);
-    };
     all.add(move |out| {
-        plain(out, |e, plain| {
-            (e.groups, e.weights) = (plain.groups.clone(), plain.weights.clone());
-        });
+        out.plan.ensemble.groups.clear();
+        out.plan.ensemble.weights.clear();
     });
-    all.add(move |out| plain(out, |e, plain| e.tick_ms = plain.tick_ms));
-    all.add(move |out| {
-        plain(out, |e, plain| {
-            e.sweep_interval_ms = plain.sweep_interval_ms
-        });
-    });
-    all.add(move |out| {
-        plain(out, |e, plain| {
-            e.rules.first_sequence = plain.rules.first_sequence;
-        });
-    });
-    all.add(move |out| {
-        plain(out, |e, plain| {
-            let first_sequence = e.rules.first_sequence;
-            e.rules = plain.rules.clone();
-            e.rules.first_sequence = first_sequence;
-        });
-    });
-    all.add(move |out| {
-        plain(out, |e, plain| {
-            (e.local_sessions, e.upgrade_local_sessions) =
-                (plain.local_sessions, plain.upgrade_local_sessions);
-        });
-    });
-    for range in 0..Climate::default().ranges_mut().len() {
+    // Clocks that agree are simpler than those of the default.
+    let settings = SETTINGS.iter().chain(ENVIRONMENT);
+    for setting in settings.filter(|setting| !setting.key.starts_with("clock_")) {
         all.add(move |out| {
-            *out.plan.climate.ranges_mut()[range] = *Climate::default().ranges_mut()[range];
+            let mut plain = Plan::of(out.plan.ensemble.voters, out.plan.clients);
+            (setting.of)(&mut out.plan).assign(&(setting.of)(&mut plain));
         });
     }
-    all.add(move |out| {
-        plain(out, |e, plain| {
-            (e.init_limit, e.sync_limit) = (plain.init_limit, plain.sync_limit);
-        });
-    });
-    all.add(move |out| plain(out, |e, plain| e.snap_count = plain.snap_count));
-    all.add(move |out| {
-        plain(out, |e, plain| e.commit_log_count = plain.commit_log_count);
-    });
-    all.add(move |out| {
-        plain(out, |e, plain| {
-            e.disk_diff_bytes_max = plain.disk_diff_bytes_max;
-        });
-    });
-    all.add(move |out| plain(out, |e, plain| e.counter_max = plain.counter_max));
-    all.add(move |out| {
-        plain(out, |e, plain| {
-            e.snapshot_chunk_nodes = plain.snapshot_chunk_nodes;
-        });
-    });
 }
 
 /// How far a target is from a server's name: what depends on the moment, on a draw, and on more than one.
@@ -188,10 +143,7 @@ fn replace_target(scenario: &mut Scenario, fault: usize, (which, instead): &(usi
 }
 
 /// A simpler trigger and a simpler action.
-fn fault(index: usize, all: &mut Changes) {
-    let action = move |out: &mut Scenario, change: &dyn Fn(&mut Action)| {
-        change(&mut out.plan.faults[index].action);
-    };
+fn fault(scenario: &Scenario, index: usize, all: &mut Changes) {
     all.add(move |out| {
         if let Trigger::On { not_before, .. } = &mut out.plan.faults[index].trigger {
             *not_before = Time(0);
@@ -217,56 +169,24 @@ fn fault(index: usize, all: &mut Changes) {
             }
         });
     }
-    all.add(move |out| {
-        action(out, &|action| match action {
-            Action::Crash {
-                after_effects: n, ..
-            } => *n = 0,
-            Action::Reset { half_open, .. } => *half_open = false,
-            Action::ElectionLoss {
-                repeated_per_mille, ..
-            } => *repeated_per_mille = 0,
-            Action::BitRot { file, .. } => *file = None,
-            Action::Restart { .. }
-            | Action::Pause { .. }
-            | Action::RollingRestart { .. }
-            | Action::Partition { .. }
-            | Action::OneWay { .. }
-            | Action::Flap { .. }
-            | Action::Delay { .. }
-            | Action::Stall { .. }
-            | Action::Bandwidth { .. }
-            | Action::SlowDisk { .. }
-            | Action::FsyncError { .. }
-            | Action::DiskErrorOnce { .. }
-            | Action::NewAddress { .. }
-            | Action::DiskFull { .. }
-            | Action::Wipe { .. }
-            | Action::BadRead { .. }
-            | Action::ClockJump { .. }
-            | Action::ClockDrift { .. }
-            | Action::SlowStage { .. }
-            | Action::ClientCrash { .. }
-            | Action::ClientPause { .. }
-            | Action::ClientMove { .. }
-            | Action::ClientCut { .. }
-            | Action::ClientDelay { .. }
-            | Action::ClientStall { .. }
-            | Action::ClientDuplicate { .. }
-            | Action::Program { .. }
-            | Action::Mark
-            | Action::Heal => {}
-        });
-    });
-    all.add(move |out| {
-        action(out, &|action| {
-            if let Action::Crash { unsynced, .. } = action
-                && matches!(unsynced, Unsynced::Drawn | Unsynced::Torn)
-            {
-                *unsynced = Unsynced::Lost;
-            }
-        });
-    });
+    for field in 0..scenario.plan.faults[index].action.clone().fields().len() {
+        all.add(move |out| simpler_field(&mut out.plan.faults[index].action, field));
+    }
+}
+
+/// An option of an action at its default. Servers are made simpler by their rank instead.
+fn simpler_field(action: &mut Action, place: usize) {
+    let mut blank = action.blank();
+    let default = blank.fields().swap_remove(place);
+    match action.fields().swap_remove(place).field {
+        // Losing all is simpler than the default, which draws.
+        Field::Unsynced(fate @ (Unsynced::Drawn | Unsynced::Torn)) => *fate = Unsynced::Lost,
+        Field::Unsynced(_) | Field::OtherEnd(_) | Field::MaybeServers(_) => {}
+        mut field if default.presence != Presence::Required => {
+            field.assign(&default.field);
+        }
+        _ => {}
+    }
 }
 
 /// A partition of fewer groups, and of smaller ones.

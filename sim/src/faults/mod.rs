@@ -30,7 +30,8 @@ pub(crate) use target::View;
 pub(crate) use validate::validate_command;
 pub use validate::{Invalid, Part, PlanEntry, SERVERS_MAX, validate, validate_entries};
 
-use crate::plan::{Action, EventPattern, Fault, Plan, Target, Trigger};
+use crate::plan::fields::{Field, Unnamed};
+use crate::plan::{EventPattern, Fault, Plan, Target, Trigger};
 use pattern::{CLASSES, class_of, names_match};
 use target::Resolver;
 use zabsim_types::{ServerId, Time};
@@ -253,31 +254,17 @@ impl Nemesis {
         let Entry {
             fault, resolver, ..
         } = &mut self.faults[index];
-        match &fault.action {
-            Action::ClientCrash { clients }
-            | Action::ClientPause { clients }
-            | Action::ClientDuplicate { clients }
-                if clients.is_empty() && all > 0 =>
-            {
-                vec![1 + resolver.below(u64::from(all)) as u32]
+        for keyed in fault.action.fields() {
+            match keyed.field {
+                Field::Clients(named, _) if !named.is_empty() => return named.clone(),
+                Field::Clients(_, Unnamed::One) if all > 0 => {
+                    return vec![1 + resolver.below(u64::from(all)) as u32];
+                }
+                Field::Clients(..) => return (1..=all).collect(),
+                _ => {}
             }
-            Action::ClientMove { clients, .. }
-            | Action::ClientCut { clients }
-            | Action::ClientDelay { clients, .. }
-            | Action::ClientStall { clients }
-                if clients.is_empty() =>
-            {
-                (1..=all).collect()
-            }
-            Action::ClientCrash { clients }
-            | Action::ClientPause { clients }
-            | Action::ClientDuplicate { clients }
-            | Action::ClientMove { clients, .. }
-            | Action::ClientCut { clients }
-            | Action::ClientDelay { clients, .. }
-            | Action::ClientStall { clients } => clients.clone(),
-            _ => Vec::new(),
         }
+        Vec::new()
     }
 
     /// A fault found nobody when it was asked for, and is not tried again.

@@ -2,9 +2,9 @@
 //! sends, a group of nobody. Each message names the fault, what was found and what was allowed.
 
 use super::pattern::{DISK_OPS, FILES, MESSAGES, NOTES};
-use crate::plan::{
-    Action, Ensemble, Environment, EventPattern, Fault, Plan, ProgramFault, Target, Trigger,
-};
+use crate::plan::fields::Field;
+use crate::plan::settings::{ENVIRONMENT, SETTINGS};
+use crate::plan::{Action, Ensemble, Environment, EventPattern, Fault, Plan, Target, Trigger};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::ServerId;
 
@@ -19,7 +19,7 @@ type Checked = Result<(), String>;
 /// What cannot be meant, and where in the plan it stands.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Invalid {
-    /// Which entry of the plan's lists; `None`: nothing of them is to blame, but the ensemble or the climate.
+    /// Which entry of the plan's lists; `None`: nothing of them is to blame, but the ensemble or the environment.
     pub entry: Option<PlanEntry>,
     /// What was found and what was allowed; it names the fault or the operation too.
     pub message: String,
@@ -66,7 +66,8 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
         message,
     };
     ensemble(&plan.ensemble).map_err(whole)?;
-    climate(&plan.climate).map_err(whole)?;
+    settings(plan).map_err(whole)?;
+    environment(&plan.climate).map_err(whole)?;
     // No server grants less, and a client that counts on less gives up each connection before it is answered.
     let least_ms = 2 * plan.ensemble.tick_ms;
     if plan.clients > 0 && plan.session_timeout_ms < least_ms {
@@ -161,18 +162,6 @@ fn ensemble(ensemble: &Ensemble) -> Checked {
     require(servers <= SERVERS_MAX, || {
         format!("{servers} servers; at most {SERVERS_MAX} are allowed")
     })?;
-    for (what, number) in [
-        ("the tick", ensemble.tick_ms),
-        ("initLimit", ensemble.init_limit),
-        ("syncLimit", ensemble.sync_limit),
-        ("snap_count", ensemble.snap_count),
-        ("commit_log_count", ensemble.commit_log_count),
-        ("counter_max", ensemble.counter_max),
-        ("snapshot_chunk_nodes", ensemble.snapshot_chunk_nodes),
-        ("sweep_interval", ensemble.sweep_interval_ms),
-    ] {
-        require(number > 0, || format!("{what} is zero"))?;
-    }
     let is_foreign = ensemble.foreign.is_some();
     require(!is_foreign || ensemble.joiners == 0, || {
         "servers that are programs of their own are members from the beginning: there can be no joiners".into()
@@ -250,21 +239,36 @@ fn groups(ensemble: &Ensemble) -> Checked {
     }
 }
 
-fn climate(climate: &Environment) -> Checked {
-    range("links between servers", climate.link_us)?;
-    range("links of clients", climate.client_link_us)?;
-    range("fsync", climate.fsync_us)?;
-    range("reading a file", climate.read_us)?;
-    range("stages", climate.stage_us)?;
-    range("restart", climate.restart_us)?;
-    require(climate.client_link_us.0 >= 1_000, || {
-        let least = climate.client_link_us.0;
+/// A scenario file has narrower bounds, which its reader sees to. Here only what no run could work with is refused.
+fn settings(plan: &Plan) -> Checked {
+    let mut plain = Plan::of(plan.ensemble.voters, plan.clients);
+    let mut given = Plan {
+        ensemble: plan.ensemble.clone(),
+        climate: plan.climate.clone(),
+        ..plain.clone()
+    };
+    for setting in SETTINGS.iter().chain(ENVIRONMENT) {
+        let key = setting.key;
+        let is_zero = match ((setting.of)(&mut given), (setting.of)(&mut plain)) {
+            (Field::Range(ends), _) => range(&format!("`{key}`"), *ends).map(|()| false)?,
+            (Field::Millis(ms), Field::Millis(default)) => *ms == 0 && *default > 0,
+            (Field::Number(number, bounds), _) => number.get() == 0 && *bounds.start() > 0,
+            _ => false,
+        };
+        require(!is_zero, || format!("`{key}` is zero"))?;
+    }
+    Ok(())
+}
+
+fn environment(environment: &Environment) -> Checked {
+    require(environment.client_link_us.0 >= 1_000, || {
+        let least = environment.client_link_us.0;
         format!("links of clients take {least} µs at least; not less than 1,000 µs are allowed")
     })?;
-    require(climate.clock_drift_ppm_max <= 500_000, || {
+    require(environment.clock_drift_ppm_max <= 500_000, || {
         format!(
             "clocks drift by {} ppm; at most 500,000",
-            climate.clock_drift_ppm_max
+            environment.clock_drift_ppm_max
         )
     })
 }
@@ -354,7 +358,7 @@ impl Known<'_> {
         match fault.lasts_us {
             None => Ok(()),
             Some(0) => Err("it lasts no time".into()),
-            Some(_) => require(lasts(&fault.action), || {
+            Some(_) => require(fault.action.lasts(), || {
                 format!(
                     "`{}` does not last: it has no end to set",
                     fault.action.kind()
@@ -488,121 +492,42 @@ impl Known<'_> {
     }
 
     fn action(&self, action: &Action, context: Context) -> Checked {
-        let on = |target: &Target| self.target(target, context);
-        let link = |between: &Target, and: &Target| {
-            on(between)?;
-            let rest = true;
-            self.target(and, Context { rest, ..context })
-        };
-        match action {
-            Action::Crash { target, .. }
-            | Action::Restart { target }
-            | Action::Pause { target }
-            | Action::FsyncError { target }
-            | Action::DiskErrorOnce { target }
-            | Action::NewAddress { target }
-            | Action::DiskFull { target }
-            | Action::Wipe { target }
-            | Action::BadRead { target } => on(target),
-            Action::RollingRestart { gap_us } => require(*gap_us > 0, || {
-                "a rolling restart needs a gap above zero".into()
-            }),
-            Action::Partition { groups } => self.partition(groups, context),
-            Action::OneWay { from, to } => link(from, to),
-            Action::Reset { between, and, .. } | Action::Stall { between, and } => {
-                link(between, and)
+        let name = action.key();
+        for keyed in action.clone().fields() {
+            let key = keyed.key;
+            match keyed.field {
+                Field::Servers(target) | Field::MaybeServers(Some(target)) => {
+                    self.target(target, context)?;
+                }
+                Field::OtherEnd(target) => {
+                    let rest = true;
+                    self.target(target, Context { rest, ..context })?;
+                }
+                Field::Groups(groups) => self.partition(groups, context)?,
+                Field::Clients(clients, _) => self.clients(clients)?,
+                Field::Micros(0) | Field::Millis(0) => {
+                    return Err(format!("`{key}` is zero; expected a time such as \"1s\""));
+                }
+                Field::Range(ends) => range(name, *ends)?,
+                Field::Number(number, bounds) => require(bounds.contains(&number.get()), || {
+                    let (found, least, most) = (number.get(), bounds.start(), bounds.end());
+                    format!("`{key}` is {found}; allowed: {least} to {most}")
+                })?,
+                Field::Word(word, allowed) => one_of(key, word, allowed)?,
+                Field::File(Some(prefix)) => file_prefix(prefix)?,
+                Field::MaybeServers(None)
+                | Field::Programs(_)
+                | Field::Micros(_)
+                | Field::Millis(_)
+                | Field::Flag(_)
+                | Field::Unsynced(_)
+                | Field::File(None)
+                | Field::Text(_) => {}
             }
-            Action::Flap {
-                between,
-                and,
-                down_us,
-                up_us,
-            } => {
-                link(between, and)?;
-                require(*down_us > 0 && *up_us > 0, || {
-                    format!(
-                        "a link that is down for {down_us} µs and up for {up_us} µs does not flap"
-                    )
-                })
-            }
-            Action::Delay {
-                between,
-                and,
-                extra_us,
-            } => {
-                link(between, and)?;
-                range("delay", *extra_us)
-            }
-            Action::Bandwidth {
-                between,
-                and,
-                bytes_per_s,
-            } => {
-                link(between, and)?;
-                require(*bytes_per_s > 0, || {
-                    "a bandwidth of zero: `stall` holds everything back".into()
-                })
-            }
-            Action::ElectionLoss {
-                lost_per_mille,
-                repeated_per_mille,
-            } => {
-                let most = *lost_per_mille.max(repeated_per_mille);
-                require(most <= 1_000, || format!("{most} of 1,000 messages"))
-            }
-            Action::SlowDisk { target, extra_us } => {
-                on(target)?;
-                range("slow disk", *extra_us)
-            }
-            Action::BitRot { target, file } => {
-                on(target)?;
-                file.as_deref().map_or(Ok(()), file_prefix)
-            }
-            Action::ClockJump { target, by_us } => {
-                on(target)?;
-                require(*by_us > 0, || "a clock that jumps by nothing".into())
-            }
-            Action::ClockDrift { target, ppm } => {
-                on(target)?;
-                require(*ppm != 0 && ppm.abs() <= 500_000, || {
-                    format!("a drift of {ppm} ppm; allowed: 1 to 500,000 either way")
-                })
-            }
-            Action::SlowStage {
-                target,
-                stage,
-                extra_us,
-            } => {
-                on(target)?;
-                one_of("stage", stage, &["prepare", "apply", "snapshot"])?;
-                range("slow stage", *extra_us)
-            }
-            Action::ClientMove { clients, to } => {
-                self.clients(clients)?;
-                to.as_ref().map_or(Ok(()), on)
-            }
-            Action::ClientDelay { clients, extra_us } => {
-                self.clients(clients)?;
-                range("delay", *extra_us)
-            }
-            Action::ClientCrash { clients }
-            | Action::ClientPause { clients }
-            | Action::ClientCut { clients }
-            | Action::ClientStall { clients }
-            | Action::ClientDuplicate { clients } => self.clients(clients),
-            Action::Program { fault, .. } => match fault {
-                ProgramFault::Delay { extra_us } => range("delay", *extra_us),
-                ProgramFault::ClockJump { by_us: 0 } => Err("a clock that jumps by nothing".into()),
-                ProgramFault::ClockJump { .. }
-                | ProgramFault::Crash
-                | ProgramFault::Pause
-                | ProgramFault::Reset
-                | ProgramFault::Cut
-                | ProgramFault::Stall
-                | ProgramFault::Expire => Ok(()),
-            },
-            Action::Mark | Action::Heal => Ok(()),
         }
+        require(!matches!(action, Action::ClockDrift { ppm: 0, .. }), || {
+            "a drift of 0 ppm; allowed: 1 to 500,000 either way".into()
+        })
     }
 
     fn partition(&self, groups: &[Vec<Target>], context: Context) -> Checked {
@@ -670,27 +595,4 @@ fn note_or_mark(name: &str) -> Checked {
             NOTES.join(", ")
         )
     })
-}
-
-/// Whether `Fault::lasts_us` means anything to an action.
-fn lasts(action: &Action) -> bool {
-    !matches!(
-        action,
-        Action::Restart { .. }
-            | Action::RollingRestart { .. }
-            | Action::Reset { .. }
-            | Action::FsyncError { .. }
-            | Action::DiskErrorOnce { .. }
-            | Action::BitRot { .. }
-            | Action::BadRead { .. }
-            | Action::ClockJump { .. }
-            | Action::ClientMove { .. }
-            | Action::ClientDuplicate { .. }
-            | Action::Program {
-                fault: ProgramFault::Reset | ProgramFault::Expire,
-                ..
-            }
-            | Action::Mark
-            | Action::Heal
-    )
 }

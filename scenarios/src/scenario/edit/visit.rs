@@ -2,7 +2,9 @@
 
 use crate::scenario::format::Scenario;
 use crate::workload::Workload;
-use zabsim::plan::{Action, EventPattern, Fault, Plan, ProgramFault, Target, Trigger};
+use zabsim::plan::fields::Field;
+use zabsim::plan::settings::{ENVIRONMENT, SETTINGS};
+use zabsim::plan::{Action, EventPattern, Fault, Plan, Target, Trigger};
 use zabsim_types::{CreateMode, Op};
 
 /// Every target that a fault names, whole lists before their members.
@@ -13,53 +15,20 @@ pub(crate) fn each_target(fault: &mut Fault, visit: &mut dyn FnMut(&mut Target))
             visit_target(target, visit);
         }
     }
-    match &mut fault.action {
-        Action::Crash { target, .. }
-        | Action::Restart { target }
-        | Action::Pause { target }
-        | Action::SlowDisk { target, .. }
-        | Action::FsyncError { target }
-        | Action::DiskErrorOnce { target }
-        | Action::NewAddress { target }
-        | Action::DiskFull { target }
-        | Action::Wipe { target }
-        | Action::BitRot { target, .. }
-        | Action::BadRead { target }
-        | Action::ClockJump { target, .. }
-        | Action::ClockDrift { target, .. }
-        | Action::SlowStage { target, .. }
-        | Action::ClientMove {
-            to: Some(target), ..
-        } => visit_target(target, visit),
-        Action::Partition { groups } => {
-            for target in groups.iter_mut().flatten() {
+    for keyed in fault.action.fields() {
+        match keyed.field {
+            Field::Servers(target)
+            | Field::OtherEnd(target)
+            | Field::MaybeServers(Some(target)) => {
                 visit_target(target, visit);
             }
+            Field::Groups(groups) => {
+                for target in groups.iter_mut().flatten() {
+                    visit_target(target, visit);
+                }
+            }
+            _ => {}
         }
-        Action::OneWay {
-            from: between,
-            to: and,
-        }
-        | Action::Flap { between, and, .. }
-        | Action::Reset { between, and, .. }
-        | Action::Delay { between, and, .. }
-        | Action::Stall { between, and }
-        | Action::Bandwidth { between, and, .. } => {
-            visit_target(between, visit);
-            visit_target(and, visit);
-        }
-        Action::ClientMove { to: None, .. }
-        | Action::RollingRestart { .. }
-        | Action::ElectionLoss { .. }
-        | Action::ClientCrash { .. }
-        | Action::ClientPause { .. }
-        | Action::ClientCut { .. }
-        | Action::ClientDelay { .. }
-        | Action::ClientStall { .. }
-        | Action::ClientDuplicate { .. }
-        | Action::Program { .. }
-        | Action::Mark
-        | Action::Heal => {}
     }
 }
 
@@ -87,40 +56,10 @@ pub(crate) fn ends(
 
 /// The list of clients that an action names, if it names any.
 pub(crate) fn each_client_list(action: &mut Action, visit: &mut dyn FnMut(&mut Vec<u32>)) {
-    match action {
-        Action::ClientCrash { clients }
-        | Action::ClientPause { clients }
-        | Action::ClientMove { clients, .. }
-        | Action::ClientCut { clients }
-        | Action::ClientDelay { clients, .. }
-        | Action::ClientStall { clients }
-        | Action::ClientDuplicate { clients } => visit(clients),
-        Action::Crash { .. }
-        | Action::Restart { .. }
-        | Action::Pause { .. }
-        | Action::RollingRestart { .. }
-        | Action::Partition { .. }
-        | Action::OneWay { .. }
-        | Action::Flap { .. }
-        | Action::Reset { .. }
-        | Action::Delay { .. }
-        | Action::Stall { .. }
-        | Action::Bandwidth { .. }
-        | Action::ElectionLoss { .. }
-        | Action::SlowDisk { .. }
-        | Action::FsyncError { .. }
-        | Action::DiskErrorOnce { .. }
-        | Action::NewAddress { .. }
-        | Action::DiskFull { .. }
-        | Action::Wipe { .. }
-        | Action::BitRot { .. }
-        | Action::BadRead { .. }
-        | Action::ClockJump { .. }
-        | Action::ClockDrift { .. }
-        | Action::SlowStage { .. }
-        | Action::Program { .. }
-        | Action::Mark
-        | Action::Heal => {}
+    for keyed in action.fields() {
+        if let Field::Clients(clients, _) = keyed.field {
+            visit(clients);
+        }
     }
 }
 
@@ -145,29 +84,13 @@ pub(crate) fn each_time(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut u64)
 /// what they are when nothing is said, or to less. The tick is none of them: what is promised within so many ticks would be
 /// another promise, which nobody keeps in a millisecond.
 fn each_setting(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u64])) {
-    let plain = Plan::of(scenario.plan.ensemble.voters, scenario.plan.clients);
-    let plan = &mut scenario.plan;
-    for (ms, default_ms) in [
-        (&mut plan.session_timeout_ms, plain.session_timeout_ms),
-        (
-            &mut plan.ensemble.sweep_interval_ms,
-            plain.ensemble.sweep_interval_ms,
-        ),
-    ] {
-        if *ms != default_ms {
-            let mut us = u64::from(*ms) * 1_000;
-            visit(&mut [&mut us]);
-            *ms = (us / 1_000) as u32;
+    let mut plain = Plan::of(scenario.plan.ensemble.voters, scenario.plan.clients);
+    let settings = SETTINGS.iter().chain(ENVIRONMENT);
+    for setting in settings.filter(|setting| setting.key != "tick") {
+        let field = (setting.of)(&mut scenario.plan);
+        if (setting.of)(&mut plain).assign(&field) {
+            visit_duration(field, visit);
         }
-    }
-    let (climate, mut default) = (&mut plan.climate, plain.climate);
-    for (range, default) in climate.ranges_mut().into_iter().zip(default.ranges_mut()) {
-        if *range != *default {
-            visit(&mut [&mut range.0, &mut range.1]);
-        }
-    }
-    if climate.clock_offset_us_max != default.clock_offset_us_max {
-        visit(&mut [&mut climate.clock_offset_us_max]);
     }
     for workload in &mut scenario.workloads {
         let plain = Workload::of(workload.kind);
@@ -212,64 +135,29 @@ pub(crate) fn each_duration(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut 
         if let Some(lasts_us) = &mut fault.lasts_us {
             visit(&mut [lasts_us]);
         }
-        match &mut fault.action {
-            Action::RollingRestart { gap_us } => visit(&mut [gap_us]),
-            Action::Flap { down_us, up_us, .. } => {
-                visit(&mut [down_us]);
-                visit(&mut [up_us]);
-            }
-            Action::Delay { extra_us, .. }
-            | Action::ClientDelay { extra_us, .. }
-            | Action::SlowDisk { extra_us, .. }
-            | Action::SlowStage { extra_us, .. } => {
-                visit(&mut [&mut extra_us.0, &mut extra_us.1]);
-            }
-            Action::ClockJump { by_us, .. } => visit(&mut [by_us]),
-            Action::Program { fault, .. } => match fault {
-                ProgramFault::Delay { extra_us } => {
-                    visit(&mut [&mut extra_us.0, &mut extra_us.1]);
-                }
-                ProgramFault::ClockJump { by_us } => visit(&mut [by_us]),
-                ProgramFault::Crash
-                | ProgramFault::Pause
-                | ProgramFault::Reset
-                | ProgramFault::Cut
-                | ProgramFault::Stall
-                | ProgramFault::Expire => {}
-            },
-            Action::Crash { .. }
-            | Action::Restart { .. }
-            | Action::Pause { .. }
-            | Action::Partition { .. }
-            | Action::OneWay { .. }
-            | Action::Reset { .. }
-            | Action::Stall { .. }
-            | Action::Bandwidth { .. }
-            | Action::ElectionLoss { .. }
-            | Action::FsyncError { .. }
-            | Action::DiskErrorOnce { .. }
-            | Action::NewAddress { .. }
-            | Action::DiskFull { .. }
-            | Action::Wipe { .. }
-            | Action::BitRot { .. }
-            | Action::BadRead { .. }
-            | Action::ClockDrift { .. }
-            | Action::ClientCrash { .. }
-            | Action::ClientPause { .. }
-            | Action::ClientMove { .. }
-            | Action::ClientCut { .. }
-            | Action::ClientStall { .. }
-            | Action::ClientDuplicate { .. }
-            | Action::Mark
-            | Action::Heal => {}
+        for keyed in fault.action.fields() {
+            visit_duration(keyed.field, visit);
         }
+    }
+}
+
+fn visit_duration(field: Field<'_>, visit: &mut dyn FnMut(&mut [&mut u64])) {
+    match field {
+        Field::Micros(us) => visit(&mut [us]),
+        Field::Millis(ms) => {
+            let mut us = u64::from(*ms) * 1_000;
+            visit(&mut [&mut us]);
+            *ms = (us / 1_000) as u32;
+        }
+        Field::Range((least, most)) => visit(&mut [least, most]),
+        _ => {}
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::format::spelling::EVERY_KEY;
+    use crate::scenario::format::spelling::FAULTS;
     use std::collections::BTreeSet;
     use zabsim_types::Time;
 
@@ -281,11 +169,20 @@ mod tests {
         names.map(ToString::to_string).collect()
     }
 
-    /// `format.toml` has each fault. A field that is a target, a list of clients or a time must be offered to the shrinker; by its
+    /// By the example of each kind. A field that is a target, a list of clients or a time must be offered to the shrinker; by its
     /// name the test knows which is one, independently of the code above.
     #[test]
     fn every_target_client_list_and_time_of_a_fault_is_visited() {
-        let every = Scenario::parse("format.toml", EVERY_KEY).expect("it is tested to be right");
+        let mut text =
+            "name = \"all\"\nclients = 3\n[[program]]\nname = \"worker\"\nrun = [\"a\"]\n"
+                .to_string();
+        for (_, lines) in FAULTS.iter().filter(|(_, lines)| lines.starts_with("do")) {
+            text += &format!(
+                "[[fault]]\nat = \"1s\"\n{}\n",
+                lines.replace("\"any\"", "[1]")
+            );
+        }
+        let every = Scenario::parse("all.toml", &text).expect("they are tested to be right");
         let durations = |fault: Option<&Fault>| {
             let mut scenario = every.clone();
             scenario.plan.faults = fault.into_iter().cloned().collect();

@@ -10,6 +10,9 @@ mod action;
 mod belief;
 mod command;
 mod expect;
+mod field;
+#[cfg(test)]
+mod listing;
 mod op;
 mod outcome;
 mod places;
@@ -40,8 +43,9 @@ use reader::{Source, Table};
 use std::collections::BTreeMap;
 use toml::de::DeTable;
 use zab::{Bug, Planted};
-use zabsim::plan::{Climate, Ensemble, Fault, Plan, ScriptedOp, Trigger};
-use zabsim::{ProgramSpec, Rules, parse_seed};
+use zabsim::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
+use zabsim::plan::{Ensemble, Fault, Plan, ScriptedOp, Trigger};
+use zabsim::{ProgramSpec, parse_seed};
 pub(crate) use zabsim_types::text::duration as duration_text;
 use zabsim_types::text::quoted;
 use zabsim_types::{ServerId, SyncMode};
@@ -68,7 +72,7 @@ pub struct Scenario {
     pub programs: Vec<ProgramSpec>,
     /// The profile that random faults are drawn from; `None`: only the scripted ones.
     pub random: Option<String>,
-    /// Whether everything else but what is expected is drawn from the seed too: ensemble, climate, clients, workloads.
+    /// Whether everything else but what is expected is drawn from the seed too: ensemble, environment, clients, workloads.
     pub whole: bool,
     /// What is expected.
     pub expect: Expect,
@@ -162,38 +166,16 @@ fn listed<'a>(top: &Table<'a>, key: &'static str) -> Result<Vec<reader::Value<'a
     top.get(key).map_or(Ok(Vec::new()), |list| list.list())
 }
 
-/// The keys of a scenario that are drawn where its whole is.
+/// The keys of a scenario that are drawn where its whole is, beside its settings.
 const DRAWN: &[&str] = &[
     "servers",
     "observers",
     "clients",
     "duration",
-    "session_timeout",
-    "leave_broken",
-    "tick",
-    "init_limit",
-    "sync_limit",
-    "snap_count",
-    "commit_log_count",
-    "disk_diff_bytes_max",
-    "counter_max",
-    "snapshot_chunk_nodes",
-    "sweep_interval",
-    "extended_types",
-    "enforce_quota",
-    "first_sequence",
-    "frame_bytes_max",
-    "connections_max",
-    "outstanding_max",
-    "unused_container",
-    "super_digest",
-    "local_sessions",
-    "upgrade_local_sessions",
-    "read_only_mode",
     "read_only_clients",
     "groups",
     "weights",
-    "climate",
+    "environment",
     "workload",
     "hold",
     "fault",
@@ -205,39 +187,36 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
     let mut expect = Expect::default();
     let (ops, beliefs) = read_ops(top, &mut expect)?;
     let plain = Plan::of(3, 3);
-    let plan = Plan {
+    let mut plan = Plan {
         name: match name.str()? {
             "" => return Err(name.error("`name` is empty")),
             name => name.into(),
         },
         about: top.get("about").map_or(Ok(""), |v| v.str())?.into(),
         ensemble: read_ensemble(top)?,
-        climate: top
-            .get("climate")
-            .map_or(Ok(plain.climate), |v| read_climate(v.table("[climate]")?))?,
         clients: match top.get("clients") {
             Some(clients) => clients.int(0, CLIENTS_MAX)?,
             // Programs are clients enough, unless the file has something for others to do.
             None if has_only_programs(top) => 0,
             None => plain.clients,
         },
-        session_timeout_ms: top
-            .get("session_timeout")
-            .map_or(Ok(plain.session_timeout_ms), |v| v.duration_ms())?,
         safety_us: top
             .get("duration")
             .map_or(Ok(plain.safety_us), |v| v.duration_us())?,
         faults: read_faults(top, &mut expect)?,
         ops,
-        data_loss_allowed: false,
-        leave_broken: top.get("leave_broken").map_or(Ok(false), |v| v.bool())?,
         read_only_clients: top
             .get("read_only_clients")
             .map_or(Ok(Vec::new()), |v| read_clients(&v))?,
         bugs: top
             .get("bugs")
             .map_or(Ok(Planted::NONE), |v| read_bugs(&v))?,
+        ..plain
     };
+    read_settings(top, SETTINGS, &mut plan)?;
+    if let Some(value) = top.get("environment") {
+        read_environment(value.table("[environment]")?, &mut plan)?;
+    }
     read_only(top, &plan)?;
     let workloads = match top.get("workload") {
         None => Vec::new(),
@@ -258,7 +237,9 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             let profile = table.need("profile")?.word(&words)?;
             let whole = table.get("whole").map_or(Ok(false), |v| v.bool())?;
             table.finish()?;
-            if whole && let Some(said) = DRAWN.iter().find_map(|key| top.get(key)) {
+            let settings = SETTINGS.iter().map(|setting| setting.key);
+            let mut drawn = DRAWN.iter().copied().chain(settings);
+            if whole && let Some(said) = drawn.find_map(|key| top.get(key)) {
                 return Err(said.error("this is drawn: `[random]` says `whole = true`"));
             }
             (Some(profile.to_string()), whole)
@@ -296,7 +277,6 @@ fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
 fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
-    let flag = |key, default: bool| top.get(key).map_or(Ok(default), |v| v.bool());
     let voters = number("servers", 3, 1, SERVERS_MAX)? as u8;
     let observers = number("observers", 0, 0, SERVERS_MAX - i64::from(voters))? as u8;
     let members = i64::from(voters) + i64::from(observers);
@@ -326,108 +306,37 @@ fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
             };
         }
     }
-    let plain = Ensemble::of(voters);
     Ok(Ensemble {
-        voters,
         observers,
         joiners,
         groups,
         weights,
-        tick_ms: top
-            .get("tick")
-            .map_or(Ok(plain.tick_ms), |v| v.duration_ms())?,
-        init_limit: number("init_limit", plain.init_limit.into(), 1, 10_000)? as u32,
-        sync_limit: number("sync_limit", plain.sync_limit.into(), 1, 10_000)? as u32,
-        snap_count: number("snap_count", plain.snap_count.into(), 2, u32::MAX.into())? as u32,
-        commit_log_count: number(
-            "commit_log_count",
-            plain.commit_log_count.into(),
-            1,
-            1_000_000,
-        )? as u32,
-        disk_diff_bytes_max: number(
-            "disk_diff_bytes_max",
-            plain.disk_diff_bytes_max as i64,
-            0,
-            1 << 40,
-        )? as u64,
-        counter_max: number("counter_max", plain.counter_max.into(), 2, u32::MAX.into())? as u32,
-        snapshot_chunk_nodes: number(
-            "snapshot_chunk_nodes",
-            plain.snapshot_chunk_nodes.into(),
-            1,
-            1_000_000,
-        )? as u32,
-        sweep_interval_ms: top
-            .get("sweep_interval")
-            .map_or(Ok(plain.sweep_interval_ms), |v| v.duration_ms())?,
-        rules: Rules {
-            extended_types: top
-                .get("extended_types")
-                .map_or(Ok(plain.rules.extended_types), |v| v.bool())?,
-            enforce_quota: top
-                .get("enforce_quota")
-                .map_or(Ok(plain.rules.enforce_quota), |v| v.bool())?,
-            super_digest: match top.get("super_digest") {
-                None => plain.rules.super_digest.clone(),
-                Some(digest) => Some(digest.str()?.into()),
-            },
-            first_sequence: number(
-                "first_sequence",
-                plain.rules.first_sequence.into(),
-                0,
-                i32::MAX.into(),
-            )? as i32,
-            frame_bytes_max: number(
-                "frame_bytes_max",
-                plain.rules.frame_bytes_max as i64,
-                1_000,
-                1 << 30,
-            )? as usize,
-            connections_max: number("connections_max", 0, 0, u32::MAX.into())? as u32,
-            outstanding_max: number(
-                "outstanding_max",
-                plain.rules.outstanding_max.into(),
-                1,
-                u32::MAX.into(),
-            )? as u32,
-            unused_container_ms: top
-                .get("unused_container")
-                .map_or(Ok(plain.rules.unused_container_ms), |v| v.duration_ms())?,
-            // For comparison with recorded answers only.
-            ..plain.rules
-        },
-        local_sessions: flag("local_sessions", plain.local_sessions)?,
-        upgrade_local_sessions: flag("upgrade_local_sessions", plain.upgrade_local_sessions)?,
-        read_only_mode: flag("read_only_mode", plain.read_only_mode)?,
         foreign: server::read(top)?,
+        ..Ensemble::of(voters)
     })
 }
 
-fn read_climate(table: Table<'_>) -> Result<Climate, FormatError> {
-    let default = Climate::default();
-    let range = |key, default| table.get(key).map_or(Ok(default), |v| v.range_us());
-    let climate = Climate {
-        link_us: range("link", default.link_us)?,
-        client_link_us: range("client_link", default.client_link_us)?,
-        fsync_us: range("fsync", default.fsync_us)?,
-        read_us: range("read", default.read_us)?,
-        stage_us: range("stage", default.stage_us)?,
-        restart_us: range("restart", default.restart_us)?,
-        clock_offset_us_max: table
-            .get("clock_offset")
-            .map_or(Ok(default.clock_offset_us_max), |v| v.duration_us())?,
-        clock_drift_ppm_max: table
-            .get("clock_drift_ppm")
-            .map_or(Ok(default.clock_drift_ppm_max), |v| v.int(0, 500_000))?,
-    };
+fn read_settings(
+    table: &Table<'_>,
+    settings: &[Setting],
+    plan: &mut Plan,
+) -> Result<(), FormatError> {
+    for setting in settings {
+        if let Some(value) = table.get(setting.key) {
+            field::read((setting.of)(plan), &value)?;
+        }
+    }
+    Ok(())
+}
+
+fn read_environment(table: Table<'_>, plan: &mut Plan) -> Result<(), FormatError> {
+    read_settings(&table, ENVIRONMENT, plan)?;
     if let Some(link) = table.get("client_link")
-        && climate.client_link_us.0 < 1_000
+        && plan.climate.client_link_us.0 < 1_000
     {
         return Err(link.error("`client_link` must be at least \"1ms\": the client runtime's clock has no shorter step"));
     }
-    table.finish()?;
-    Ok(climate)
+    table.finish()
 }
 
 /// Clients by their numbers.

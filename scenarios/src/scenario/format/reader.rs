@@ -91,6 +91,9 @@ pub(crate) struct Value<'a> {
     key: &'a str,
 }
 
+/// Keys that had another name in a release, which is read for good.
+const FORMER_KEYS: [(&str, &str); 1] = [("environment", "climate")];
+
 /// A table and where it stands.
 pub(crate) struct Table<'a> {
     source: &'a Source<'a>,
@@ -121,7 +124,12 @@ impl<'a> Table<'a> {
         self.asked.borrow_mut().push(key);
         #[cfg(test)]
         tests::asked(self.what, key);
-        let (found, value) = self.table.iter().find(|(k, _)| k.get_ref() == key)?;
+        let entry = |key: &str| self.table.iter().find(|(k, _)| k.get_ref() == key);
+        let (found, value) = entry(key).or_else(|| {
+            let (_, former) = FORMER_KEYS.iter().find(|(now, _)| *now == key)?;
+            // Known only in place of the present one: both at once are refused.
+            entry(former).inspect(|_| self.asked.borrow_mut().push(former))
+        })?;
         Some(Value {
             source: self.source,
             value,

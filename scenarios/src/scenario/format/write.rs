@@ -1,8 +1,9 @@
 //! A scenario as TOML again: [`Scenario::parse`] of it gives the same scenario.
 
-use super::{Scenario, action, belief, duration_text, outcome, quoted, trigger};
+use super::{Scenario, action, belief, duration_text, field, outcome, quoted, trigger};
 use crate::workload::{MIXED, Workload};
-use zabsim::plan::{Climate, Plan};
+use zabsim::plan::Plan;
+use zabsim::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
 use zabsim::seed_text;
 use zabsim_types::text;
 use zabsim_types::{OpKind, ServerId, SyncMode};
@@ -50,13 +51,10 @@ impl Scenario {
     /// everybody looks for.
     fn write_plan(&self, out: &mut String) {
         let (plan, e) = (&self.plan, &self.plan.ensemble);
-        let plain = Plan::of(e.voters, plan.clients);
-        let p = &plain.ensemble;
         let mut line = |text: String| {
             out.push_str(&text);
             out.push('\n');
         };
-        let ms = |ms: u32| format!("\"{}\"", duration_text(u64::from(ms) * 1_000));
         line(format!("servers = {}", e.voters));
         for (key, value, default) in [("observers", e.observers, 0), ("joiners", e.joiners, 0)] {
             if value != default {
@@ -65,90 +63,7 @@ impl Scenario {
         }
         line(format!("clients = {}", plan.clients));
         line(format!("duration = \"{}\"", duration_text(plan.safety_us)));
-        for (key, value, default) in [
-            (
-                "session_timeout",
-                plan.session_timeout_ms,
-                plain.session_timeout_ms,
-            ),
-            ("tick", e.tick_ms, p.tick_ms),
-            ("sweep_interval", e.sweep_interval_ms, p.sweep_interval_ms),
-            (
-                "unused_container",
-                e.rules.unused_container_ms,
-                p.rules.unused_container_ms,
-            ),
-        ] {
-            if value != default {
-                line(format!("{key} = {}", ms(value)));
-            }
-        }
-        let number = u64::from;
-        for (key, value, default) in [
-            ("init_limit", number(e.init_limit), number(p.init_limit)),
-            ("sync_limit", number(e.sync_limit), number(p.sync_limit)),
-            ("snap_count", number(e.snap_count), number(p.snap_count)),
-            (
-                "commit_log_count",
-                number(e.commit_log_count),
-                number(p.commit_log_count),
-            ),
-            (
-                "disk_diff_bytes_max",
-                e.disk_diff_bytes_max,
-                p.disk_diff_bytes_max,
-            ),
-            ("counter_max", number(e.counter_max), number(p.counter_max)),
-            (
-                "snapshot_chunk_nodes",
-                number(e.snapshot_chunk_nodes),
-                number(p.snapshot_chunk_nodes),
-            ),
-            (
-                "first_sequence",
-                e.rules.first_sequence as u64,
-                p.rules.first_sequence as u64,
-            ),
-            (
-                "frame_bytes_max",
-                e.rules.frame_bytes_max as u64,
-                p.rules.frame_bytes_max as u64,
-            ),
-            (
-                "connections_max",
-                number(e.rules.connections_max),
-                number(p.rules.connections_max),
-            ),
-            (
-                "outstanding_max",
-                number(e.rules.outstanding_max),
-                number(p.rules.outstanding_max),
-            ),
-        ] {
-            if value != default {
-                line(format!("{key} = {value}"));
-            }
-        }
-        let (rules, r) = (&e.rules, &p.rules);
-        for (key, value, default) in [
-            ("leave_broken", plan.leave_broken, plain.leave_broken),
-            ("extended_types", rules.extended_types, r.extended_types),
-            ("enforce_quota", rules.enforce_quota, r.enforce_quota),
-            ("local_sessions", e.local_sessions, p.local_sessions),
-            (
-                "upgrade_local_sessions",
-                e.upgrade_local_sessions,
-                p.upgrade_local_sessions,
-            ),
-            ("read_only_mode", e.read_only_mode, p.read_only_mode),
-        ] {
-            if value != default {
-                line(format!("{key} = {value}"));
-            }
-        }
-        if let Some(digest) = &e.rules.super_digest {
-            line(format!("super_digest = {}", quoted(digest)));
-        }
+        changed(SETTINGS, plan).into_iter().for_each(&mut line);
         if !plan.read_only_clients.is_empty() {
             line(format!("read_only_clients = {:?}", plan.read_only_clients));
         }
@@ -177,7 +92,10 @@ impl Scenario {
                 weights.collect::<Vec<_>>().join(", ")
             ));
         }
-        out.push_str(&climate_toml(&plan.climate));
+        let environment = changed(ENVIRONMENT, plan);
+        if !environment.is_empty() {
+            line(format!("\n[environment]\n{}", environment.join("\n")));
+        }
         for workload in &self.workloads {
             out.push_str(&workload_toml(workload));
         }
@@ -225,36 +143,16 @@ impl Scenario {
     }
 }
 
-fn range_toml((low, high): (u64, u64)) -> String {
-    format!("[\"{}\", \"{}\"]", duration_text(low), duration_text(high))
-}
-
-fn climate_toml(c: &Climate) -> String {
-    let plain = Climate::default();
-    let mut said = String::new();
-    for (key, value, default) in [
-        ("link", c.link_us, plain.link_us),
-        ("client_link", c.client_link_us, plain.client_link_us),
-        ("fsync", c.fsync_us, plain.fsync_us),
-        ("read", c.read_us, plain.read_us),
-        ("stage", c.stage_us, plain.stage_us),
-        ("restart", c.restart_us, plain.restart_us),
-    ] {
-        if value != default {
-            said.push_str(&format!("{key} = {}\n", range_toml(value)));
-        }
-    }
-    if c.clock_offset_us_max != plain.clock_offset_us_max {
-        let offset = duration_text(c.clock_offset_us_max);
-        said.push_str(&format!("clock_offset = \"{offset}\"\n"));
-    }
-    if c.clock_drift_ppm_max != plain.clock_drift_ppm_max {
-        said.push_str(&format!("clock_drift_ppm = {}\n", c.clock_drift_ppm_max));
-    }
-    match said.is_empty() {
-        true => said,
-        false => format!("\n[climate]\n{said}"),
-    }
+/// A line for each of these settings that is not at its default.
+fn changed(settings: &[Setting], plan: &Plan) -> Vec<String> {
+    let (mut plain, mut plan) = (Plan::of(plan.ensemble.voters, plan.clients), plan.clone());
+    let line = |setting: &Setting| {
+        let text = field::write(&(setting.of)(&mut plan));
+        let differs = text != field::write(&(setting.of)(&mut plain));
+        text.filter(|_| differs)
+            .map(|text| format!("{} = {text}", setting.key))
+    };
+    settings.iter().filter_map(line).collect()
 }
 
 fn workload_toml(workload: &Workload) -> String {
@@ -279,12 +177,12 @@ fn workload_toml(workload: &Workload) -> String {
         line(format!("clients = {:?}", workload.clients));
     }
     if workload.is_open {
-        line(format!("every = {}", range_toml(workload.think_us)));
+        line(format!("every = {}", field::range(workload.think_us)));
     } else if workload.think_us != plain.think_us {
-        line(format!("think = {}", range_toml(workload.think_us)));
+        line(format!("think = {}", field::range(workload.think_us)));
     }
     if workload.hold_us != plain.hold_us {
-        line(format!("hold = {}", range_toml(workload.hold_us)));
+        line(format!("hold = {}", field::range(workload.hold_us)));
     }
     if workload.sync == SyncMode::Leader {
         line("sync = \"leader\"".to_string());

@@ -269,7 +269,7 @@ fn ensembles_that_cannot_be() {
     );
     let hundred = complaint(|p| p.ensemble.voters = 99);
     assert_eq!(hundred, "100 servers; at most 21 are allowed");
-    assert_eq!(complaint(|p| p.ensemble.tick_ms = 0), "the tick is zero");
+    assert_eq!(complaint(|p| p.ensemble.tick_ms = 0), "`tick` is zero");
     let groups = |groups: &[&[u8]]| -> Vec<Vec<ServerId>> {
         groups
             .iter()

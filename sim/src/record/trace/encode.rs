@@ -248,42 +248,7 @@ impl Encode for ErrorCode {
 /// An action by its number alone: its fields stand in the scenario, and what it did is in the events behind it.
 impl Encode for Action {
     fn encode(&self, out: &mut Vec<u8>) {
-        let number: u8 = match self {
-            Action::Crash { .. } => 0,
-            Action::Restart { .. } => 1,
-            Action::Pause { .. } => 2,
-            Action::RollingRestart { .. } => 3,
-            Action::Partition { .. } => 4,
-            Action::OneWay { .. } => 5,
-            Action::Flap { .. } => 6,
-            Action::Reset { .. } => 7,
-            Action::Delay { .. } => 8,
-            Action::Stall { .. } => 9,
-            Action::Bandwidth { .. } => 10,
-            Action::ElectionLoss { .. } => 11,
-            Action::SlowDisk { .. } => 12,
-            Action::FsyncError { .. } => 13,
-            Action::DiskFull { .. } => 14,
-            Action::Wipe { .. } => 15,
-            Action::BitRot { .. } => 16,
-            Action::BadRead { .. } => 17,
-            Action::ClockJump { .. } => 18,
-            Action::ClockDrift { .. } => 19,
-            Action::SlowStage { .. } => 20,
-            Action::ClientCrash { .. } => 21,
-            Action::ClientPause { .. } => 22,
-            Action::ClientMove { .. } => 23,
-            Action::ClientCut { .. } => 24,
-            Action::ClientDuplicate { .. } => 25,
-            Action::Mark => 26,
-            Action::Heal => 27,
-            Action::Program { .. } => 28,
-            Action::ClientDelay { .. } => 29,
-            Action::ClientStall { .. } => 30,
-            Action::DiskErrorOnce { .. } => 31,
-            Action::NewAddress { .. } => 32,
-        };
-        out.push(number);
+        out.push(self.row().number);
     }
 }
 

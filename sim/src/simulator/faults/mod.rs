@@ -260,7 +260,7 @@ impl World {
 
     /// Does what a fault does. `None` where it found nobody to strike.
     fn apply_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
-        if self.is_beyond_reach(action) {
+        if action.row().properties.is_simulated_only && self.foreign.is_some() {
             let why = "servers that are programs of their own are not reached by it";
             return Some(FaultOutcome {
                 refused: vec![why.to_string()],
@@ -344,19 +344,6 @@ impl World {
             }
         };
         did.map(FaultOutcome::applied)
-    }
-
-    /// Whether a fault is of a kind that only servers of ours know.
-    fn is_beyond_reach(&self, action: &Action) -> bool {
-        let is_ours_alone = matches!(
-            action,
-            Action::SlowStage { .. }
-                | Action::ElectionLoss { .. }
-                | Action::BitRot { .. }
-                | Action::BadRead { .. }
-                | Action::NewAddress { .. }
-        );
-        is_ours_alone && self.foreign.is_some()
     }
 
     /// The next step of a strike that has several.

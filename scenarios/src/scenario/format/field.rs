@@ -1,0 +1,121 @@
+//! A field of a fault or a setting as TOML, by its type: read and written.
+
+use super::reader::{FormatError, Value};
+use super::{duration_text, quoted, target};
+use zabsim::plan::fields::Field;
+use zabsim::plan::{Target, Unsynced};
+
+const UNSYNCED: [(&str, Unsynced); 4] = [
+    ("drawn", Unsynced::Drawn),
+    ("lost", Unsynced::Lost),
+    ("kept", Unsynced::Kept),
+    ("torn", Unsynced::Torn),
+];
+
+/// Sets the field to the value.
+pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatError> {
+    match field {
+        Field::Servers(to) | Field::OtherEnd(to) => *to = target::read(value)?,
+        Field::MaybeServers(to) => *to = Some(target::read(value)?),
+        Field::Groups(to) => *to = groups(value)?,
+        Field::Clients(to, _) => *to = clients(value)?,
+        Field::Programs(to) => *to = programs(value)?.unwrap_or_default(),
+        Field::Micros(to) => *to = value.duration_us()?,
+        Field::Millis(to) => *to = value.duration_ms()?,
+        Field::Range(to) => *to = value.range_us()?,
+        Field::Number(to, bounds) => to.set(value.int(*bounds.start(), *bounds.end())?),
+        Field::Flag(to) => *to = value.bool()?,
+        Field::Unsynced(to) => *to = value.word(&UNSYNCED)?,
+        Field::Word(to, words) => {
+            let words: Vec<(&str, &str)> = words.iter().map(|word| (*word, *word)).collect();
+            *to = value.word(&words)?.into();
+        }
+        Field::File(to) => *to = Some(value.str()?.into()),
+        Field::Text(to) => *to = Some(value.str()?.into()),
+    }
+    Ok(())
+}
+
+/// The field's value, as [`read`] takes it; `None` where it has none.
+pub(super) fn write(field: &Field<'_>) -> Option<String> {
+    let list = |items: Vec<String>| format!("[{}]", items.join(", "));
+    let time = |us: u64| format!("\"{}\"", duration_text(us));
+    Some(match field {
+        Field::Servers(target) | Field::OtherEnd(target) => target::write(target),
+        Field::MaybeServers(target) => target::write(target.as_ref()?),
+        Field::Groups(groups) => list(groups.iter().map(|of| target::write_list(of)).collect()),
+        Field::Clients(clients, _) if clients.is_empty() => "\"any\"".into(),
+        Field::Clients(clients, _) => format!("{clients:?}"),
+        Field::Programs(names) if names.is_empty() => "\"any\"".into(),
+        Field::Programs(names) => list(names.iter().map(|name| quoted(name)).collect()),
+        Field::Micros(us) => time(**us),
+        Field::Millis(ms) => time(u64::from(**ms) * 1_000),
+        Field::Range(ends) => range(**ends),
+        Field::Number(number, _) => number.get().to_string(),
+        Field::Flag(flag) => flag.to_string(),
+        Field::Unsynced(fate) => quoted(UNSYNCED.iter().find(|(_, one)| one == *fate)?.0),
+        Field::Word(word, _) => quoted(word),
+        Field::File(text) => quoted(text.as_deref()?),
+        Field::Text(text) => quoted(text.as_deref()?),
+    })
+}
+
+/// The least and the most of a duration.
+pub(super) fn range((low, high): (u64, u64)) -> String {
+    format!("[\"{}\", \"{}\"]", duration_text(low), duration_text(high))
+}
+
+fn groups(value: &Value<'_>) -> Result<Vec<Vec<Target>>, FormatError> {
+    let groups: Vec<Vec<Target>> = value
+        .list()?
+        .iter()
+        .map(|group| {
+            if group.is_list() {
+                group.list()
+            } else {
+                Ok(vec![*group])
+            }
+        })
+        .map(|members| members?.iter().map(target::read).collect())
+        .collect::<Result<_, _>>()?;
+    match groups.len() {
+        0 | 1 => {
+            Err(value.error("a partition has at least two groups: [[\"leader\"], [\"rest\"]]"))
+        }
+        _ if groups.iter().any(Vec::is_empty) => {
+            Err(value.error("a partition's group names nobody"))
+        }
+        _ => Ok(groups),
+    }
+}
+
+/// `[1, 3]`, or `"any"`: see each action for what an empty list means to it.
+fn clients(value: &Value<'_>) -> Result<Vec<u32>, FormatError> {
+    if value.is_str() {
+        return match value.str()? {
+            "any" => Ok(Vec::new()),
+            other => Err(value.error(format!(
+                "\"{other}\" is no client; allowed: \"any\", or a list of their numbers: [1, 3]"
+            ))),
+        };
+    }
+    value
+        .list()?
+        .iter()
+        .map(|client| client.int(1, 10_000))
+        .collect()
+}
+
+/// The names of programs, one or a list; `None`: it is about clients by number.
+pub(super) fn programs(value: &Value<'_>) -> Result<Option<Vec<String>>, FormatError> {
+    if value.is_str() {
+        let name = value.str()?;
+        return Ok((name != "any").then(|| vec![name.to_string()]));
+    }
+    let names = value.list()?;
+    if !names.first().is_some_and(Value::is_str) {
+        return Ok(None);
+    }
+    let names = names.iter().map(|name| name.str().map(String::from));
+    names.collect::<Result<_, _>>().map(Some)
+}

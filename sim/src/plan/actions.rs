@@ -1,0 +1,447 @@
+//! The table of faults: what each does, its fields, and how a scenario spells it.
+//!
+//! A row is all that reader, writer, validation, shrinker, trace, `zabsim list faults` and `format.toml` need:
+//!
+//! ```text
+//! number Variant "key" (properties) { field: Type = Presence "key" FieldType(bounds), … } [ "kind": "sentence" example; … ]
+//! ```
+//!
+//! - The number enters the trace hash, and stays for good.
+//! - If the first field has the fault's own key, the others stand beside it: `{ slow_disk = "s1", extra = "5ms" }`. Otherwise all stand in a
+//!   table: `{ stall = { between = "s1" } }`.
+//! - Kinds are what reports count. A fault is of its first kind, unless `faults/kinds.rs` knows a finer one.
+//!
+//! The effects are in `simulator/faults`, the random templates in `faults/draw`.
+
+use super::action_table::{Blank, KeyedField, LASTS, ONCE, Presence, Row, table};
+use super::fields::{Field, Unnamed};
+use super::{Target, Unsynced};
+
+table! {
+    /// What a fault does. Those that last are undone after `Fault::lasts_us`. Durations are in microseconds.
+    Action:
+
+    /// Kills processes.
+    0 Crash "crash" (LASTS) {
+        /// The servers.
+        target: Target = Required "crash" Servers,
+        /// Effects of the triggering step that still happen.
+        after_effects: u32 = Rare "after_effects" Number(0..=u32::MAX as i64),
+        /// Which unsynced writes survive: drawn, lost, kept or torn.
+        unsynced: Unsynced = Rare "unsynced" Unsynced,
+    } [
+        "crash": "A process and its machine die; unsynced writes are lost, kept or torn as the disk's stream says."
+            r#"do = { crash = "leader" }"#;
+        "crash-at-effect": "A process dies between two effects of one step, at a protocol event."
+            r#"do = { crash = "leader", after_effects = 2 }"#;
+        "crash-in-recovery": "A process dies again while it reads its disk after a crash."
+            "when = { disk = \"read\", server = \"s1\" }\ndo = { crash = \"sender\" }";
+        "crash-lost-tail": "A process and its machine die, and every unsynced write is lost."
+            r#"do = { crash = "s1", unsynced = "lost" }"#;
+        "crash-kept-tail": "A process dies and its machine does not: every unsynced write survives."
+            r#"do = { crash = "s1", unsynced = "kept" }"#;
+        "crash-torn-tail": "A process and its machine die while the last write is torn at a sector."
+            r#"do = { crash = "s1", unsynced = "torn" }"#;
+        "crash-quorum": "A quorum of the servers, or all of them, die at once."
+            r#"do = { crash = "majority" }"#;
+    ]
+    /// Starts processes that are down.
+    1 Restart "restart" (ONCE) {
+        /// The servers.
+        target: Target = Required "restart" Servers,
+    } [
+        "restart": "Servers that are down are started."
+            r#"do = { restart = ["s1", "s2"] }"#;
+    ]
+    /// Kills and restarts all servers, one after the other.
+    3 RollingRestart "rolling_restart" (ONCE) {
+        /// The time from one server to the next.
+        gap_us: u64 = Required "rolling_restart" Micros,
+    } [
+        "rolling-restart": "All servers are killed and started one after the other."
+            r#"do = { rolling_restart = "5s" }"#;
+    ]
+    /// Stops processes without killing them, as a long garbage collection does.
+    2 Pause "pause" (LASTS) {
+        /// The servers.
+        target: Target = Required "pause" Servers,
+    } [
+        "pause": "A process stops without dying, as in a long garbage collection."
+            r#"do = { pause = "leader" }"#;
+    ]
+    /// Kills processes, which come back with their disks at another address, as pods do. The old address refuses connections.
+    /// Only users' programs know addresses: for all others it is a crash.
+    32 NewAddress "new_address" (LASTS.simulated_only()) {
+        /// The servers.
+        target: Target = Required "new_address" Servers,
+    } [
+        "new-address": "A server is killed and comes back at another address: programs must look its name up again."
+            r#"do = { new_address = "s1" }"#;
+    ]
+    /// Cuts the links between groups of servers.
+    4 Partition "partition" (LASTS) {
+        /// The groups; a server in two of them is a bridge.
+        groups: Vec<Vec<Target>> = Required "partition" Groups,
+    } [
+        "partition": "The links between groups of servers are cut."
+            r#"do = { partition = [["leader"], ["rest"]] }"#;
+        "bridge": "Two groups are cut from each other, and one server still reaches both."
+            r#"do = { partition = [["s1", "s3"], ["s2", "s3"]] }"#;
+    ]
+    /// Cuts links in one direction.
+    5 OneWay "one_way" (LASTS) {
+        /// The senders.
+        from: Target = Required "from" Servers,
+        /// The receivers.
+        to: Target = Required "to" OtherEnd,
+    } [
+        "one-way": "Nothing gets through in one direction; the other works."
+            r#"do = { one_way = { from = "leader", to = "follower" } }"#;
+    ]
+    /// Takes links down and up again, over and over.
+    6 Flap "flap" (LASTS) {
+        /// The servers at one end.
+        between: Target = Required "between" Servers,
+        /// The servers at the other end.
+        and: Target = Optional "and" OtherEnd,
+        /// How long they are down each time.
+        down_us: u64 = Required "down" Micros,
+        /// How long they are up each time.
+        up_us: u64 = Required "up" Micros,
+    } [
+        "flap": "A link goes down and up again, over and over."
+            r#"do = { flap = { between = "leader", and = "s1", down = "100ms", up = "400ms" } }"#;
+    ]
+    /// Breaks connections; they may be opened again at once.
+    7 Reset "reset" (ONCE) {
+        /// The servers at one end.
+        between: Target = Required "between" Servers,
+        /// The servers at the other end.
+        and: Target = Optional "and" OtherEnd,
+        /// Whether the second end learns it only by its timeout.
+        half_open: bool = Optional "half_open" Flag,
+    } [
+        "reset": "Connections break, and both ends learn it."
+            r#"do = { reset = { between = "leader", and = "s1" } }"#;
+        "half-open": "Connections break, and one end learns it only when it times out."
+            r#"do = { reset = { between = "leader", and = "s1", half_open = true } }"#;
+    ]
+    /// Delays each message on links.
+    8 Delay "delay" (LASTS) {
+        /// The servers at one end.
+        between: Target = Required "between" Servers,
+        /// The servers at the other end.
+        and: Target = Optional "and" OtherEnd,
+        /// The least and the most that is added; drawn each time.
+        extra_us: (u64, u64) = Required "extra" Range,
+    } [
+        "delay": "Messages take longer, each by another time."
+            r#"do = { delay = { between = "leader", and = "all", extra = ["10ms", "50ms"] } }"#;
+    ]
+    /// Holds everything back on links, and delivers it afterwards.
+    9 Stall "stall" (LASTS) {
+        /// The servers at one end.
+        between: Target = Required "between" Servers,
+        /// The servers at the other end.
+        and: Target = Optional "and" OtherEnd,
+    } [
+        "stall": "Links hold everything back and then deliver it at once."
+            r#"do = { stall = { between = "leader", and = "s1" } }"#;
+    ]
+    /// Limits what links carry.
+    10 Bandwidth "bandwidth" (LASTS) {
+        /// The servers at one end.
+        between: Target = Required "between" Servers,
+        /// The servers at the other end.
+        and: Target = Optional "and" OtherEnd,
+        /// The most bytes in a second; `stall` lets nothing pass.
+        bytes_per_s: u64 = Required "bytes_per_s" Number(1..=i64::MAX),
+    } [
+        "bandwidth": "Links carry only so many bytes per second."
+            r#"do = { bandwidth = { between = "leader", and = "s1", bytes_per_s = 100000 } }"#;
+    ]
+    /// Loses and repeats election messages.
+    11 ElectionLoss "election_loss" (LASTS.simulated_only()) {
+        /// How many of 1,000 are lost.
+        lost_per_mille: u32 = Optional "lost_per_mille" Number(0..=1_000),
+        /// How many of 1,000 are repeated.
+        repeated_per_mille: u32 = Optional "repeated_per_mille" Number(0..=1_000),
+    } [
+        "election-loss": "Election messages are lost and repeated."
+            r#"do = { election_loss = { lost_per_mille = 200, repeated_per_mille = 100 } }"#;
+    ]
+    /// Makes fsyncs take longer.
+    12 SlowDisk "slow_disk" (LASTS) {
+        /// The servers.
+        target: Target = Required "slow_disk" Servers,
+        /// The least and the most that is added; drawn each time.
+        extra_us: (u64, u64) = Required "extra" Range,
+    } [
+        "slow-disk": "fsyncs take much longer."
+            r#"do = { slow_disk = "leader", extra = ["5ms", "50ms"] }"#;
+    ]
+    /// Fails the next fsync, and all that the process asks of its disk after that.
+    13 FsyncError "fsync_error" (ONCE) {
+        /// The servers.
+        target: Target = Required "fsync_error" Servers,
+    } [
+        "fsync-error": "An fsync fails, and what it was for may be lost: the server must stop."
+            r#"do = { fsync_error = "follower" }"#;
+    ]
+    /// Fails the next change of the disk alone: a server that overlooks the error goes on.
+    31 DiskErrorOnce "disk_error_once" (ONCE) {
+        /// The servers.
+        target: Target = Required "disk_error_once" Servers,
+    } [
+        "disk-error-once": "One change of a disk fails, and all after it succeed: the server must stop all the same."
+            r#"do = { disk_error_once = "follower" }"#;
+    ]
+    /// Leaves no space on disks.
+    14 DiskFull "disk_full" (LASTS) {
+        /// The servers.
+        target: Target = Required "disk_full" Servers,
+    } [
+        "disk-full": "There is no space left; a write may end in its middle."
+            r#"do = { disk_full = "s1" }"#;
+    ]
+    /// Damage: kills processes and empties their disks.
+    15 Wipe "wipe" (LASTS) {
+        /// The servers.
+        target: Target = Required "wipe" Servers,
+    } [
+        "wipe": "Damage: a server comes back with an empty disk."
+            r#"do = { wipe = "follower" }"#;
+    ]
+    /// Damage: flips a bit of durable data, which the next start finds.
+    16 BitRot "bit_rot" (ONCE.simulated_only()) {
+        /// The servers.
+        target: Target = Required "bit_rot" Servers,
+        /// The beginning of the file's name; without one, any file.
+        file: Option<String> = Rare "file" File,
+    } [
+        "bit-rot": "Damage: a bit of durable data flips while the server is down."
+            r#"do = { bit_rot = "s1", file = "log" }"#;
+    ]
+    /// Damage: a read at the next start is short or of the wrong place. A second try is right.
+    17 BadRead "bad_read" (ONCE.simulated_only()) {
+        /// The servers.
+        target: Target = Required "bad_read" Servers,
+    } [
+        "bad-read": "Damage: a read at the next start is short or of the wrong place, once."
+            r#"do = { bad_read = "s1" }"#;
+    ]
+    /// Sets clocks ahead.
+    18 ClockJump "clock_jump" (ONCE) {
+        /// The servers.
+        target: Target = Required "clock_jump" Servers,
+        /// How far.
+        by_us: u64 = Required "by" Micros,
+    } [
+        "clock-jump": "A server's clock jumps ahead."
+            r#"do = { clock_jump = "s1", by = "10s" }"#;
+    ]
+    /// Lets clocks run fast or slow.
+    19 ClockDrift "clock_drift" (LASTS) {
+        /// The servers.
+        target: Target = Required "clock_drift" Servers,
+        /// Parts per million; below zero they are slow.
+        ppm: i32 = Required "ppm" Number(-500_000..=500_000),
+    } [
+        "clock-drift": "A server's clock runs fast or slow."
+            r#"do = { clock_drift = "s1", ppm = 500 }"#;
+    ]
+    /// Gives a stage of the servers' pipeline its turns late.
+    20 SlowStage "slow_stage" (LASTS.simulated_only()) {
+        /// The servers.
+        target: Target = Required "slow_stage" Servers,
+        /// The stage: prepare, apply or snapshot.
+        stage: String = Required "stage" Word(&["prepare", "apply", "snapshot"]),
+        /// The least and the most that is added; drawn each time.
+        extra_us: (u64, u64) = Required "extra" Range,
+    } [
+        "slow-stage": "A stage of a server's pipeline gets its turns late."
+            r#"do = { slow_stage = "leader", stage = "apply", extra = ["10ms", "100ms"] }"#;
+    ]
+    /// Kills client processes, for good.
+    21 ClientCrash "client_crash" (LASTS) {
+        /// The clients by number, from 1; none (`"any"`): one, drawn.
+        clients: Vec<u32> = Required "client_crash" Clients(Unnamed::One),
+    } [
+        "client-crash": "A client process dies; its session is left behind."
+            r#"do = { client_crash = [1] }"#;
+    ]
+    /// Stops client processes; their connections stay open and silent.
+    22 ClientPause "client_pause" (LASTS) {
+        /// The clients by number, from 1; none (`"any"`): one, drawn.
+        clients: Vec<u32> = Required "client_pause" Clients(Unnamed::One),
+    } [
+        "client-pause": "A client process stops for a while and then goes on as if nothing had been."
+            r#"do = { client_pause = "any" }"#;
+    ]
+    /// Makes clients go on at another server.
+    23 ClientMove "client_move" (ONCE) {
+        /// The clients by number, from 1; none (`"any"`): all.
+        clients: Vec<u32> = Required "client_move" Clients(Unnamed::All),
+        /// That server; without one, the next of each client's list.
+        to: Option<Target> = Rare "to" MaybeServers,
+    } [
+        "client-move": "A client goes on at another server."
+            r#"do = { client_move = [1], to = "s2" }"#;
+        "reconnect-storm": "Many clients leave their servers for others at once."
+            r#"do = { client_move = [1, 2, 3] }"#;
+    ]
+    /// Cuts clients off from all servers. Longer than the session timeout, it expires their sessions.
+    24 ClientCut "client_cut" (LASTS) {
+        /// The clients by number, from 1; none (`"any"`): all.
+        clients: Vec<u32> = Required "client_cut" Clients(Unnamed::All),
+    } [
+        "client-cut": "Clients are cut off from all servers, perhaps until their sessions expire."
+            r#"do = { client_cut = [1] }"#;
+    ]
+    /// Takes up a client's session by a second connection, at another server, while the first is still open.
+    25 ClientDuplicate "client_duplicate" (ONCE) {
+        /// The clients by number, from 1; none (`"any"`): one, drawn.
+        clients: Vec<u32> = Required "client_duplicate" Clients(Unnamed::One),
+    } [
+        "client-duplicate": "A second connection takes up a session while the first is still open."
+            r#"do = { client_duplicate = "any" }"#;
+    ]
+    /// Delays each message between clients and the servers.
+    29 ClientDelay "client_delay" (LASTS) {
+        /// The clients by number, from 1; none (`"any"`): all.
+        clients: Vec<u32> = Required "client_delay" Clients(Unnamed::All),
+        /// The least and the most that is added; drawn each time.
+        extra_us: (u64, u64) = Required "extra" Range,
+    } [
+        "client-delay": "What passes between clients or programs and the servers takes longer."
+            r#"do = { client_delay = [1], extra = ["10ms", "500ms"] }"#;
+    ]
+    /// Leaves clients without an answer. Those from outside connect and hear nothing; simulated ones reach no server.
+    30 ClientStall "client_stall" (LASTS) {
+        /// The clients by number, from 1; none (`"any"`): all.
+        clients: Vec<u32> = Required "client_stall" Clients(Unnamed::All),
+    } [
+        "client-stall": "Connections of clients or programs are accepted and never answered."
+            r#"do = { client_stall = [1] }"#;
+    ]
+    /// Does something to users' own programs.
+    28 Program "client_clock_jump" "client_expire" (LASTS) {
+        /// Their names; none (`"any"`): all where it is about their connections, else one, drawn.
+        programs: Vec<String>,
+        /// What it does.
+        fault: ProgramFault,
+    } [
+        "client-clock-jump": "A program's calendar jumps ahead, and back."
+            r#"do = { client_clock_jump = ["worker"], by = "1h" }"#;
+        "client-expire": "A program's sessions end while it believes to have them."
+            r#"do = { client_expire = ["worker"] }"#;
+    ]
+    /// Does nothing: a named step that other faults and operations wait for.
+    26 Mark "mark" (ONCE) [
+        "mark": "Nothing happens: a named step that others wait for."
+            "do = { mark = true }";
+    ]
+    /// Undoes everything that lasts.
+    27 Heal "heal" (ONCE) [
+        "heal": "Everything that lasts is undone."
+            "do = { heal = true }";
+    ]
+}
+
+table! {
+    /// What a fault does to users' own programs. A scenario spells it as the same fault of clients, with names in place of numbers.
+    ProgramFault:
+
+    /// Kills programs. When that is undone they start again, in the folders that they had.
+    0 Crash "client_crash" (LASTS) []
+    /// Stops programs, connections and all.
+    1 Pause "client_pause" (LASTS) []
+    /// Breaks their connections; some of what was under way is lost.
+    2 Reset "client_move" (ONCE) []
+    /// Lets nothing pass between them and the servers.
+    3 Cut "client_cut" (LASTS) []
+    /// Delays each message between them and the servers.
+    4 Delay "client_delay" (LASTS) {
+        /// The least and the most that is added; drawn each time.
+        extra_us: (u64, u64) = Required "extra" Range,
+    } []
+    /// Accepts their connections and never answers.
+    5 Stall "client_stall" (LASTS) []
+    /// Sets their calendars ahead, and back when that is undone.
+    6 ClockJump "client_clock_jump" (LASTS) {
+        /// How far.
+        by_us: u64 = Required "by" Micros,
+    } []
+    /// Ends their sessions, as if their time were over.
+    7 Expire "client_expire" (ONCE) []
+}
+
+impl Action {
+    /// The key that names it in a scenario.
+    pub fn key(&self) -> &'static str {
+        match self {
+            Action::Program { fault, .. } => fault.row().keys[0],
+            action => action.row().keys[0],
+        }
+    }
+
+    /// Whether `Fault::lasts_us` means anything to it.
+    pub fn lasts(&self) -> bool {
+        match self {
+            Action::Program { fault, .. } => fault.row().properties.lasts,
+            action => action.row().properties.lasts,
+        }
+    }
+
+    /// Its fields, as a scenario has them.
+    #[doc(hidden)]
+    pub fn fields(&mut self) -> Vec<KeyedField<'_>> {
+        let key = self.key();
+        match self {
+            Action::Program { programs, fault } => {
+                let programs = KeyedField {
+                    key,
+                    about: "The programs by name; \"any\": all where it is about their connections, else one, drawn.",
+                    presence: Presence::Required,
+                    field: Field::Programs(programs),
+                };
+                [programs].into_iter().chain(fault.own_fields()).collect()
+            }
+            action => action.own_fields(),
+        }
+    }
+
+    /// The same fault, each field at its default or, where it has none, at zero.
+    #[doc(hidden)]
+    pub fn blank(&self) -> Action {
+        match self {
+            Action::Program { fault, .. } => Action::Program {
+                programs: Vec::new(),
+                fault: (fault.row().blank)(),
+            },
+            action => (action.row().blank)(),
+        }
+    }
+}
+
+impl Blank for ProgramFault {
+    fn blank() -> ProgramFault {
+        ProgramFault::Crash
+    }
+}
+
+impl ProgramFault {
+    /// Whether it happens to its connections alone.
+    pub(crate) fn is_of_connections(&self) -> bool {
+        match self {
+            ProgramFault::Reset
+            | ProgramFault::Cut
+            | ProgramFault::Delay { .. }
+            | ProgramFault::Stall => true,
+            ProgramFault::Crash
+            | ProgramFault::Pause
+            | ProgramFault::ClockJump { .. }
+            | ProgramFault::Expire => false,
+        }
+    }
+}

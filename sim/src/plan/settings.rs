@@ -1,0 +1,231 @@
+//! The settings of a run: their fields, their defaults, and the tables that name them in a scenario.
+//!
+//! A row is all that reader, writer, validation, shrinker and `format.toml` need. Scenarios are written in the order of the rows, and the
+//! files of a corpus are named by their texts: rows keep their order.
+
+use super::fields::Field;
+use super::{ForeignServer, Plan};
+use std::collections::BTreeMap;
+use zabsim_server::Rules;
+use zabsim_types::ServerId;
+
+/// A setting, as a scenario names it.
+pub struct Setting {
+    /// Its key.
+    pub key: &'static str,
+    /// Its field in a plan.
+    pub of: fn(&mut Plan) -> Field<'_>,
+    /// Its meaning, to stand behind its value in `format.toml`.
+    pub about: &'static str,
+    /// A value to show where the default, such as "never", has no spelling.
+    pub example: &'static [&'static str],
+}
+
+macro_rules! settings {
+    ($($key:literal |$plan:ident| $field:ident($($part:expr),+), $about:literal $(like $example:literal)?;)+) => {
+        &[$(Setting {
+            key: $key,
+            of: |$plan| Field::$field($($part),+),
+            about: $about,
+            example: &[$($example)?],
+        }),+]
+    };
+}
+
+/// The bound of a count that has no other.
+const ANY: i64 = u32::MAX as i64;
+
+/// The settings at the top of a scenario.
+pub const SETTINGS: &[Setting] = settings! {
+    "session_timeout" |plan| Millis(&mut plan.session_timeout_ms),
+        "that clients ask for; at least two ticks";
+    "tick" |plan| Millis(&mut plan.ensemble.tick_ms),
+        "between two heartbeats; the limits below count in it";
+    "sweep_interval" |plan| Millis(&mut plan.ensemble.sweep_interval_ms),
+        "how often the leader looks for containers and TTL nodes to remove";
+    "unused_container" |plan| Millis(&mut plan.ensemble.rules.unused_container_ms),
+        "after which a container that never had a child is removed; default: never" like r#""5m""#;
+    "init_limit" |plan| Number(&mut plan.ensemble.init_limit, 1..=10_000),
+        "ticks to connect and synchronize";
+    "sync_limit" |plan| Number(&mut plan.ensemble.sync_limit, 1..=10_000),
+        "ticks of silence";
+    "snap_count" |plan| Number(&mut plan.ensemble.snap_count, 2..=ANY),
+        "transactions between two snapshots";
+    "commit_log_count" |plan| Number(&mut plan.ensemble.commit_log_count, 1..=1_000_000),
+        "committed transactions kept in memory, for a DIFF";
+    "disk_diff_bytes_max" |plan| Number(&mut plan.ensemble.disk_diff_bytes_max, 0..=1 << 40),
+        "bytes of log that a DIFF may read from disk; 0: never";
+    "counter_max" |plan| Number(&mut plan.ensemble.counter_max, 2..=ANY),
+        "transactions of an epoch; then it rolls over";
+    "snapshot_chunk_nodes" |plan| Number(&mut plan.ensemble.snapshot_chunk_nodes, 1..=1_000_000),
+        "nodes in a piece of a snapshot";
+    "first_sequence" |plan| Number(&mut plan.ensemble.rules.first_sequence, 0..=i32::MAX as i64),
+        "the number of a node's first sequential child; behind 2147483647 comes -2147483648";
+    "frame_bytes_max" |plan| Number(&mut plan.ensemble.rules.frame_bytes_max, 1_000..=1 << 30),
+        "of a request or a reply, as jute.maxbuffer; a longer one costs the connection";
+    "connections_max" |plan| Number(&mut plan.ensemble.rules.connections_max, 0..=ANY),
+        "that a server takes, as maxClientCnxns; 0: any number";
+    "outstanding_max" |plan| Number(&mut plan.ensemble.rules.outstanding_max, 1..=ANY),
+        "requests that may wait at a server before it stops reading from their clients";
+    "leave_broken" |plan| Flag(&mut plan.leave_broken),
+        "whether servers that are down or paused when the faults end stay so, as far as a quorum is left. A crash needs a `for` that lasts until then";
+    "extended_types" |plan| Flag(&mut plan.ensemble.rules.extended_types),
+        "whether there are TTL nodes";
+    "enforce_quota" |plan| Flag(&mut plan.ensemble.rules.enforce_quota),
+        "whether hard limits of quotas are enforced; counts are kept in any case";
+    "local_sessions" |plan| Flag(&mut plan.ensemble.local_sessions),
+        "whether a new session is known to its server alone";
+    "upgrade_local_sessions" |plan| Flag(&mut plan.ensemble.upgrade_local_sessions),
+        "whether it becomes global when it creates an ephemeral node; else that is refused";
+    "read_only_mode" |plan| Flag(&mut plan.ensemble.read_only_mode),
+        "whether a server without a quorum serves reads";
+    "super_digest" |plan| Text(&mut plan.ensemble.rules.super_digest),
+        "the identity that may do everything, as an ACL names it; default: none" like r#""super:D/InIHSb7yEEbrWz8b9l71RjZJU=""#;
+};
+
+/// The settings in a scenario's `[environment]`.
+pub const ENVIRONMENT: &[Setting] = settings! {
+    "link" |plan| Range(&mut plan.climate.link_us),
+        "one way between two servers";
+    "client_link" |plan| Range(&mut plan.climate.client_link_us),
+        "one way between a client and a server, at least 1ms";
+    "fsync" |plan| Range(&mut plan.climate.fsync_us),
+        "one fsync";
+    "read" |plan| Range(&mut plan.climate.read_us),
+        "reading a file, at the start or for a DIFF";
+    "stage" |plan| Range(&mut plan.climate.stage_us),
+        "until a stage of the server's pipeline has its turn";
+    "restart" |plan| Range(&mut plan.climate.restart_us),
+        "after a crash that does not say for how long";
+    "clock_offset" |plan| Micros(&mut plan.climate.clock_offset_us_max),
+        "that a clock starts ahead, at most";
+    "clock_drift_ppm" |plan| Number(&mut plan.climate.clock_drift_ppm_max, 0..=500_000),
+        "parts per million, at most";
+};
+
+/// The servers, counted from 1: voters first, then observers, then joiners.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Ensemble {
+    /// Number of voters.
+    pub voters: u8,
+    /// Number of observers.
+    pub observers: u8,
+    /// Number of servers with blank disks that are no members yet: they follow without a vote until a reconfiguration names
+    /// them.
+    pub joiners: u8,
+    /// Groups of a hierarchical quorum; empty: majority.
+    pub groups: Vec<Vec<ServerId>>,
+    /// Weights, where not 1 (with groups, or alone as one weighted group).
+    pub weights: BTreeMap<ServerId, u32>,
+    /// A tick, in milliseconds.
+    pub tick_ms: u32,
+    /// Ticks to connect and synchronize.
+    pub init_limit: u32,
+    /// Ticks of silence.
+    pub sync_limit: u32,
+    /// Transactions between two snapshots; each server draws its own from (n/2, n].
+    pub snap_count: u32,
+    /// Committed transactions kept in memory.
+    pub commit_log_count: u32,
+    /// Bytes of log that a DIFF may read from disk.
+    pub disk_diff_bytes_max: u64,
+    /// Transactions that an epoch may have.
+    pub counter_max: u32,
+    /// Nodes in one piece of a snapshot.
+    pub snapshot_chunk_nodes: u32,
+    /// How often the leader looks for containers and TTL nodes to remove, in milliseconds.
+    pub sweep_interval_ms: u32,
+    /// What the answers to clients depend on.
+    pub rules: Rules,
+    /// Whether new sessions are known to their server alone.
+    pub local_sessions: bool,
+    /// Whether a local session that makes an ephemeral becomes a global one; else it is refused.
+    pub upgrade_local_sessions: bool,
+    /// Whether a server without a quorum serves reads.
+    pub read_only_mode: bool,
+    /// What runs on each server; `None`: zabsim's own.
+    pub foreign: Option<ForeignServer>,
+}
+
+impl Ensemble {
+    /// How many servers there are, members or not.
+    pub fn servers(&self) -> u32 {
+        u32::from(self.voters) + u32::from(self.observers) + u32::from(self.joiners)
+    }
+
+    /// `voters` servers with equal votes, and ZooKeeper's own limits where it has them, at a tick of 500 ms.
+    pub fn of(voters: u8) -> Ensemble {
+        Ensemble {
+            voters,
+            observers: 0,
+            joiners: 0,
+            groups: Vec::new(),
+            weights: BTreeMap::new(),
+            tick_ms: 500,
+            init_limit: 10,
+            sync_limit: 5,
+            snap_count: 100_000,
+            commit_log_count: 500,
+            disk_diff_bytes_max: 1 << 20,
+            counter_max: u32::MAX,
+            snapshot_chunk_nodes: 64,
+            sweep_interval_ms: 60_000,
+            rules: Rules::default(),
+            local_sessions: false,
+            upgrade_local_sessions: true,
+            read_only_mode: false,
+            foreign: None,
+        }
+    }
+}
+
+/// The environment without faults. Ranges are inclusive, in microseconds; each link, disk and stage draws from its own stream.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Environment {
+    /// One way between two servers.
+    pub link_us: (u64, u64),
+    /// One way between a client and a server; at least 1,000.
+    pub client_link_us: (u64, u64),
+    /// An fsync.
+    pub fsync_us: (u64, u64),
+    /// Reading a file at boot or for a DIFF.
+    pub read_us: (u64, u64),
+    /// From a stage's `Schedule` to its turn.
+    pub stage_us: (u64, u64),
+    /// Restart of a crashed process by its supervisor, where a fault names no time.
+    pub restart_us: (u64, u64),
+    /// Each server's clock starts this much ahead at most.
+    pub clock_offset_us_max: u64,
+    /// Each server's clock drifts by at most so many parts per million, either way.
+    pub clock_drift_ppm_max: u32,
+}
+
+impl Environment {
+    /// All times that are drawn from a range.
+    pub fn ranges_mut(&mut self) -> [&mut (u64, u64); 6] {
+        [
+            &mut self.link_us,
+            &mut self.client_link_us,
+            &mut self.fsync_us,
+            &mut self.read_us,
+            &mut self.stage_us,
+            &mut self.restart_us,
+        ]
+    }
+}
+
+/// Links, disks and stages of one rack.
+impl Default for Environment {
+    fn default() -> Environment {
+        Environment {
+            link_us: (200, 1_000),
+            client_link_us: (1_000, 3_000),
+            fsync_us: (500, 3_000),
+            read_us: (200, 2_000),
+            stage_us: (0, 200),
+            restart_us: (500_000, 3_000_000),
+            clock_offset_us_max: 500_000,
+            clock_drift_ppm_max: 200,
+        }
+    }
+}
