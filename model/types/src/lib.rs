@@ -1,4 +1,4 @@
-//! The words that every room of the house shares: operations, replies, `Stat`, errors, paths, zxids, the frames between
+//! The vocabulary that all crates share: operations, replies, `Stat`, errors, paths, zxids, the frames between
 //! client and server, and the schema of histories, of a run's report, and of a campaign's summary.
 //!
 //! No logic lives here but validation and encoding. The service's data tree and the reference model both speak these
@@ -18,6 +18,7 @@ mod ids;
 mod op;
 mod path;
 pub mod pipeline;
+mod recipe_step;
 pub mod recording;
 pub mod routing;
 pub mod run;
@@ -34,11 +35,12 @@ pub use frame::{
 };
 pub use history::{
     CallId, GATE_CLOSED, HistoryEvent, HistoryKind, NamedWatches, ProcessId, ProgramId,
-    RecipeEvent, RecipeStep, SessionChange,
+    RecipeEvent, SessionChange,
 };
 pub use ids::{ServerId, SessionId, Time, Xid, Zxid};
 pub use op::{CreateMode, Data, Op, OpKind, OpResult, Reply, SyncMode};
 pub use path::{CONFIG_NODE, PathError, ZPath, parent_of, validate};
+pub use recipe_step::RecipeStep;
 pub use stat::Stat;
 pub use watch::{AddWatchMode, WatcherType};
 

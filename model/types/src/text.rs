@@ -337,62 +337,7 @@ pub fn claim(claim: &ClaimEvent) -> String {
 
 /// A step of a recipe, to be followed by the object that it is about.
 pub fn step(step: &RecipeStep) -> String {
-    match step {
-        RecipeStep::LockWanted => "wants the lock".to_owned(),
-        RecipeStep::LockAcquired { token } => format!("acquired, with token {token}, the lock"),
-        RecipeStep::LockReleased { token } => format!("released, with token {token}, the lock"),
-        RecipeStep::LockLost { token } => format!("gave up, with token {token}, the lock"),
-        RecipeStep::FencedWrite { token, accepted } => {
-            let came = if *accepted { "taken" } else { "refused" };
-            format!("wrote with token {token}, and it was {came}, under the lock")
-        }
-        RecipeStep::ElectionEntered => "stands for election at".to_owned(),
-        RecipeStep::LeaderElected { term } => format!("leads, in term {term}, by"),
-        RecipeStep::LeaderResigned { term } => format!("leads no longer, in term {term}, by"),
-        RecipeStep::ShareWanted => "wants a hold of".to_owned(),
-        RecipeStep::ShareHeld { token, most } => match most {
-            Some(most) => format!("holds, with token {token} and as one of {most} at most,"),
-            None => format!("holds, with token {token} and as one of many,"),
-        },
-        RecipeStep::ShareEnded { token } => format!("holds no longer, with token {token},"),
-        RecipeStep::ItemTaken { item, .. } => format!("took element {item} off"),
-        RecipeStep::ItemDone { item } => format!("is through with element {item} of"),
-        RecipeStep::AddWanted { by } => format!("wants to add {by} to"),
-        RecipeStep::Added { to } => format!("added, which made {to} of"),
-        RecipeStep::BarrierReached => "has come to the barrier".to_owned(),
-        RecipeStep::BarrierEntered { token, size, .. } => {
-            format!("goes on, with token {token} and with {size} at least, behind")
-        }
-        RecipeStep::BarrierDone { token } => format!("is through, with token {token}, behind"),
-        RecipeStep::BarrierLeft { token } => {
-            format!("knows that all are through, with token {token}, behind")
-        }
-        RecipeStep::GateReached { .. } => "has come to the gate".to_owned(),
-        RecipeStep::GateFound { closed: true, .. } => "found closed since it came".to_owned(),
-        RecipeStep::GateFound { closed: false, .. } => "found open since it came".to_owned(),
-        RecipeStep::MemberJoined { token } => format!("is a member, with token {token}, of"),
-        RecipeStep::MemberLeft { token } => {
-            format!("is, with token {token}, no member any more of")
-        }
-        RecipeStep::ViewBegun { levels, .. } => format!("follows, {levels} levels deep,"),
-        RecipeStep::ViewShown { version, .. } => format!("shows what {version} made of"),
-        RecipeStep::ViewAsked { .. } => "wants to show the newest of".to_owned(),
-        RecipeStep::ViewFresh { .. } => "shows the newest of".to_owned(),
-        RecipeStep::SettingRead { version, .. } => format!("goes by what {version} made of"),
-        RecipeStep::NumberDrawn { number, .. } => format!("has number {number} of"),
-        RecipeStep::VoteCast { yes: true } => "votes yes as".to_owned(),
-        RecipeStep::VoteCast { yes: false } => "votes no as".to_owned(),
-        RecipeStep::OutcomeLearned { committed, .. } => match committed {
-            true => "knows of the commit of".to_owned(),
-            false => "knows of the end without effect of".to_owned(),
-        },
-        RecipeStep::KeyRouted { key, .. } => format!("sends key {key} to"),
-        RecipeStep::TookEffect { token } => format!("brought into effect, with token {token},"),
-        RecipeStep::Stored { version } => format!("stored, as of {version},"),
-        RecipeStep::Called => "calls".into(),
-        RecipeStep::Installed { change } => format!("installs the release as of {change} of"),
-        RecipeStep::Follows { change } => format!("goes by the state of {change} of"),
-    }
+    step.words()
 }
 
 /// An answer or an error in few words.

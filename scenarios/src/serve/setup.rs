@@ -14,12 +14,12 @@ const PLAIN: &str = "name = \"serve\"\nabout = \"An ensemble for clients from ou
 
 /// What is said where a scenario is silent: the table (none: the top), the key, the value.
 const DEFAULTS: &[(Option<&str>, &str, &str)] = &[
-    (Some("climate"), "link", "0ms"),
-    (Some("climate"), "fsync", "0ms"),
-    (Some("climate"), "read", "0ms"),
-    (Some("climate"), "stage", "0ms"),
-    (Some("climate"), "clock_offset", "0ms"),
-    (Some("climate"), "clock_drift_ppm", "0"),
+    (Some("environment"), "link", "0ms"),
+    (Some("environment"), "fsync", "0ms"),
+    (Some("environment"), "read", "0ms"),
+    (Some("environment"), "stage", "0ms"),
+    (Some("environment"), "clock_offset", "0ms"),
+    (Some("environment"), "clock_drift_ppm", "0"),
     (None, "read_only_mode", "true"),
     // Whom the control's own client is.
     (None, "super_digest", SUPER_DIGEST),
@@ -65,7 +65,12 @@ pub(crate) fn read(name: Option<&OsStr>, wishes: Wishes) -> Result<Setup, String
         ));
     }
     let mut table: Table = text.parse().map_err(|error| format!("{file}: {error}"))?;
-    let client_link = table.get("climate").and_then(|it| it.get("client_link"));
+    if let Some(former) = table.remove("climate") {
+        table.insert("environment".into(), former);
+    }
+    let client_link = table
+        .get("environment")
+        .and_then(|it| it.get("client_link"));
     let link_us = match client_link {
         Some(_) => said.plan.climate.client_link_us,
         None => (0, 0),

@@ -15,7 +15,7 @@ const RECIPES: [WorkloadKind; 2] = [WorkloadKind::Lock, WorkloadKind::Election];
 
 /// Whether such a workload says something of its own to the history, which no operation says for it.
 fn tells(kind: WorkloadKind) -> bool {
-    root(kind) != "/"
+    kind.root().is_some()
 }
 
 /// The scenario without workloads, and without any but the recipes', each asking what its clients asked for in that run.
@@ -56,7 +56,10 @@ fn with_ops(
         true => &RECIPES[..],
         false => kept,
     };
-    let of_kept: Vec<&str> = asked_otherwise.iter().map(|kind| root(*kind)).collect();
+    let of_kept: Vec<&str> = asked_otherwise
+        .iter()
+        .map(|kind| kind.root().unwrap_or("/"))
+        .collect();
     for event in history {
         let HistoryKind::Invoke { id, request } = &event.kind else {
             continue;
@@ -130,35 +133,6 @@ fn holds(scenario: &Scenario, history: &[HistoryEvent]) -> Vec<Hold> {
     }
     holds.retain(|hold| !scenario.holds.iter().any(|named| named.path == hold.path));
     holds
-}
-
-/// Where the nodes of a recipe's workload stand.
-fn root(kind: WorkloadKind) -> &'static str {
-    match kind {
-        WorkloadKind::Lock => "/locks",
-        WorkloadKind::Election => "/elections",
-        WorkloadKind::ReadWrite => "/read-write",
-        WorkloadKind::Semaphore => "/semaphores",
-        WorkloadKind::Queue => "/queues",
-        WorkloadKind::LockingQueue => "/locking-queues",
-        WorkloadKind::Counter => "/counters",
-        WorkloadKind::Barrier => "/barriers",
-        WorkloadKind::Gate => "/gates",
-        WorkloadKind::Settings => "/settings",
-        WorkloadKind::Mirror => "/mirrored",
-        WorkloadKind::Group => "/groups",
-        WorkloadKind::PriorityQueue => "/priority-queues",
-        WorkloadKind::Numbers => "/numbers",
-        WorkloadKind::Commitment => "/transactions",
-        WorkloadKind::Reentrant => "/reentrant",
-        WorkloadKind::Article(_) => "/articles",
-        WorkloadKind::Airflow => "/airflow",
-        WorkloadKind::Elasticsearch => "/elasticsearch",
-        WorkloadKind::Beam => "/beam",
-        WorkloadKind::Discovery => "/discovery",
-        WorkloadKind::Superset => "/superset",
-        _ => "/",
-    }
 }
 
 fn path(op: &Op) -> Option<&str> {

@@ -88,106 +88,124 @@ impl Workload {
     }
 }
 
-/// The kinds of workload.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum WorkloadKind {
-    /// Few nodes, written and read by all.
-    Registers,
-    /// Every operation.
-    Mixed,
-    /// Locks with fenced side effects.
-    Lock,
-    /// Leader elections.
-    Election,
-    /// A configuration that some set and all watch.
-    Config,
-    /// Sessions that come and go with their ephemerals.
-    Sessions,
-    /// The ensemble's own members.
-    Members,
-    /// Read-write locks.
-    ReadWrite,
-    /// Semaphores.
-    Semaphore,
-    /// Queues.
-    Queue,
-    /// Queues whose elements are claimed.
-    LockingQueue,
-    /// Counters.
-    Counter,
-    /// Double barriers.
-    Barrier,
-    /// Gates.
-    Gate,
-    /// Configurations that outlive sessions.
-    Settings,
-    /// Copies of a tree.
-    Mirror,
-    /// Groups whose members share keys.
-    Group,
-    /// Queues with ranks.
-    PriorityQueue,
-    /// Numbers that are nobody else's.
-    Numbers,
-    /// Transactions with participants.
-    Commitment,
-    /// Locks that are taken again, and asked for back.
-    Reentrant,
-    /// Directories that come and go.
-    Directories,
-    /// Requests that do not wait for answers.
-    Pipelined,
-    /// A lock that does not work.
-    Article(Article),
-    /// A workflow scheduler.
-    Airflow,
-    /// A search cluster.
-    Elasticsearch,
-    /// A data pipeline.
-    Beam,
-    /// Services that find each other.
-    Discovery,
-    /// The tree as tables.
-    Superset,
+macro_rules! workloads {
+    ($($kind:ident $name:literal $(below $root:literal)? => $run:path, $about:literal;)+) => {
+        /// The kinds of workload.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum WorkloadKind {
+            $(#[doc = concat!("`", $name, "`: ", $about, ".")] $kind,)+
+            /// A lock that does not work.
+            Article(Article),
+        }
+
+        impl WorkloadKind {
+            /// All of them.
+            pub const ALL: &[WorkloadKind] = &[
+                $(WorkloadKind::$kind,)+
+                WorkloadKind::Article(Article::SharedNode),
+                WorkloadKind::Article(Article::VersionOne),
+                WorkloadKind::Article(Article::PersistentNode),
+                WorkloadKind::Article(Article::DeletedByPath),
+            ];
+
+            /// Its name in scenario files.
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(WorkloadKind::$kind => $name,)+
+                    WorkloadKind::Article(article) => article.name(),
+                }
+            }
+
+            /// One sentence on it.
+            pub const fn about(self) -> &'static str {
+                match self {
+                    $(WorkloadKind::$kind => $about,)+
+                    WorkloadKind::Article(article) => article.about(),
+                }
+            }
+
+            /// Where the nodes of a recipe or an application stand; `None` for a workload of plain operations.
+            pub(crate) const fn root(self) -> Option<&'static str> {
+                match self {
+                    $($(WorkloadKind::$kind => Some($root),)?)+
+                    WorkloadKind::Article(_) => Some("/articles"),
+                    _ => None,
+                }
+            }
+        }
+
+        impl Actor {
+            async fn session(&mut self) -> Result<(), SessionOver> {
+                match self.workload.kind {
+                    $(WorkloadKind::$kind => $run(self).await,)+
+                    WorkloadKind::Article(article) => articles::run(self, article).await,
+                }
+            }
+        }
+    };
+}
+
+// A row has a workload's name, where its recipe's nodes stand, its loop in one session, and its sentence.
+workloads! {
+    Registers "registers" => data::registers,
+        "few nodes, set (also by version) and read by all, half of the reads behind a sync";
+    Mixed "mixed" => mixed::mixed,
+        "every operation: nodes of every kind and with access control lists made, removed, set and read, watched once and for good, multi, multi_read, sync, identities, pipelined";
+    Lock "lock" below "/locks" => coordination::lock,
+        "locks, and side effects on a resource that refuses stale fencing tokens";
+    Election "election" below "/elections" => coordination::election,
+        "candidates stand for election, lead for a while, and resign";
+    Config "config" => data::config,
+        "one client in three sets a configuration; all watch it and read it again when told";
+    Sessions "sessions" => coordination::sessions,
+        "sessions make ephemerals, are closed or left to expire, and are opened again";
+    Members "members" => members::members,
+        "an operator (`super:test`) reconfigures the ensemble: servers join, leave, are exchanged, vote or observe, one by one or all anew, in groups too";
+    ReadWrite "read-write-lock" below "/read-write" => coordination::read_write,
+        "locks that many take to read at once, and some to write alone, with fenced side effects";
+    Semaphore "semaphore" below "/semaphores" => coordination::semaphore,
+        "semaphores of two permits, waited for or only tried";
+    Queue "queue" below "/queues" => data::queue,
+        "queues that all put elements on and take them off";
+    LockingQueue "locking-queue" below "/locking-queues" => data::locking_queue,
+        "queues whose elements are claimed, worked on for a while, and removed or given back";
+    Counter "counter" below "/counters" => data::counter,
+        "counters that all add to and some compare and set";
+    Barrier "barrier" below "/barriers" => coordination::barrier,
+        "barriers behind which three go on together, and mostly wait for each other again";
+    Gate "gate" below "/gates" => coordination::gate,
+        "gates that some close for a while and others go through";
+    Settings "settings" below "/settings" => views::settings,
+        "configurations that some set and others follow, from one session to the next";
+    Mirror "mirror" below "/mirrored" => views::mirror,
+        "a tree that some change and others keep a copy of, from one session to the next";
+    Group "group" below "/groups" => views::group,
+        "groups whose members come and go, and among whom all share out the same keys";
+    PriorityQueue "priority-queue" below "/priority-queues" => data::priority_queue,
+        "queues with ranks, that all put elements on and take them off";
+    Numbers "numbers" below "/numbers" => data::numbers,
+        "numbers drawn in small blocks, which are nobody else's";
+    Commitment "commitment" below "/transactions" => data::commitment,
+        "transactions on which three participants vote, and which who waits too long gives up";
+    Reentrant "reentrant-lock" below "/reentrant" => coordination::reentrant,
+        "locks that are taken twice, and that others ask to have back";
+    Directories "directories" => overlap::directories,
+        "directories that some make, fill and watch while others empty and remove them";
+    Pipelined "pipelined" => overlap::pipelined,
+        "few nodes, read and set by clients that ask on before they have an answer";
+    Airflow "airflow" below "/airflow" => applications::airflow::airflow,
+        "a workflow scheduler: hosts of which one plans what is due, and all work on tasks that depend on each other";
+    Elasticsearch "elasticsearch" below "/elasticsearch" => applications::elasticsearch::elasticsearch,
+        "a search cluster: nodes among which a master deals out shards, and primaries that take in documents";
+    Beam "beam" below "/beam" => applications::beam::beam,
+        "data pipelines: elements that all put into the tree, and workers that sum them up in windows of time";
+    Discovery "discovery" below "/discovery" => applications::discovery::discovery,
+        "services that find each other: instances that come, go and are called, and a controller that rolls out releases";
+    Superset "superset" below "/superset" => applications::superset::superset,
+        "business intelligence over SQL: every process keeps the tree as tables of a database, which its users read and write";
 }
 
 impl WorkloadKind {
-    /// All of them.
-    pub const ALL: &[WorkloadKind] = &[
-        WorkloadKind::Registers,
-        WorkloadKind::Mixed,
-        WorkloadKind::Lock,
-        WorkloadKind::Election,
-        WorkloadKind::Config,
-        WorkloadKind::Sessions,
-        WorkloadKind::Members,
-        WorkloadKind::ReadWrite,
-        WorkloadKind::Semaphore,
-        WorkloadKind::Queue,
-        WorkloadKind::LockingQueue,
-        WorkloadKind::Counter,
-        WorkloadKind::Barrier,
-        WorkloadKind::Gate,
-        WorkloadKind::Settings,
-        WorkloadKind::Mirror,
-        WorkloadKind::Group,
-        WorkloadKind::PriorityQueue,
-        WorkloadKind::Numbers,
-        WorkloadKind::Commitment,
-        WorkloadKind::Reentrant,
-        WorkloadKind::Directories,
-        WorkloadKind::Pipelined,
-        WorkloadKind::Article(Article::SharedNode),
-        WorkloadKind::Article(Article::VersionOne),
-        WorkloadKind::Article(Article::PersistentNode),
-        WorkloadKind::Article(Article::DeletedByPath),
-        WorkloadKind::Airflow,
-        WorkloadKind::Elasticsearch,
-        WorkloadKind::Beam,
-        WorkloadKind::Discovery,
-        WorkloadKind::Superset,
-    ];
-
     /// Those that `swarm` draws from. Another one more, and its seeds mean other runs.
     pub const DRAWN: &[WorkloadKind] = &[
         WorkloadKind::Registers,
@@ -210,120 +228,6 @@ impl WorkloadKind {
                 | WorkloadKind::Discovery
                 | WorkloadKind::Superset
         )
-    }
-
-    /// Its name in scenario files.
-    pub const fn name(self) -> &'static str {
-        match self {
-            WorkloadKind::Registers => "registers",
-            WorkloadKind::Mixed => "mixed",
-            WorkloadKind::Lock => "lock",
-            WorkloadKind::Election => "election",
-            WorkloadKind::Config => "config",
-            WorkloadKind::Sessions => "sessions",
-            WorkloadKind::Members => "members",
-            WorkloadKind::ReadWrite => "read-write-lock",
-            WorkloadKind::Semaphore => "semaphore",
-            WorkloadKind::Queue => "queue",
-            WorkloadKind::LockingQueue => "locking-queue",
-            WorkloadKind::Counter => "counter",
-            WorkloadKind::Barrier => "barrier",
-            WorkloadKind::Gate => "gate",
-            WorkloadKind::Settings => "settings",
-            WorkloadKind::Mirror => "mirror",
-            WorkloadKind::Group => "group",
-            WorkloadKind::PriorityQueue => "priority-queue",
-            WorkloadKind::Numbers => "numbers",
-            WorkloadKind::Commitment => "commitment",
-            WorkloadKind::Reentrant => "reentrant-lock",
-            WorkloadKind::Directories => "directories",
-            WorkloadKind::Pipelined => "pipelined",
-            WorkloadKind::Article(article) => article.name(),
-            WorkloadKind::Airflow => "airflow",
-            WorkloadKind::Elasticsearch => "elasticsearch",
-            WorkloadKind::Beam => "beam",
-            WorkloadKind::Discovery => "discovery",
-            WorkloadKind::Superset => "superset",
-        }
-    }
-
-    /// One sentence on it.
-    pub const fn about(self) -> &'static str {
-        match self {
-            WorkloadKind::Registers => {
-                "few nodes, set (also by version) and read by all, half of the reads behind a sync"
-            }
-            WorkloadKind::Mixed => {
-                "every operation: nodes of every kind and with access control lists made, removed, set and read, watched once and for good, multi, multi_read, sync, identities, pipelined"
-            }
-            WorkloadKind::Lock => {
-                "locks, and side effects on a resource that refuses stale fencing tokens"
-            }
-            WorkloadKind::Election => "candidates stand for election, lead for a while, and resign",
-            WorkloadKind::Config => {
-                "one client in three sets a configuration; all watch it and read it again when told"
-            }
-            WorkloadKind::Sessions => {
-                "sessions make ephemerals, are closed or left to expire, and are opened again"
-            }
-            WorkloadKind::Members => {
-                "an operator (`super:test`) reconfigures the ensemble: servers join, leave, are exchanged, vote or observe, one by one or all anew, in groups too"
-            }
-            WorkloadKind::ReadWrite => {
-                "locks that many take to read at once, and some to write alone, with fenced side effects"
-            }
-            WorkloadKind::Semaphore => "semaphores of two permits, waited for or only tried",
-            WorkloadKind::Queue => "queues that all put elements on and take them off",
-            WorkloadKind::LockingQueue => {
-                "queues whose elements are claimed, worked on for a while, and removed or given back"
-            }
-            WorkloadKind::Counter => "counters that all add to and some compare and set",
-            WorkloadKind::Barrier => {
-                "barriers behind which three go on together, and mostly wait for each other again"
-            }
-            WorkloadKind::Gate => "gates that some close for a while and others go through",
-            WorkloadKind::Settings => {
-                "configurations that some set and others follow, from one session to the next"
-            }
-            WorkloadKind::Mirror => {
-                "a tree that some change and others keep a copy of, from one session to the next"
-            }
-            WorkloadKind::Group => {
-                "groups whose members come and go, and among whom all share out the same keys"
-            }
-            WorkloadKind::PriorityQueue => {
-                "queues with ranks, that all put elements on and take them off"
-            }
-            WorkloadKind::Numbers => "numbers drawn in small blocks, which are nobody else's",
-            WorkloadKind::Commitment => {
-                "transactions on which three participants vote, and which who waits too long gives up"
-            }
-            WorkloadKind::Reentrant => {
-                "locks that are taken twice, and that others ask to have back"
-            }
-            WorkloadKind::Directories => {
-                "directories that some make, fill and watch while others empty and remove them"
-            }
-            WorkloadKind::Pipelined => {
-                "few nodes, read and set by clients that ask on before they have an answer"
-            }
-            WorkloadKind::Article(article) => article.about(),
-            WorkloadKind::Beam => {
-                "data pipelines: elements that all put into the tree, and workers that sum them up in windows of time"
-            }
-            WorkloadKind::Discovery => {
-                "services that find each other: instances that come, go and are called, and a controller that rolls out releases"
-            }
-            WorkloadKind::Superset => {
-                "business intelligence over SQL: every process keeps the tree as tables of a database, which its users read and write"
-            }
-            WorkloadKind::Elasticsearch => {
-                "a search cluster: nodes among which a master deals out shards, and primaries that take in documents"
-            }
-            WorkloadKind::Airflow => {
-                "a workflow scheduler: hosts of which one plans what is due, and all work on tasks that depend on each other"
-            }
-        }
     }
 }
 
@@ -527,40 +431,6 @@ impl Actor {
         if !self.is_done {
             let outcome = self.session().await;
             self.is_done = outcome.is_ok() && self.stopping.is_set();
-        }
-    }
-
-    async fn session(&mut self) -> Result<(), SessionOver> {
-        match self.workload.kind {
-            WorkloadKind::Registers => data::registers(self).await,
-            WorkloadKind::Mixed => mixed::mixed(self).await,
-            WorkloadKind::Lock => coordination::lock(self).await,
-            WorkloadKind::Election => coordination::election(self).await,
-            WorkloadKind::Config => data::config(self).await,
-            WorkloadKind::Sessions => coordination::sessions(self).await,
-            WorkloadKind::Members => members::members(self).await,
-            WorkloadKind::ReadWrite => coordination::read_write(self).await,
-            WorkloadKind::Semaphore => coordination::semaphore(self).await,
-            WorkloadKind::Queue => data::queue(self).await,
-            WorkloadKind::LockingQueue => data::locking_queue(self).await,
-            WorkloadKind::Counter => data::counter(self).await,
-            WorkloadKind::Barrier => coordination::barrier(self).await,
-            WorkloadKind::Gate => coordination::gate(self).await,
-            WorkloadKind::Settings => views::settings(self).await,
-            WorkloadKind::Mirror => views::mirror(self).await,
-            WorkloadKind::Group => views::group(self).await,
-            WorkloadKind::PriorityQueue => data::priority_queue(self).await,
-            WorkloadKind::Numbers => data::numbers(self).await,
-            WorkloadKind::Commitment => data::commitment(self).await,
-            WorkloadKind::Reentrant => coordination::reentrant(self).await,
-            WorkloadKind::Directories => overlap::directories(self).await,
-            WorkloadKind::Pipelined => overlap::pipelined(self).await,
-            WorkloadKind::Article(article) => articles::run(self, article).await,
-            WorkloadKind::Airflow => applications::airflow::airflow(self).await,
-            WorkloadKind::Elasticsearch => applications::elasticsearch::elasticsearch(self).await,
-            WorkloadKind::Beam => applications::beam::beam(self).await,
-            WorkloadKind::Discovery => applications::discovery::discovery(self).await,
-            WorkloadKind::Superset => applications::superset::superset(self).await,
         }
     }
 

@@ -1,7 +1,7 @@
 //! The bug catalog: known bugs of ZooKeeper, Curator and kazoo, and mutations of the protocol, each of which can be injected into a run.
 //!
-//! A harness that has never caught anything is a hope. Each [`Bug`] breaks one named rule: the code asks
-//! [`InjectedBugs::has`] there, and does what the real code did. Nothing else knows of it: no generator and no fault
+//! A harness that has never caught anything is a hope. Each [`Bug`] breaks one named rule. Each crate lists
+//! its rules in its `bugs.rs` ([`breakable_rules!`]); where one is broken, the code does what the real code did. Nothing else knows of it: no generator and no fault
 //! looks at what is injected, and no check looks for it.
 //!
 //! **It compiles out.** Without the feature `injected-bugs` a set of [`InjectedBugs`] is empty, [`InjectedBugs::has`] is the constant `false`, and
@@ -18,6 +18,34 @@ pub use {self::InjectedBugs as Planted, reached_bugs as consulted, table::Compon
 #[cfg(feature = "injected-bugs")]
 use std::cell::Cell;
 use std::fmt;
+
+/// Defines the trait `BreakableRules` of [`InjectedBugs`]: for each rule a method that is true unless its bug is injected.
+///
+/// ```
+/// zabsim_bugs::breakable_rules! {
+///     /// A follower acknowledges what is durable.
+///     acks_only_durable unless AckBeforeFsync;
+/// }
+/// # fn main() {
+/// assert!(zabsim_bugs::InjectedBugs::NONE.acks_only_durable());
+/// # }
+/// ```
+#[macro_export]
+macro_rules! breakable_rules {
+    ($($(#[$doc:meta])+ $rule:ident unless $bug:ident;)+) => {
+        /// The rules that an injected bug can break.
+        pub(crate) trait BreakableRules {
+            $($(#[$doc])+ fn $rule(self) -> bool;)+
+        }
+
+        impl BreakableRules for $crate::InjectedBugs {
+            $(#[inline]
+            fn $rule(self) -> bool {
+                !self.has($crate::Bug::$bug)
+            })+
+        }
+    };
+}
 
 /// The bugs that are injected into one run.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -152,7 +180,7 @@ impl Bug {
     pub fn by_name(name: &str) -> Option<Bug> {
         Bug::ALL.iter().copied().find(|bug| {
             let Entry { id, alias, .. } = bug.entry();
-            id.eq_ignore_ascii_case(name) || *alias == name
+            id.eq_ignore_ascii_case(name) || *alias == name || bug.former_alias() == Some(name)
         })
     }
 }
@@ -180,6 +208,7 @@ mod tests {
             assert_eq!(Bug::by_name(&entry.id.to_lowercase()), Some(*bug));
             assert_eq!(Bug::by_name(entry.alias), Some(*bug));
         }
+        assert_eq!(Bug::by_name("orphans-wait"), Some(Bug::OrphansWait));
         assert_eq!(Bug::by_name("ZOOKEEPER-1"), None);
     }
 

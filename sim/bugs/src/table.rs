@@ -1,4 +1,5 @@
-//! The table of the catalog.
+//! The table of the catalog. A row has a bug's id, alias, component, kind, affected releases, title and the properties that it breaks; behind
+//! `in`, the scenario that it is hunted in. Rows keep their order: reports list bugs by it.
 
 /// In which part of the system a bug lives.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -63,7 +64,8 @@ pub struct Entry {
 }
 
 macro_rules! catalog {
-    ($($bug:ident: $id:literal, $alias:literal, $room:ident, $kind:ident, $affected:literal, $title:literal, $breaks:literal;)+) => {
+    ($($bug:ident: $id:literal, $alias:literal $(formerly $former:literal)?, $room:ident, $kind:ident,
+        $affected:literal, $title:literal, $breaks:literal $(in $home:literal)?;)+) => {
         /// A bug that can be injected.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
         pub enum Bug {
@@ -86,6 +88,22 @@ macro_rules! catalog {
                         title: $title,
                         breaks: $breaks,
                     },)+
+                }
+            }
+
+            /// The scenario whose seeds are searched for it, where `swarm` does not draw what it needs.
+            pub const fn home(self) -> Option<&'static str> {
+                match self {
+                    $($(Bug::$bug => Some($home),)?)+
+                    _ => None,
+                }
+            }
+
+            /// The alias that it had in a release, where that was another one.
+            pub(crate) const fn former_alias(self) -> Option<&'static str> {
+                match self {
+                    $($(Bug::$bug => Some($former),)?)+
+                    _ => None,
                 }
             }
         }
@@ -174,7 +192,7 @@ catalog! {
     CheckAsTransaction: "ZOOKEEPER-2623", "check-op-as-txn", Service, Documented,
         "fixed in 3.8.5, 3.9.3", "a check outside of a multi goes through the quorum and fails on its way back", "replies";
     LongRecordUnread: "ZOOKEEPER-4306", "long-record-unread", Service, Documented,
-        "open", "servers cannot read the end of a session that has too many ephemerals", "liveness";
+        "open", "servers cannot read the end of a session that has too many ephemerals", "liveness" in "many-ephemerals";
     ReattachKeepsOwner: "ZOOKEEPER-710", "reattach-keeps-owner", Service, Documented,
         "fixed in 2010", "a session that moved is refused for good by its new server", "liveness";
     IgnoreOwner: "ZOOKEEPER-417", "ignore-owner", Service, Documented,
@@ -277,7 +295,7 @@ catalog! {
         "", "a client that changes servers forgets the zxids of events", "session order";
     WatchesForgotten: "fear#39", "watches-forgotten", Client, Feared,
         "", "watches are not set again on the next connection", "watches";
-    RelativeIsSeen: "fear#40", "relative-is-seen", Client, Feared,
+    RelativeIsSeen: "fear#40", "watches-reset-from-last-event" formerly "relative-is-seen", Client, Feared,
         "", "watches are set again from the last event, not the last reply", "watches";
     TokenReused: "fear#41", "token-reused", Recipe, Feared,
         "", "a client uses the token of its first hold for later ones", "fencing";
@@ -296,105 +314,105 @@ catalog! {
     OnlyAcksAreHeard: "fear#48", "only-acks-are-heard", Broadcast, Feared,
         "", "a leader takes learners for lost that have nothing to acknowledge", "calm";
     ReaderAsksNeighbour: "slip#1", "reader-asks-neighbour", Recipe, Slip,
-        "", "a reader behind a waiting reader gets the lock", "k-exclusion";
+        "", "a reader behind a waiting reader gets the lock", "k-exclusion" in "read-write-lock";
     WriterPassesReaders: "slip#2", "writer-passes-readers", Recipe, Slip,
-        "", "a writer waits only for other writers", "k-exclusion";
-    OnePermitMore: "slip#3", "one-permit-more", Recipe, Slip,
-        "", "a semaphore admits one client too many", "k-exclusion";
+        "", "a writer waits only for other writers", "k-exclusion" in "read-write-lock";
+    OnePermitMore: "slip#3", "semaphore-admits-one-too-many" formerly "one-permit-more", Recipe, Slip,
+        "", "a semaphore admits one client too many", "k-exclusion" in "semaphore";
     PermitsCountedFirst: "kazoo#213", "permits-counted-first", Recipe, Slip,
-        "reported in June 2014", "a client that does not wait counts the permits and takes one without the lock", "k-exclusion";
-    LateTakerHasIt: "slip#4", "late-taker-has-it", Recipe, Slip,
-        "", "a client that loses the race to delete an element returns it all the same", "queue order";
+        "reported in June 2014", "a client that does not wait counts the permits and takes one without the lock", "k-exclusion" in "semaphore";
+    LateTakerHasIt: "slip#4", "lost-delete-race-returns-item" formerly "late-taker-has-it", Recipe, Slip,
+        "", "a client that loses the race to delete an element returns it all the same", "queue order" in "queue";
     ElementsByName: "slip#5", "elements-by-name", Recipe, Slip,
-        "", "the elements of a queue are sorted by their names, GUID first", "queue order";
+        "", "the elements of a queue are sorted by their names, GUID first", "queue order" in "queue";
     CounterSetBlindly: "slip#6", "counter-set-blindly", Recipe, Slip,
-        "", "a counter is set without comparing its version", "lost updates";
+        "", "a counter is set without comparing its version", "lost updates" in "counter";
     CounterAddsAgain: "slip#7", "counter-adds-again", Recipe, Slip,
-        "", "an addition is repeated after a lost answer", "lost updates";
-    DoneWhenClaimed: "slip#8", "done-when-claimed", Recipe, Slip,
-        "", "an element is removed when work on it begins", "at least once";
+        "", "an addition is repeated after a lost answer", "lost updates" in "counter";
+    DoneWhenClaimed: "slip#8", "removed-on-claim" formerly "done-when-claimed", Recipe, Slip,
+        "", "an element is removed when work on it begins", "at least once" in "locking-queue";
     ClaimsNotLooked: "slip#9", "claims-not-looked-at", Recipe, Slip,
-        "", "a client claims an element that another one has claimed", "k-exclusion";
+        "", "a client claims an element that another one has claimed", "k-exclusion" in "locking-queue";
     WokenGoesOn: "Curator#1290", "woken-goes-on", Recipe, Slip,
-        "reported in 2026", "a client that is woken at a barrier enters although others are missing", "barrier";
-    OneIsThrough: "CURATOR-233", "one-is-through", Recipe, Slip,
-        "reported in 2015", "a client that leaves a barrier waits for only one of the others", "barrier";
-    ThoseInsideWait: "slip#10", "those-inside-wait", Recipe, Slip,
-        "", "clients still inside a barrier count as waiting for the next round", "barrier";
-    NotReadAgain: "slip#11", "not-read-again", Recipe, Slip,
-        "", "a view does not read again after a lost connection", "convergence";
-    ViewBeginsAnywhere: "slip#12", "view-begins-anywhere", Recipe, Slip,
-        "", "a view accepts an older state in a new session", "convergence";
+        "reported in 2026", "a client that is woken at a barrier enters although others are missing", "barrier" in "barrier";
+    OneIsThrough: "CURATOR-233", "leave-waits-for-one" formerly "one-is-through", Recipe, Slip,
+        "reported in 2015", "a client that leaves a barrier waits for only one of the others", "barrier" in "barrier";
+    ThoseInsideWait: "slip#10", "barrier-counts-leavers" formerly "those-inside-wait", Recipe, Slip,
+        "", "clients still inside a barrier count as waiting for the next round", "barrier" in "barrier";
+    NotReadAgain: "slip#11", "no-refresh-after-reconnect" formerly "not-read-again", Recipe, Slip,
+        "", "a view does not read again after a lost connection", "convergence" in "mirror";
+    ViewBeginsAnywhere: "slip#12", "cache-accepts-older-state" formerly "view-begins-anywhere", Recipe, Slip,
+        "", "a view accepts an older state in a new session", "convergence" in "mirror-local-sessions";
     RingByPlace: "slip#13", "ring-by-place", Recipe, Slip,
-        "", "a member's keys depend on its position in the list", "monotone hashing";
+        "", "a member's keys depend on its position in the list", "monotone hashing" in "group";
     KeysByRemainder: "slip#14", "keys-by-remainder", Recipe, Slip,
-        "", "keys are assigned by the remainder of a division", "monotone hashing";
+        "", "keys are assigned by the remainder of a division", "monotone hashing" in "group";
     RanksAsText: "slip#15", "ranks-as-text", Recipe, Slip,
-        "", "ranks are sorted as text: 10 comes before 9", "queue order";
+        "", "ranks are sorted as text: 10 comes before 9", "queue order" in "priority-queue";
     EqualsByName: "slip#16", "equals-by-name", Recipe, Slip,
-        "", "elements of the same rank are sorted by their names, GUID first", "queue order";
-    LostBlockIsOwn: "slip#17", "lost-block-is-own", Recipe, Slip,
-        "", "after a lost answer a client uses the last block of numbers as its own", "unique numbers";
+        "", "elements of the same rank are sorted by their names, GUID first", "queue order" in "priority-queue";
+    LostBlockIsOwn: "slip#17", "lost-reply-reuses-id-block" formerly "lost-block-is-own", Recipe, Slip,
+        "", "after a lost answer a client uses the last block of numbers as its own", "unique numbers" in "numbers";
     BlocksOverlap: "slip#18", "blocks-overlap", Recipe, Slip,
-        "", "a block's last number is the first of the next", "unique numbers";
-    SilenceIsConsent: "slip#19", "silence-is-consent", Recipe, Slip,
-        "", "a transaction commits before all have voted", "atomic commitment";
+        "", "a block's last number is the first of the next", "unique numbers" in "numbers";
+    SilenceIsConsent: "slip#19", "commits-before-all-votes" formerly "silence-is-consent", Recipe, Slip,
+        "", "a transaction commits before all have voted", "atomic commitment" in "commitment";
     AbortsAlone: "slip#20", "aborts-alone", Recipe, Slip,
-        "", "a client that has waited for too long assumes that the transaction is aborted", "atomic commitment";
-    InnerFreesOuter: "slip#21", "inner-frees-outer", Recipe, Slip,
-        "", "a lock that was taken twice is free after one release", "mutual exclusion";
-    AskedMeansFree: "slip#22", "asked-means-free", Recipe, Slip,
-        "", "a client that asked for the lock assumes that it has it", "mutual exclusion";
-    GateSeenFromAfar: "slip#23", "gate-seen-from-afar", Recipe, Slip,
-        "", "a client at a gate trusts a server that lags", "gate";
-    AnyNewsOpens: "slip#24", "any-news-opens", Recipe, Slip,
-        "", "a client that waits at a gate passes at any event", "gate";
-    TurnedInDoubt: "slip#25", "turned-in-doubt", Recipe, Slip,
-        "", "after a lost answer a client assumes that it closed the gate", "gate";
-    LeavesInWordsOnly: "slip#26", "leaves-in-words-only", Recipe, Slip,
-        "", "a member reports that it has left before its node is deleted", "membership";
-    NamesakeIsOwn: "slip#27", "namesake-is-own", Recipe, Slip,
-        "", "a member adopts another one's node of the same name", "membership";
-    OneValueBehind: "slip#28", "one-value-behind", Recipe, Slip,
-        "", "a client that is told of a new configuration uses the previous one", "convergence";
-    OldVersionIsOld: "slip#29", "old-version-is-old", Recipe, Slip,
-        "", "a configuration that was deleted and created anew is ignored, since its version is lower", "convergence";
+        "", "a client that has waited for too long assumes that the transaction is aborted", "atomic commitment" in "commitment";
+    InnerFreesOuter: "slip#21", "reentrant-unlock-releases-all" formerly "inner-frees-outer", Recipe, Slip,
+        "", "a lock that was taken twice is free after one release", "mutual exclusion" in "reentrant-lock";
+    AskedMeansFree: "slip#22", "revocation-request-takes-lock" formerly "asked-means-free", Recipe, Slip,
+        "", "a client that asked for the lock assumes that it has it", "mutual exclusion" in "reentrant-lock";
+    GateSeenFromAfar: "slip#23", "barrier-reads-stale-server" formerly "gate-seen-from-afar", Recipe, Slip,
+        "", "a client at a gate trusts a server that lags", "gate" in "gate";
+    AnyNewsOpens: "slip#24", "barrier-opens-on-any-event" formerly "any-news-opens", Recipe, Slip,
+        "", "a client that waits at a gate passes at any event", "gate" in "gate";
+    TurnedInDoubt: "slip#25", "close-assumed-after-lost-reply" formerly "turned-in-doubt", Recipe, Slip,
+        "", "after a lost answer a client assumes that it closed the gate", "gate" in "gate";
+    LeavesInWordsOnly: "slip#26", "leave-reported-before-delete" formerly "leaves-in-words-only", Recipe, Slip,
+        "", "a member reports that it has left before its node is deleted", "membership" in "group";
+    NamesakeIsOwn: "slip#27", "adopts-foreign-member-node" formerly "namesake-is-own", Recipe, Slip,
+        "", "a member adopts another one's node of the same name", "membership" in "group";
+    OneValueBehind: "slip#28", "config-lags-one-version" formerly "one-value-behind", Recipe, Slip,
+        "", "a client that is told of a new configuration uses the previous one", "convergence" in "settings";
+    OldVersionIsOld: "slip#29", "recreated-config-ignored" formerly "old-version-is-old", Recipe, Slip,
+        "", "a configuration that was deleted and created anew is ignored, since its version is lower", "convergence" in "settings";
     TaskDoneAgain: "workflow#1", "task-done-again", Application, Slip,
-        "", "a task is taken over without asking whether it has taken effect", "effective once";
+        "", "a task is taken over without asking whether it has taken effect", "effective once" in "airflow";
     OneDependencyWillDo: "workflow#2", "one-dependency-will-do", Application, Slip,
-        "", "a task starts when one of its dependencies is done", "dependencies first";
+        "", "a task starts when one of its dependencies is done", "dependencies first" in "airflow";
     SchedulesFromNowOn: "workflow#3", "schedules-from-now-on", Application, Slip,
-        "", "a new scheduler ignores what was due before it led", "every due run";
+        "", "a new scheduler ignores what was due before it led", "every due run" in "airflow-scheduler-dies";
     PlansByMemory: "workflow#4", "plans-by-memory", Application, Slip,
-        "", "a run is planned with a remembered configuration", "configuration forward";
+        "", "a run is planned with a remembered configuration", "configuration forward" in "airflow-worker-pause";
     QueuedInWordsOnly: "workflow#5", "queued-in-words-only", Application, Slip,
-        "", "a task is marked as queued before it is", "liveness";
+        "", "a task is marked as queued before it is", "liveness" in "airflow";
     ScheduleNotRead: "workflow#6", "schedule-not-read", Application, Slip,
-        "", "schedules are ignored: every workflow runs every second", "every due run";
+        "", "schedules are ignored: every workflow runs every second", "every due run" in "airflow";
     VersionsNotCompared: "search#1", "versions-not-compared", Application, Slip,
-        "", "a document is changed without comparing its version", "documents";
+        "", "a document is changed without comparing its version", "documents" in "elasticsearch";
     AcknowledgedFirst: "search#2", "acknowledged-first", Application, Slip,
-        "", "a change is removed from its queue before it is stored", "documents";
+        "", "a change is removed from its queue before it is stored", "documents" in "elasticsearch-node-dies";
     ShardsByRemainder: "search#3", "shards-by-remainder", Application, Slip,
-        "", "shards are assigned by the remainder of a division", "fair share";
-    OrphansWait: "search#4", "orphans-wait", Application, Slip,
-        "", "the shards of a lost node are reassigned only when a new one joins", "liveness";
+        "", "shards are assigned by the remainder of a division", "fair share" in "elasticsearch";
+    OrphansWait: "search#4", "shards-reassigned-only-on-join" formerly "orphans-wait", Application, Slip,
+        "", "the shards of a lost node are reassigned only when a new one joins", "liveness" in "elasticsearch";
     CheckpointApart: "pipeline#1", "checkpoint-apart", Application, Slip,
-        "", "results are written before the checkpoint, not with it", "exactly once";
+        "", "results are written before the checkpoint, not with it", "exactly once" in "beam";
     BatchWrittenAgain: "pipeline#2", "batch-written-again", Application, Slip,
-        "", "a batch is written again after a lost answer", "exactly once";
+        "", "a batch is written again after a lost answer", "exactly once" in "beam";
     CallsByMemory: "discovery#1", "calls-by-memory", Application, Slip,
-        "", "a client that is cut off calls the instances that it knew", "live traffic";
+        "", "a client that is cut off calls the instances that it knew", "live traffic" in "discovery-cut-off";
     HealthNotRead: "discovery#2", "health-not-read", Application, Slip,
-        "", "the published health of an instance is ignored", "live traffic";
+        "", "the published health of an instance is ignored", "live traffic" in "discovery";
     ReleaseSkipped: "discovery#3", "release-skipped", Application, Slip,
-        "", "a release that is published during an installation counts as installed", "rollout";
+        "", "a release that is published during an installation counts as installed", "rollout" in "discovery";
     RowsWrittenBlindly: "sql#1", "rows-written-blindly", Application, Slip,
-        "", "an UPDATE ignores the node's version", "lost updates";
+        "", "an UPDATE ignores the node's version", "lost updates" in "superset";
     DeletedRowsStay: "sql#2", "deleted-rows-stay", Application, Slip,
-        "", "the row of a deleted node stays", "convergence";
+        "", "the row of a deleted node stays", "convergence" in "superset";
     RowsBeforeAnswers: "sql#3", "rows-before-answers", Application, Slip,
-        "", "a row shows a write before the service has done it", "convergence";
+        "", "a row shows a write before the service has done it", "convergence" in "superset";
     BeginsWithTheNewest: "pipeline#3", "begins-with-the-newest", Application, Slip,
-        "", "the next worker of a pipeline begins with the newest element", "exactly once";
+        "", "the next worker of a pipeline begins with the newest element", "exactly once" in "beam";
 }

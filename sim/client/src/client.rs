@@ -12,7 +12,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use zabsim_bugs::Bug;
+use zabsim_bugs::InjectedBugs;
 use zabsim_types::{
     CallId, ErrorCode, Op, OpKind, OpResult, RecipeEvent, RecipeStep, Reply, ServerId, SessionId,
     Time, ZPath, Zxid,
@@ -134,9 +134,9 @@ impl Client {
         self.record(RecipeEvent { object, step });
     }
 
-    /// Whether this bug is injected, as its switch asks.
-    pub(crate) fn has(&self, bug: Bug) -> bool {
-        self.port.lock().bugs.has(bug)
+    /// The bugs that are injected into it and its recipes.
+    pub(crate) fn bugs(&self) -> InjectedBugs {
+        self.port.lock().bugs
     }
 
     // Operations.

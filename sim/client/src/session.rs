@@ -73,6 +73,7 @@ mod endings;
 mod seek;
 mod times;
 
+use crate::bugs::BreakableRules;
 use crate::frame_len::reply_len;
 use crate::watches::{Stake, Watches};
 use crate::{Config, Effect, Input, Outcome};
@@ -80,7 +81,6 @@ use endings::lost;
 use seek::Seek;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use zabsim_bugs::Bug;
 use zabsim_types::{
     CallId, ClientFrame, ConnectReply, ConnectRequest, ErrorCode, FRAME_BYTES_MAX, Op, OpResult,
     ServerFrame, ServerId, SessionChange, SessionId, Time, WatchEvent, Xid, Zxid,
@@ -468,11 +468,11 @@ impl Session {
             },
         });
         self.prove_identities(now, out);
-        let relative = match self.config.bugs.has(Bug::RelativeIsSeen) {
-            true => self.seen,
-            false => self.replied,
+        let relative = match self.config.bugs.sets_watches_from_last_reply() {
+            true => self.replied,
+            false => self.seen,
         };
-        if !self.config.bugs.has(Bug::WatchesForgotten)
+        if self.config.bugs.sets_watches_again()
             && let Some(frame) = self.watches.set_watches(relative)
         {
             self.in_flight.push_back(InFlight::SetWatches { relative });
@@ -604,7 +604,7 @@ impl Session {
     }
 
     fn take_event(&mut self, zxid: Option<Zxid>, event: WatchEvent, out: &mut Vec<Effect>) {
-        if !self.config.bugs.has(Bug::EventsNotCounted) {
+        if self.config.bugs.counts_zxids_of_events() {
             self.seen = self.seen.max(zxid.unwrap_or(Zxid::ZERO));
         }
         // Told even where no watch is known: whether the server may send it is for the checks to judge.

@@ -12,12 +12,12 @@ pub(crate) mod recovery;
 pub(crate) mod snapshot;
 pub(crate) mod tree;
 
+use crate::bugs::BreakableRules;
 use crate::encoding::txn::{Owner, Txn, TxnBody};
 use node::Node;
 use std::collections::BTreeMap;
 use tree::{CONFIG_NODE, CONFIG_VERSION, Tree, split};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-use zab::Bug;
 use zabsim_types::{Acl, ErrorCode, SessionId, Stat, ZPath, Zxid};
 
 /// The replicated state of one server.
@@ -182,12 +182,12 @@ impl Database {
     /// parents must hear of it all the same (ZOOKEEPER-3145).
     fn delete_ephemerals(&mut self, zxid: Zxid, txn: &Txn, paths: &[ZPath], outcome: &mut Outcome) {
         let found: Vec<ZPath>;
-        let paths = match self.tree.bugs.has(Bug::CloseSessionRecomputes) {
-            true => {
+        let paths = match self.tree.bugs.close_deletes_listed_ephemerals() {
+            true => paths,
+            false => {
                 found = self.tree.ephemerals(txn.session).cloned().collect();
                 &found
             }
-            false => paths,
         };
         for path in paths {
             let change = self.change(ChangeKind::Deleted, path);
@@ -195,7 +195,7 @@ impl Database {
             self.must_fit(zxid, txn, fits);
             outcome.changes.push(change);
         }
-        if self.exact() && !self.tree.bugs.has(Bug::EphemeralOutlivesSession) {
+        if self.exact() && self.tree.bugs.deletes_all_ephemerals() {
             assert!(
                 self.tree.ephemerals(txn.session).next().is_none(),
                 "{zxid} ends session {} but not all of its ephemerals",
@@ -219,9 +219,7 @@ impl Database {
                     Owner::Nobody | Owner::Container | Owner::Ttl { .. } => true,
                 };
                 let bugs = self.tree.bugs;
-                let owned = owned
-                    || bugs.has(Bug::NoClosingFlagInPrep)
-                    || bugs.has(Bug::TouchRevivesClosing);
+                let owned = owned || !bugs.refuses_closing_session() || !bugs.closing_is_final();
                 self.must_fit(
                     zxid,
                     txn,

@@ -105,6 +105,7 @@
 
 mod api;
 mod auth;
+mod bugs;
 mod database;
 mod encoding;
 mod prepare;

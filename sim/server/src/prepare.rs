@@ -28,6 +28,7 @@ pub(crate) use overlay::Overlay;
 
 use crate::api::Rules;
 use crate::auth::Identities;
+use crate::bugs::BreakableRules;
 use crate::database::Database;
 use crate::database::tree::{CONFIG_NODE, CONFIG_VERSION, SPECIAL, split};
 use crate::encoding::request::{Request, RequestKind};
@@ -37,7 +38,7 @@ use quota::{Amount, Track};
 use reconfig::Change;
 use sessions::Tracker;
 use std::collections::BTreeMap;
-use zab::{Bug, InjectedBugs, QuorumConfig, Time};
+use zab::{InjectedBugs, QuorumConfig, Time};
 use zabsim_types::{
     Acl, CreateMode, Data, ErrorCode, Op, Perms, SessionId, ZPath, Zxid, parent_of, validate,
 };
@@ -169,7 +170,7 @@ impl NodeRecord {
             Owner::Container => {
                 self.creates != 0
                     || unused_ms > 0 && idle_ms > unused_ms
-                    || bugs.has(Bug::ContainerSweptEarly)
+                    || !bugs.keeps_unused_container()
             }
             Owner::Ttl { ttl_ms } => idle_ms > ttl_ms,
             Owner::Nobody | Owner::Session(_) => false,
@@ -230,9 +231,9 @@ impl Preparing<'_> {
             match self.part(op) {
                 Ok(part) => parts.push(part),
                 Err(error) => {
-                    match self.db.tree.bugs.has(Bug::MultiNotRolledBack) {
-                        true => self.overlay.commit(),
-                        false => self.overlay.roll_back(),
+                    match self.db.tree.bugs.rolls_back_failed_multi() {
+                        true => self.overlay.roll_back(),
+                        false => self.overlay.commit(),
                     }
                     self.counted.clear();
                     return TxnBody::Multi(failed_parts(parts.len(), error, ops.len()));
@@ -279,9 +280,9 @@ impl Preparing<'_> {
         let acl = acl::settle(acl, self.ids)?;
         let mut parent = self.node(parent_path).ok_or(ErrorCode::NoNode)?;
         acl::check(&parent.acl, Perms::CREATE, self.ids)?;
-        let number = match self.db.tree.bugs.has(Bug::SequenceFromChildren) {
-            true => parent.children,
-            false => parent.creates,
+        let number = match self.db.tree.bugs.numbers_by_creations() {
+            true => parent.creates,
+            false => parent.children,
         };
         let path: ZPath = match mode.is_sequential() {
             true => {
@@ -396,7 +397,7 @@ impl Preparing<'_> {
     fn set_data(&mut self, path: &ZPath, data: &Data, version: i32) -> Result<TxnBody, ErrorCode> {
         validate(path).map_err(|_| ErrorCode::BadArguments)?;
         let mut node = self.node(path).ok_or(ErrorCode::NoNode)?;
-        if !self.db.tree.bugs.has(Bug::AclNotChecked) {
+        if self.db.tree.bugs.checks_acl_on_write() {
             acl::check(&node.acl, Perms::WRITE, self.ids)?;
         }
         let more = Amount {
@@ -404,9 +405,9 @@ impl Preparing<'_> {
             bytes: quota::len(data) - quota::len(&node.data),
         };
         self.check_quota(path, more)?;
-        let version = match self.db.tree.bugs.has(Bug::VersionNotChecked) {
-            true => next_version(node.version, -1)?,
-            false => next_version(node.version, version)?,
+        let version = match self.db.tree.bugs.checks_version_on_write() {
+            true => next_version(node.version, version)?,
+            false => next_version(node.version, -1)?,
         };
         node.version = version;
         node.data = data.clone();
@@ -471,7 +472,7 @@ impl Preparing<'_> {
 
     fn close_session(&mut self) -> TxnBody {
         let mut ephemerals = self.overlay.ephemerals(self.db, self.session);
-        if self.db.tree.bugs.has(Bug::EphemeralOutlivesSession) {
+        if !self.db.tree.bugs.deletes_all_ephemerals() {
             ephemerals.pop_last();
         }
         for path in &ephemerals {

@@ -17,6 +17,7 @@ pub(crate) mod read_only;
 pub(crate) mod replies;
 pub(crate) mod watches;
 
+use crate::bugs::BreakableRules;
 use crate::database::snapshot::{SnapshotWriter, restore};
 use crate::database::{Database, Outcome};
 use crate::encoding::request::{App, Request};
@@ -28,7 +29,7 @@ use connections::Clients;
 use local_sessions::LocalSessions;
 use read_only::ReadOnly;
 use std::collections::{BTreeMap, VecDeque};
-use zab::{Bug, Delivery, Payload, PeerId, PeerState, Phase, Role, SnapshotId, SyncId, Time};
+use zab::{Delivery, Payload, PeerId, PeerState, Phase, Role, SnapshotId, SyncId, Time};
 use zabsim_types::{SessionId, Zxid};
 
 /// Where the service puts what it wants done.
@@ -401,7 +402,7 @@ impl Service {
             self.serving = Serving::CatchingUp;
             self.leader =
                 (role.state == PeerState::Leading).then(|| Leader::new(&self.config, role.epoch));
-            let first = self.config.zab.bugs.has(Bug::ServeBeforeSyncCommitsApplied);
+            let first = !self.config.zab.bugs.serves_when_caught_up();
             match first && self.leader.is_none() {
                 true => self.queue.push_front(Item::Serve),
                 false => self.queue.push_back(Item::Serve),

@@ -6,6 +6,7 @@ mod triggers;
 mod validity;
 
 use super::*;
+use crate::plan::Action;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An ensemble as the nemesis sees it.

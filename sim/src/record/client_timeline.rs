@@ -431,33 +431,8 @@ impl<'a> Story<'a> {
             RecipeStep::TookEffect { .. } => {
                 self.line(at, who, Topic::Turn, format!("brings {object} into effect"));
             }
-            RecipeStep::LockWanted
-            | RecipeStep::ElectionEntered
-            | RecipeStep::ShareWanted
-            | RecipeStep::ItemTaken { .. }
-            | RecipeStep::ItemDone { .. }
-            | RecipeStep::AddWanted { .. }
-            | RecipeStep::Added { .. }
-            | RecipeStep::BarrierReached
-            | RecipeStep::BarrierLeft { .. }
-            | RecipeStep::GateReached { .. }
-            | RecipeStep::GateFound { .. }
-            | RecipeStep::MemberJoined { .. }
-            | RecipeStep::MemberLeft { .. }
-            | RecipeStep::SettingRead { .. }
-            | RecipeStep::ViewBegun { .. }
-            | RecipeStep::ViewShown { .. }
-            | RecipeStep::ViewAsked { .. }
-            | RecipeStep::ViewFresh { .. }
-            | RecipeStep::KeyRouted { .. }
-            | RecipeStep::NumberDrawn { .. }
-            | RecipeStep::VoteCast { .. }
-            | RecipeStep::OutcomeLearned { .. }
-            | RecipeStep::Stored { .. }
-            | RecipeStep::Called
-            | RecipeStep::Installed { .. }
-            | RecipeStep::Follows { .. }
-            | RecipeStep::FencedWrite { accepted: true, .. } => {}
+            // The timeline tells who holds what, and what takes effect.
+            _ => {}
         }
     }
 

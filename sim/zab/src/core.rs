@@ -3,13 +3,14 @@
 
 use crate::api::membership::{Configuration, Membership};
 use crate::api::{FatalReason, IllegalMessage, StepDownReason};
+use crate::bugs::BreakableRules;
 use crate::bugs::{BugState, rejects_gaps};
 use crate::election::{Configurations, Elected, Election};
 use crate::history::History;
 use crate::marks::mark;
 use crate::storage::{Configs, Storage};
 use crate::{
-    Bug, Config, Delivery, Effect, Epoch, Message, Note, Payload, PeerId, PeerState, Phase, Role,
+    Config, Delivery, Effect, Epoch, Message, Note, Payload, PeerId, PeerState, Phase, Role,
     SnapshotId, SyncId, Time, Txn, Vote, Zxid,
 };
 use std::collections::VecDeque;
@@ -231,7 +232,7 @@ impl Core {
     pub(crate) fn deliver(&mut self, delivery: Delivery, out: &mut Vec<Effect>) {
         // With this bug a snapshot takes in what the log beside it has not synced yet; else it never could.
         let durable = match self.snapshot {
-            Some(_) if self.config.bugs.has(Bug::SnapshotBeforeLog) => self.storage.last(),
+            Some(_) if !self.config.bugs.syncs_log_before_snapshot() => self.storage.last(),
             _ => self.storage.durable().max(self.bug_state.unlogged),
         };
         self.history.deliver_marked(durable, delivery, out);
@@ -305,7 +306,7 @@ impl Core {
             id,
             complete: false,
         }) = self.snapshot
-            && !self.config.bugs.has(Bug::SnapshotOnLeadEntry)
+            && self.config.bugs.snapshots_only_while_serving()
         {
             mark("drain-abandoned-snapshot", out);
             self.snapshot = None;
@@ -342,12 +343,12 @@ impl Core {
     /// The end of this server's history, as it tells others: the tail of its durable log (**BASE**).
     pub(crate) fn last(&self) -> Zxid {
         let bugs = self.config.bugs;
-        if bugs.has(Bug::VoteByTree) || bugs.has(Bug::KeepTreeOnAbortedSnap) {
+        if !bugs.votes_by_log() || !bugs.reloads_after_aborted_snap() {
             self.history.applied()
-        } else if bugs.has(Bug::ClaimDiffUpFront) {
-            self.storage.durable().max(self.bug_state.claimed)
-        } else {
+        } else if bugs.claims_only_what_arrived() {
             self.storage.durable()
+        } else {
+            self.storage.durable().max(self.bug_state.claimed)
         }
     }
 

@@ -21,9 +21,10 @@
 //! (ZOOKEEPER-2325). They follow what the others elect, and their notifications name [`NOBODY`]; that is ZooKeeper's −1 zxid.
 
 use crate::api::membership::{Configuration, Membership};
+use crate::bugs::BreakableRules;
 use crate::marks::mark;
 use crate::{
-    Bug, Config, Effect, Epoch, InjectedBugs, Note, Notification, PeerId, PeerSet, PeerState, Time,
+    Config, Effect, Epoch, InjectedBugs, Note, Notification, PeerId, PeerSet, PeerState, Time,
     Timer, Vote, Zxid,
 };
 use std::cmp::Ordering;
@@ -104,7 +105,7 @@ impl Ballot {
         let same = a.leader == b.leader && a.peer_epoch == b.peer_epoch;
         let looking = self.state == PeerState::Looking
             || other.state == PeerState::Looking
-            || bugs.has(Bug::CompareAllOfEstablishedVotes);
+            || !bugs.established_votes_match_by_leader();
         same && (!looking || (a.zxid == b.zxid && self.round == other.round))
     }
 }
@@ -230,7 +231,7 @@ impl Election {
         }
         if self.notify_at <= now {
             self.interval_us = (self.interval_us * 2).min(self.notify_us.1);
-            if self.bugs.has(Bug::NotifyOnce) {
+            if !self.bugs.repeats_notifications() {
                 self.notify_at = Time(u64::MAX);
                 return None;
             }
@@ -269,7 +270,7 @@ impl Election {
 
     /// After synchronization the vote carries the new epoch, so that a joiner sees equal votes (ZOOKEEPER-1732).
     pub(crate) fn set_vote_epoch(&mut self, epoch: Epoch) {
-        if !self.bugs.has(Bug::NoVoteEpochUpdate) {
+        if self.bugs.updates_epoch_of_vote() {
             self.vote.peer_epoch = epoch;
         }
     }
@@ -291,12 +292,10 @@ impl Election {
     /// `totalOrderPredicate`, with one repair: a peer of weight 0 clings to its own vote in ZooKeeper where that is the
     /// highest, and is told the outcome only once the others lead and follow.
     fn better(&self, new: &Vote, old: &Vote) -> bool {
-        let weighty = |vote: &Vote| {
-            self.configs.has_weight(vote.leader) || self.bugs.has(Bug::ZeroWeightLeader)
-        };
-        let (by_id, blind) = (Bug::VoteById, Bug::VoteIgnoresZxid);
-        let first = |vote: &Vote| self.bugs.has(by_id).then_some(vote.leader);
-        let zxid = |vote: &Vote| (!self.bugs.has(blind)).then_some(vote.zxid);
+        let weighty =
+            |vote: &Vote| self.configs.has_weight(vote.leader) || !self.bugs.leader_needs_weight();
+        let first = |vote: &Vote| (!self.bugs.orders_votes_by_history()).then_some(vote.leader);
+        let zxid = |vote: &Vote| self.bugs.compares_zxids_of_votes().then_some(vote.zxid);
         let key = |vote: &Vote| {
             let history = (vote.peer_epoch, zxid(vote));
             (weighty(vote), first(vote), history, vote.leader)
@@ -432,7 +431,7 @@ impl Election {
         } else {
             let said = ballots.get(&leader);
             said.is_some_and(|b| b.state == PeerState::Leading && b.vote.leader == leader)
-                || self.bugs.has(Bug::SkipCheckLeader)
+                || !self.bugs.waits_for_word_of_leader()
         };
         let followers = supporters(ballots, ballot, self.bugs);
         let mut configs = self.configs.membership.configurations();

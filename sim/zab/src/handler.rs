@@ -3,9 +3,10 @@
 //! While a snapshot is serialized and sent, everything later waits behind its last piece, in order: a NEWLEADER that
 //! overtakes a snapshot makes the learner keep a state that claims more than it holds (ZOOKEEPER-3104).
 
+use crate::bugs::BreakableRules;
 use crate::sync::Decision;
 use crate::{
-    Bug, Effect, Epoch, InjectedBugs, LinkId, Message, Payload, PeerId, SnapshotId, Time, Txn, Zxid,
+    Effect, Epoch, InjectedBugs, LinkId, Message, Payload, PeerId, SnapshotId, Time, Txn, Zxid,
 };
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -90,11 +91,11 @@ impl Handler {
 
     /// Whether what it says counts towards a quorum, if it is a voter.
     pub(crate) fn counts(&self) -> bool {
-        !self.observer && (!self.blank || self.bugs.has(Bug::BlankPromiseCounts))
+        !self.observer && (!self.blank || !self.bugs.ignores_blank_learners())
     }
 
     pub(crate) fn is_forwarding(&self) -> bool {
-        let late = self.bugs.has(Bug::ForwardOnlyAfterNewLeaderAck);
+        let late = !self.bugs.forwards_from_cut_on();
         self.stage
             >= if late {
                 HandlerStage::Acknowledged

@@ -13,8 +13,9 @@
 //! The last rule is stricter than ZooKeeper, whose commit and log threads race. It keeps "applied ≤ durable log" true, so
 //! that a snapshot, named by what is applied, can never claim more than the log below it holds.
 
+use crate::bugs::BreakableRules;
 use crate::bugs::rejects_gaps;
-use crate::{Bug, Delivery, Effect, InjectedBugs, Txn, Zxid};
+use crate::{Delivery, Effect, InjectedBugs, Txn, Zxid};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -90,8 +91,7 @@ impl History {
         delivery: Delivery,
         out: &mut Vec<Effect>,
     ) {
-        let forgets =
-            self.bugs.has(Bug::SkipCommittedLogOnSyncApply) && delivery == Delivery::Replayed;
+        let forgets = !self.bugs.remembers_replayed_commits() && delivery == Delivery::Replayed;
         while self.marked > 0 && self.pending[0].zxid <= durable {
             self.marked -= 1;
             self.deliver_front(delivery, out);
@@ -178,7 +178,7 @@ impl History {
         if zxid < self.base {
             return None;
         }
-        if self.bugs.has(Bug::DiffWithoutMembershipCheck) {
+        if !self.bugs.looks_up_tail_of_learner() {
             return Some(zxid);
         }
         let before = self.marked_after(zxid).next();

@@ -35,14 +35,16 @@
 mod broadcast;
 mod synchronization;
 
+use crate::InjectedBugs;
 use crate::api::{FatalReason, IllegalMessage, StepDownReason};
+use crate::bugs::BreakableRules;
 use crate::core::{Core, Flow, Leave};
 use crate::handler::{Handler, HandlerStage};
 use crate::marks::mark;
 use crate::sync::{Committed, Decision, decide};
 use crate::{
-    Bug, Delivery, Effect, Epoch, LinkId, Message, Payload, PeerId, PeerSet, Phase, SyncId, Time,
-    Timer, Zxid,
+    Delivery, Effect, Epoch, LinkId, Message, Payload, PeerId, PeerSet, Phase, SyncId, Time, Timer,
+    Zxid,
 };
 use std::collections::{BTreeMap, VecDeque};
 
@@ -128,7 +130,7 @@ impl Leader {
 
     pub(crate) fn begin(&mut self, core: &mut Core, out: &mut Vec<Effect>) -> Flow {
         self.set_tick(core, out);
-        if core.config.bugs.has(Bug::SnapshotOnLeadEntry) && core.snapshot.is_none() {
+        if !core.config.bugs.snapshots_only_while_serving() && core.snapshot.is_none() {
             core.take_snapshot(out);
         }
         self.choose_epoch(core, out)
@@ -277,11 +279,11 @@ impl Leader {
                 self.accepted
             ))));
         };
-        let raised = !core.config.bugs.has(Bug::EpochNotRaised) || epoch == 1;
+        let raised = core.config.bugs.raises_epoch() || epoch == 1;
         self.epoch = Epoch(epoch - u32::from(!raised));
         self.enter(core, Stage::WritingAcceptedEpoch);
         core.storage.set_accepted_epoch(self.epoch, out);
-        if core.config.bugs.has(Bug::EpochProposedBeforeDurable) {
+        if !core.config.bugs.proposes_durable_epoch() {
             self.on_accepted_epoch_durable(core, out);
         }
         Ok(())
@@ -315,7 +317,7 @@ impl Leader {
             unreachable!("the caller selects");
         };
         let ahead = current.is_some_and(|current| (current, last) > self.initial);
-        let goes_on = core.config.bugs.has(Bug::StaleLeaderGoesOn);
+        let goes_on = !core.config.bugs.drops_learner_ahead();
         if ahead && !self.established() && !goes_on {
             mark("ahead-of-leader", out);
             self.drop_learner(link, out);
@@ -325,7 +327,7 @@ impl Leader {
         handler.last = last;
         handler.floor = floor;
         handler.enter(HandlerStage::AwaitCut, core.now);
-        let counted = current.is_some() || core.config.bugs.has(Bug::CountMinusOneAckEpoch);
+        let counted = current.is_some() || !core.config.bugs.counts_only_new_promises();
         if handler.counts() && counted {
             self.promised.insert(handler.peer);
         }
@@ -338,7 +340,7 @@ impl Leader {
 
     fn count_promises(&mut self, core: &mut Core, out: &mut Vec<Effect>) {
         if self.stage == Stage::AwaitEpochAcks
-            && is_quorum(core, self.promised, Bug::PromisesBelowQuorum)
+            && is_quorum(core, self.promised, InjectedBugs::needs_quorum_of_promises)
         {
             self.enter(core, Stage::WritingCurrentEpoch);
             core.enter(Phase::Synchronization, self.epoch, out);
@@ -395,7 +397,7 @@ impl Leader {
             return Ok(());
         };
         let is_pong = matches!(message, Message::Pong { .. });
-        if !is_pong || !core.config.bugs.has(Bug::OnlyAcksAreHeard) {
+        if !is_pong || core.config.bugs.hears_pongs() {
             handler.heard = core.now;
         }
         let from = handler.peer;
@@ -484,7 +486,7 @@ impl Leader {
                 return Err(Leave::StepDown(StepDownReason::NoQuorumInTime));
             }
         } else {
-            let blind = core.config.bugs.has(Bug::LeaderIgnoresLostQuorum);
+            let blind = !core.config.bugs.steps_down_without_quorum();
             if whole && !core.membership.is_quorum(self.heard(core, true)) && !blind {
                 mark("leader-lost-quorum", out);
                 return Err(Leave::StepDown(StepDownReason::QuorumLost));
@@ -579,10 +581,10 @@ impl Leader {
     }
 }
 
-/// Whether these peers are a quorum; with this bug, whether they are half of the voters.
-fn is_quorum(core: &Core, set: PeerSet, bug: Bug) -> bool {
+/// Whether these peers are a quorum; where that rule is broken, whether they are half of the voters.
+fn is_quorum(core: &Core, set: PeerSet, rule: fn(InjectedBugs) -> bool) -> bool {
     let half = || 2 * set.len() >= core.membership.voters().len();
-    core.membership.is_quorum(set) || core.config.bugs.has(bug) && half()
+    core.membership.is_quorum(set) || !rule(core.config.bugs) && half()
 }
 
 fn decide_for(core: &Core, handler: &Handler, may_read_disk: bool) -> Decision {

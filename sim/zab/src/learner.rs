@@ -23,11 +23,12 @@
 mod synchronization;
 
 use crate::api::StepDownReason;
+use crate::bugs::BreakableRules;
 use crate::core::{Core, Flow, Leave};
 use crate::marks::mark;
 use crate::{
-    Bug, Delivery, Effect, Epoch, LinkId, Membership, Message, Payload, PeerId, SyncId, Time,
-    Timer, Txn, Zxid,
+    Delivery, Effect, Epoch, LinkId, Membership, Message, Payload, PeerId, SyncId, Time, Timer,
+    Txn, Zxid,
 };
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -195,7 +196,7 @@ impl Learner {
 
     /// Whether proposals go to the log as they come.
     fn is_logging(&self, core: &Core) -> bool {
-        let late = core.config.bugs.has(Bug::LogSyncTxnsAtUptodate);
+        let late = !core.config.bugs.logs_history_at_newleader();
         self.stage.is_logging() && !(late && self.stage <= Stage::AwaitUpToDate)
     }
 
@@ -228,9 +229,9 @@ impl Learner {
         }
         let info = Message::LearnerInfo {
             // With this bug it takes the epoch that it last followed for the last that it promised.
-            accepted: match core.config.bugs.has(Bug::LowerEpochAccepted) {
-                true => core.storage.current(),
-                false => core.storage.accepted(),
+            accepted: match core.config.bugs.refuses_lower_epoch() {
+                true => core.storage.accepted(),
+                false => core.storage.current(),
             },
             observer: self.observer,
             blank,

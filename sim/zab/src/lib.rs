@@ -116,4 +116,4 @@ pub use peer::Peer;
 pub use storage::{Offline, format_files, recover_offline};
 pub use zabsim_bugs::{Bug, InjectedBugs, reached_bugs};
 #[doc(hidden)]
-pub use zabsim_bugs::{InjectedBugs as Planted, reached_bugs as consulted};
+pub use zabsim_bugs::{InjectedBugs as Planted, breakable_rules, reached_bugs as consulted};

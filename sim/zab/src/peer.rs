@@ -18,6 +18,7 @@
 //!   (ZOOKEEPER-1558).
 
 use crate::api::{FatalReason, StepDownReason};
+use crate::bugs::BreakableRules;
 use crate::core::{Core, Flow, Leave};
 use crate::election::Elected;
 use crate::leader::Leader;
@@ -25,8 +26,8 @@ use crate::learner::Learner;
 use crate::marks::mark;
 use crate::storage::Event;
 use crate::{
-    Bug, Config, Effect, Epoch, Input, LinkId, Membership, Note, Payload, PeerId, PeerSet,
-    PeerState, Phase, QuorumConfig, ReconfigureRefusal, Role, SnapshotId, Time, Timer, Zxid,
+    Config, Effect, Epoch, Input, LinkId, Membership, Note, Payload, PeerId, PeerSet, PeerState,
+    Phase, QuorumConfig, ReconfigureRefusal, Role, SnapshotId, Time, Timer, Zxid,
 };
 
 /// One server of the ensemble: see the crate's documentation for the contract with its driver.
@@ -440,7 +441,7 @@ impl Peer {
         if !core.storage.idle() {
             return;
         }
-        if core.memory_ahead && core.config.bugs.has(Bug::KeepTreeOnAbortedSnap) {
+        if core.memory_ahead && !core.config.bugs.reloads_after_aborted_snap() {
             core.memory_ahead = false;
         }
         if core.memory_ahead {
@@ -448,7 +449,7 @@ impl Peer {
             core.load(out);
             return;
         }
-        if core.config.bugs.has(Bug::VoteByTree) {
+        if !core.config.bugs.votes_by_log() {
             core.history.forget_rest();
         }
         if core.history.tail() > core.history.delivered() {

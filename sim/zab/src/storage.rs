@@ -21,10 +21,11 @@ mod writer;
 
 use crate::api::FatalReason;
 use crate::api::membership::{Configuration, Membership};
+use crate::bugs::BreakableRules;
 use crate::bugs::rejects_gaps;
 use crate::log::{self, Expect};
 use crate::{
-    Bug, Config, DiskData, DiskError, DiskOp, Effect, Epoch, FileName, InjectedBugs, Note, Payload,
+    Config, DiskData, DiskError, DiskOp, Effect, Epoch, FileName, InjectedBugs, Note, Payload,
     Ticket, Txn, Zxid,
 };
 use reader::{Next, Reader};
@@ -250,7 +251,7 @@ impl Storage {
 
     /// The oldest snapshot: the lowest zxid to which [`truncate`](Storage::truncate) can go.
     pub(crate) fn floor(&self) -> Zxid {
-        if self.bugs.has(Bug::TruncKeepsSnapshots) {
+        if !self.bugs.trunc_deletes_later_snapshots() {
             return Zxid::ZERO;
         }
         self.snapshots.first().copied().unwrap_or(Zxid::ZERO)
@@ -279,7 +280,7 @@ impl Storage {
 
     /// Whether the disk is (durably) not marked as initialized: the database may not vote.
     pub(crate) fn is_blank(&self) -> bool {
-        self.blank && !self.bugs.has(Bug::BlankMayVote)
+        self.blank && self.bugs.blank_disk_has_no_vote()
     }
 
     /// Promises to follow no leader of an earlier epoch.
@@ -288,7 +289,7 @@ impl Storage {
             epoch >= self.accepted,
             "acceptedEpoch never goes back to {epoch}"
         );
-        if self.bugs.has(Bug::VolatileAcceptedEpoch) {
+        if !self.bugs.stores_accepted_epoch() {
             self.accepted = epoch;
             return self.answer(Event::AcceptedEpoch(epoch), out);
         }
@@ -305,7 +306,7 @@ impl Storage {
             epoch <= self.accepted,
             "currentEpoch {epoch} was never accepted"
         );
-        if self.bugs.has(Bug::VolatileAcceptedEpoch) {
+        if !self.bugs.stores_accepted_epoch() {
             self.replace(FileName::AcceptedEpoch, epoch, Waiter::Nobody, out);
         }
         self.replace(FileName::CurrentEpoch, epoch, Waiter::Current(epoch), out);
@@ -537,7 +538,7 @@ impl Storage {
             return Vec::new();
         }
         let log = matches!(file, Some(FileName::Log { .. }));
-        if log && self.bugs.has(Bug::LeaderSurvivesLogError) {
+        if log && !self.bugs.stops_on_log_error() {
             return Vec::new();
         }
         let place = file.map_or_else(|| "the directory".to_string(), |file| file.to_string());
@@ -590,7 +591,7 @@ impl Storage {
 
 /// Whether a bug leaves snapshots beyond the cut where they are.
 fn snapshots_survive_cuts(bugs: InjectedBugs) -> bool {
-    bugs.has(Bug::TruncKeepsSnapshots) || bugs.has(Bug::SnapshotOnLeadEntry)
+    !bugs.trunc_deletes_later_snapshots() || !bugs.snapshots_only_while_serving()
 }
 
 /// A new ensemble's disk: the empty database, marked as initialized, that has followed nobody yet.

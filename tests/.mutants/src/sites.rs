@@ -70,7 +70,8 @@ impl Finder<'_> {
 
     /// Whether a switch of the bug catalog decides here.
     fn is_switch(&self, span: Span) -> bool {
-        self.source(span).contains("Bug::")
+        let source = self.source(span);
+        source.contains("bugs.") || source.contains("Bugs::")
     }
 
     fn add(&mut self, span: Span, change: Change) {

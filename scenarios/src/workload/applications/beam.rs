@@ -15,11 +15,11 @@
 //!
 //! A window is never closed: an element that comes late changes its result.
 
+use crate::workload::applications::bugs::BreakableRules;
 use crate::workload::{Actor, SessionOver};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use zab::Bug;
 use zabsim_client::recipes::lock::{Guard, Lock};
 use zabsim_client::{ClientError, Either, Multi, MultiRead, select};
 use zabsim_types::pipeline::{Aggregate, Checkpoint, Element};
@@ -156,7 +156,7 @@ impl Sink {
             return Ok(Progress::Unknown);
         };
         names.sort_unstable();
-        if !self.has_begun && actor.bugs.has(Bug::BeginsWithTheNewest) {
+        if !self.has_begun && !actor.bugs.resumes_at_checkpoint() {
             checkpoint.next = checkpoint.next.max(names.len().saturating_sub(1) as u64);
         }
         self.has_begun = true;
@@ -215,7 +215,7 @@ impl Sink {
             };
         }
         let (path, text) = (format!("{root}/checkpoint"), checkpoint.to_string());
-        if actor.bugs.has(Bug::CheckpointApart) {
+        if !actor.bugs.writes_checkpoint_with_results() {
             let written = actor.client.multi(multi).await;
             if actor.go_on(written)?.is_none() {
                 return Ok(Progress::Unknown);
@@ -226,7 +226,7 @@ impl Sink {
         match actor.client.multi(multi).await {
             Ok(_) => Ok(Progress::Some),
             Err(error) => {
-                if error.is_ambiguous() && actor.bugs.has(Bug::BatchWrittenAgain) {
+                if error.is_ambiguous() && !actor.bugs.rereads_after_lost_answer() {
                     self.again = Some(elements);
                 }
                 actor.go_on(Err::<(), _>(error))?;

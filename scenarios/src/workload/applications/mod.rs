@@ -2,6 +2,7 @@
 
 pub(crate) mod airflow;
 pub(crate) mod beam;
+mod bugs;
 pub(crate) mod discovery;
 pub(crate) mod elasticsearch;
 pub(crate) mod superset;

@@ -21,10 +21,10 @@
 //! because it only reads is asked again of the next full one.
 
 use super::{Caller, Inner, Wait};
+use crate::bugs::BreakableRules;
 use crate::{ClientError, Outcome};
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use zabsim_bugs::Bug;
 use zabsim_types::{ErrorCode, Op, Reply, SyncMode, ZPath};
 
 /// What a clean-up came to: whether the node is gone. Else it will go with its session, which is over or about to be.
@@ -85,7 +85,9 @@ impl Inner {
         };
         match path {
             Some(path) => self.delete_abandoned(abandoned, path, Vec::new()),
-            None if self.bugs.has(Bug::NoBackgroundDelete) => drop(self.clean(abandoned, Ok(true))),
+            None if !self.bugs.deletes_node_of_lost_create() => {
+                drop(self.clean(abandoned, Ok(true)))
+            }
             None => self.sync_for_abandoned(abandoned),
         }
         ticket
@@ -108,10 +110,10 @@ impl Inner {
                     // Ephemeral nodes go with their session.
                     (ErrorCode::SessionExpired, _) => self.clean(abandoned, Ok(false)),
                     // It never left, so there is no node.
-                    (_, Step::Create) if !sent || self.bugs.has(Bug::NoBackgroundDelete) => {
+                    (_, Step::Create) if !sent || !self.bugs.deletes_node_of_lost_create() => {
                         self.clean(abandoned, Ok(true))
                     }
-                    (_, Step::Delete { .. }) if self.bugs.has(Bug::NoRetryOnCleanup) => {
+                    (_, Step::Delete { .. }) if !self.bugs.repeats_lost_delete() => {
                         self.clean(abandoned, Ok(true))
                     }
                     (_, Step::Create | Step::Sync | Step::List) => {
@@ -128,7 +130,7 @@ impl Inner {
                 None
             }
             (Step::Create, Ok(Reply::Created { path, .. }))
-                if !self.bugs.has(Bug::NoBackgroundDelete) =>
+                if self.bugs.deletes_node_of_lost_create() =>
             {
                 self.delete_abandoned(abandoned, path, Vec::new());
                 None

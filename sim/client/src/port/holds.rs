@@ -15,9 +15,9 @@
 //! are made safe by the fencing token alone.
 
 use super::{Inner, store_waker};
+use crate::bugs::BreakableRules;
 use std::collections::BTreeMap;
 use std::task::{Context, Poll, Waker};
-use zabsim_bugs::Bug;
 use zabsim_types::{RecipeEvent, RecipeStep, SessionId, ZPath, Zxid};
 
 /// What is contended for.
@@ -194,7 +194,7 @@ impl Inner {
 
     /// The connection broke.
     pub(super) fn doubt_holds(&mut self) -> Vec<Waker> {
-        if self.bugs.has(Bug::HoldsThroughDisconnection) {
+        if !self.bugs.doubts_holds_when_disconnected() {
             return Vec::new();
         }
         self.lose_holds(Standing::Doubtful)

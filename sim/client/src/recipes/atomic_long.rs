@@ -30,9 +30,9 @@
 //! ```
 
 use super::after_lost_reply::{ensure_path, past_read_only, settle};
+use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;
-use zabsim_bugs::Bug;
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, Stat, ZPath};
 
 /// A counter, named by a path; 0 at first. Cheap to make, and may be used again and again.
@@ -96,7 +96,7 @@ impl DistributedAtomicLong {
     async fn set(&self, read: &Read, to: i64) -> Result<bool, ClientError> {
         let (guid, blind) = {
             let mut port = self.client.port().lock();
-            (port.guid(), port.bugs.has(Bug::CounterSetBlindly))
+            (port.guid(), !port.bugs.sets_counter_by_version())
         };
         let version = if blind { -1 } else { read.stat.version };
         loop {
@@ -111,7 +111,7 @@ impl DistributedAtomicLong {
                 }
                 Err(ClientError::ConnectionLoss { sent: false }) => {}
                 Err(ClientError::ConnectionLoss { sent: true }) => {
-                    if self.client.has(Bug::CounterAddsAgain) {
+                    if !self.client.bugs().looks_up_lost_addition() {
                         return Ok(false);
                     }
                     // Whatever ends the search: it may have been set.

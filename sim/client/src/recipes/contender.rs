@@ -19,6 +19,7 @@
 //!   port's cleanup.
 
 use super::after_lost_reply::{ensure_path, past_read_only, settled_children};
+use crate::bugs::BreakableRules;
 use crate::client::Discarded;
 use crate::port::{AbandonedNode, Contest, HoldRefused, child};
 use crate::{Client, ClientError, Multi, Watched};
@@ -27,7 +28,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use zabsim_bugs::Bug;
 use zabsim_types::{Acl, CreateMode, Data, ErrorCode, Op, OpKind, Reply, SessionId, ZPath, Zxid};
 
 /// One who stands in line. Dropped, it leaves.
@@ -130,7 +130,9 @@ impl Contender {
             Err(ClientError::ConnectionLoss { sent: true }) => {
                 self.node = Node::Unknown;
                 match self.search().await {
-                    Err(ClientError::SessionExpired) if self.client.has(Bug::AdoptFoundNode) => {
+                    Err(ClientError::SessionExpired)
+                        if !self.client.bugs().adopts_only_own_node() =>
+                    {
                         self.client.open().await;
                         self.search().await
                     }
@@ -143,7 +145,7 @@ impl Contender {
 
     /// Looks for the node that a lost create may have made. True: found, and it is this session's.
     async fn search(&mut self) -> Result<bool, ClientError> {
-        let adopts = self.client.has(Bug::AdoptFoundNode);
+        let adopts = !self.client.bugs().adopts_only_own_node();
         let names = settled_children(&self.client, &self.object, !adopts).await?;
         for name in names.iter().filter(|name| name.starts_with(&*self.guid)) {
             if let Some(sequence) = self.sequence_of(name)
@@ -181,7 +183,7 @@ impl Contender {
     pub(super) async fn first(self) -> Result<Holder, ClientError> {
         let mut woken = false;
         loop {
-            let place = match woken && self.client.has(Bug::WatchFiredMeansHeld) {
+            let place = match woken && !self.client.bugs().looks_again_when_woken() {
                 true => Place::First,
                 false => self.place().await?,
             };
@@ -201,15 +203,15 @@ impl Contender {
                     Err(HoldRefused::SessionOver) => return Err(ClientError::SessionExpired),
                 },
             };
-            let watched = match self.client.has(Bug::ExistsWatchOnPredecessor) {
+            let watched = match self.client.bugs().watches_only_existing_predecessor() {
                 true => self
                     .client
-                    .exists_watch(before)
+                    .get_data_watch(before)
                     .await
                     .map(|(_, watch)| watch),
                 false => self
                     .client
-                    .get_data_watch(before)
+                    .exists_watch(before)
                     .await
                     .map(|(_, watch)| watch),
             };
@@ -289,12 +291,15 @@ impl Contender {
         if own.owner != self.client.session() {
             return Err(ClientError::SessionExpired);
         }
-        let bugs = self.client.port().lock().bugs;
-        let (by_text, by_name) = (bugs.has(Bug::SortByString), bugs.has(Bug::SortByFullName));
-        let asks_neighbour = self.contest == Contest::Read && bugs.has(Bug::ReaderAsksNeighbour);
-        let passes_readers = self.contest == Contest::Write && bugs.has(Bug::WriterPassesReaders);
+        let bugs = self.client.bugs();
+        let (by_text, by_name) = (
+            !bugs.sorts_sequences_as_numbers(),
+            !bugs.sorts_by_sequence_alone(),
+        );
+        let asks_neighbour = self.contest == Contest::Read && !bugs.reader_waits_for_all_writers();
+        let passes_readers = self.contest == Contest::Write && !bugs.writer_waits_for_readers();
         let mut seats = self.contest.seats();
-        if seats > 1 && bugs.has(Bug::OnePermitMore) {
+        if seats > 1 && !bugs.keeps_to_permits() {
             seats += 1;
         }
         let mut present = false;
@@ -406,7 +411,7 @@ impl Contender {
 
 impl Drop for Contender {
     fn drop(&mut self) {
-        if self.client.has(Bug::NoCleanupOnRetryFailure) && !self.held {
+        if !self.client.bugs().deletes_node_on_failure() && !self.held {
             return;
         }
         self.discard(false);

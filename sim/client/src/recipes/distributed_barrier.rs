@@ -32,8 +32,8 @@
 //! ```
 
 use super::after_lost_reply::{ensure_path, past_read_only, settle};
+use crate::bugs::BreakableRules;
 use crate::{Client, ClientError, Watched, select};
-use zabsim_bugs::Bug;
 use zabsim_types::{
     CreateMode, Data, ErrorCode, GATE_CLOSED, RecipeStep, SessionId, Stat, ZPath, Zxid, parent_of,
 };
@@ -76,7 +76,7 @@ impl DistributedBarrier {
         let visit = self.client.port().lock().name();
         self.client
             .note(&self.path, RecipeStep::GateReached { visit });
-        if !self.client.has(Bug::GateSeenFromAfar) {
+        if self.client.bugs().syncs_before_barrier() {
             settle(&self.client, &self.path).await?;
         }
         // By which transaction it was closed, as this one saw it first.
@@ -97,7 +97,7 @@ impl DistributedBarrier {
                 Err(ClientError::ConnectionLoss { .. }) => continue,
                 Err(error) => return Err(error),
             };
-            if self.client.has(Bug::AnyNewsOpens) {
+            if !self.client.bugs().passes_only_open_barrier() {
                 select(changed, self.client.notices().next()).await;
                 break;
             }
@@ -160,7 +160,9 @@ impl DistributedBarrier {
             };
             match turned {
                 Ok(()) => return Ok(()),
-                Err(ClientError::ConnectionLoss { .. }) if self.client.has(Bug::TurnedInDoubt) => {
+                Err(ClientError::ConnectionLoss { .. })
+                    if !self.client.bugs().repeats_lost_barrier_change() =>
+                {
                     return Ok(());
                 }
                 Err(ClientError::Service(ErrorCode::NoNode)) => {

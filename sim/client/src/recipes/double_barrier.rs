@@ -33,12 +33,12 @@
 
 use super::after_lost_reply::past_read_only;
 use super::presence::Presence;
+use crate::bugs::BreakableRules;
 use crate::port::child;
 use crate::{Client, ClientError, Multi, Watch, Watched, select};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
-use zabsim_bugs::Bug;
 use zabsim_types::{Data, ErrorCode, RecipeStep, ZPath};
 
 /// A barrier, named by a path. Cheap to make, and may be used again and again.
@@ -90,7 +90,7 @@ impl DistributedDoubleBarrier {
             if self.let_in(&inside).await? {
                 continue;
             }
-            if self.client.has(Bug::WokenGoesOn) {
+            if !self.client.bugs().counts_again_when_woken() {
                 // As Curator: whatever the session tells wakes it.
                 select(changed, self.client.notices().next()).await;
                 woken = true;
@@ -121,7 +121,7 @@ impl DistributedDoubleBarrier {
             Err(ClientError::ConnectionLoss { .. }) => return Ok(true),
             Err(error) => return Err(error),
         };
-        let all_wait = self.client.has(Bug::ThoseInsideWait);
+        let all_wait = !self.client.bugs().counts_only_those_outside();
         let waits = |name: &&Arc<str>| all_wait || !inside.rounds.contains_key(&**name);
         let waiting = names.iter().filter(waits);
         if waiting.clone().count() < self.size as usize {
@@ -213,7 +213,7 @@ impl Entered {
                         if let Watched::SessionEnded = changed.await {
                             return Err(ClientError::SessionExpired);
                         }
-                        if self.barrier.client.has(Bug::OneIsThrough) {
+                        if !self.barrier.client.bugs().leaves_with_all() {
                             self.barrier
                                 .client
                                 .note(&self.barrier.path, RecipeStep::BarrierLeft { token });

@@ -3,8 +3,8 @@
 //! session wakes up believing that it holds, while another does (CURATOR-537).
 
 use crate::Client;
+use crate::bugs::BreakableRules;
 use std::sync::{Arc, Mutex, PoisonError};
-use zabsim_bugs::Bug;
 use zabsim_types::{RecipeStep, ZPath, Zxid};
 
 /// A write came with a token that is older than one seen before.
@@ -54,7 +54,7 @@ impl FencedResource {
 
     /// A side effect under `token`, recorded in the client's history with its fate.
     pub fn write(&self, client: &Client, token: Zxid) -> Result<(), StaleToken> {
-        let blind = client.has(Bug::ResourceIgnoresFence);
+        let blind = !client.bugs().refuses_stale_tokens();
         let result = self.admit(token, blind);
         client.note(
             &self.object,

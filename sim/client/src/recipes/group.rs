@@ -44,11 +44,11 @@ use super::after_lost_reply::{past_read_only, settled_children};
 use super::presence::Presence;
 use super::ring::Ring;
 use super::tree_cache::{Node, TreeCache};
+use crate::bugs::BreakableRules;
 use crate::port::child;
 use crate::{Client, ClientError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use zabsim_bugs::Bug;
 use zabsim_types::{Data, ErrorCode, RecipeStep, ZPath};
 
 /// Stands between the GUID and the member's name in that of its node.
@@ -78,9 +78,9 @@ impl GroupMembership {
         said: impl AsRef<[u8]>,
     ) -> Result<GroupMember, ClientError> {
         let (label, said) = (format!("{MARKER}{name}"), Some(Arc::from(said.as_ref())));
-        let namesake = match self.client.has(Bug::NamesakeIsOwn) {
-            true => self.namesake(&label).await?,
-            false => None,
+        let namesake = match self.client.bugs().joins_with_own_node() {
+            true => None,
+            false => self.namesake(&label).await?,
         };
         let presence = match namesake {
             Some(presence) => presence,
@@ -148,9 +148,9 @@ impl GroupMember {
     /// Is a member no longer. Done when that is certain.
     pub async fn leave(self) -> Result<(), ClientError> {
         let token = self.presence.token();
-        let is_gone = match self.group.client.has(Bug::LeavesInWordsOnly) {
-            true => !self.presence.is_over(),
-            false => self.presence.leave().await?,
+        let is_gone = match self.group.client.bugs().leaves_by_deleting() {
+            true => self.presence.leave().await?,
+            false => !self.presence.is_over(),
         };
         if is_gone {
             self.group
@@ -208,9 +208,9 @@ impl Members {
     /// Sees to it that the ring is that of the members.
     fn turn_ring(&mut self) {
         if self.ring.0 != self.view.edition() {
-            let ring = match self.client.has(Bug::RingByPlace) {
-                true => Ring::with((0..).zip(self.names().map(Arc::from))),
-                false => Ring::of(self.names()),
+            let ring = match self.client.bugs().places_members_by_name() {
+                true => Ring::of(self.names()),
+                false => Ring::with((0..).zip(self.names().map(Arc::from))),
             };
             self.ring = (self.view.edition(), ring);
         }
@@ -220,12 +220,12 @@ impl Members {
     pub fn route(&mut self, key: u64) -> Option<&str> {
         self.turn_ring();
         let mut members = self.by_name();
-        let member = match self.client.has(Bug::KeysByRemainder) {
-            true => {
+        let member = match self.client.bugs().routes_by_ring() {
+            true => self.ring.1.member_for(key)?,
+            false => {
                 let place = key.checked_rem(members.len() as u64)?;
                 members.keys().copied().nth(place as usize)?
             }
-            false => self.ring.1.member_for(key)?,
         };
         let (node, _) = members.remove(member)?;
         let view = self.view.name();

@@ -25,9 +25,9 @@
 //! ```
 
 use super::atomic_long::DistributedAtomicLong;
+use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::ops::Range;
-use zabsim_bugs::Bug;
 use zabsim_types::{RecipeStep, ZPath};
 
 /// A source of numbers, named by a path.
@@ -58,22 +58,22 @@ impl IdGenerator {
 
     /// The next number. Fails if the session ends before there is one, and goes on in the next session.
     pub async fn next(&mut self) -> Result<i64, ClientError> {
-        let bugs = self.client.port().lock().bugs;
+        let bugs = self.client.bugs();
         let number = loop {
             if let Some(number) = self.left.next() {
                 break number;
             }
             let end = match self.counter.add(self.block).await {
-                Err(ClientError::ConnectionLoss { .. }) if bugs.has(Bug::LostBlockIsOwn) => {
+                Err(ClientError::ConnectionLoss { .. }) if !bugs.gives_up_lost_block() => {
                     self.counter.get().await?
                 }
                 // Perhaps it was drawn: nobody has it.
                 Err(ClientError::ConnectionLoss { .. }) => continue,
                 end => end?,
             };
-            self.left = match bugs.has(Bug::BlocksOverlap) {
-                true => end - self.block..end + 1,
-                false => end - self.block..end,
+            self.left = match bugs.keeps_blocks_apart() {
+                true => end - self.block..end,
+                false => end - self.block..end + 1,
             };
         };
         self.client.note(

@@ -36,9 +36,9 @@
 
 use super::contender::{Contender, Holder, Loss};
 use super::queue::{Queue, in_order, listed};
+use crate::bugs::BreakableRules;
 use crate::port::{Contest, child};
 use crate::{Client, ClientError, Multi, select_all};
-use zabsim_bugs::Bug;
 use zabsim_types::{Data, ErrorCode, RecipeStep, ZPath, Zxid};
 
 /// A queue whose elements are claimed, named by a path. Cheap to make, and may be used again and again.
@@ -105,8 +105,8 @@ impl LockingQueue {
                 Err(error) => return Err(error),
             }
         };
-        let bugs = self.client.port().lock().bugs;
-        let shares = bugs.has(Bug::ClaimsNotLooked);
+        let bugs = self.client.bugs();
+        let shares = !bugs.skips_claimed_elements();
         if stat.num_children > 0 && !shares {
             return Ok(None);
         }
@@ -131,7 +131,7 @@ impl LockingQueue {
             id: stat.czxid,
             holder,
         };
-        if bugs.has(Bug::DoneWhenClaimed) {
+        if !bugs.removes_element_when_done() {
             let both = Multi::new().delete(claimed.holder.path().clone(), -1);
             let _: Result<_, ClientError> = self.client.multi(both.delete(element, -1)).await;
         }

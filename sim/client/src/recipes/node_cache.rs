@@ -30,8 +30,8 @@
 
 use super::after_lost_reply::{ensure_path, past_read_only};
 use super::tree_cache::{Node, TreeCache};
+use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
-use zabsim_bugs::Bug;
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, ZPath, Zxid, parent_of};
 
 /// A configuration that this client follows, named by a path. It outlives the client's sessions.
@@ -56,7 +56,7 @@ impl NodeCache {
     /// Waits for a value that it has not returned yet, and returns the newest; `None` if it was removed. Dropped, it misses nothing.
     /// Fails if no session is open, and goes on in the next one.
     pub async fn next(&mut self) -> Result<Data, ClientError> {
-        let behind = self.view.has(Bug::OneValueBehind).then(|| self.shown());
+        let behind = (!self.view.bugs().returns_newest_value()).then(|| self.shown());
         self.view.changed().await?;
         Ok(self.take(behind))
     }
@@ -82,7 +82,7 @@ impl NodeCache {
         self.value = behind.unwrap_or_else(|| self.shown());
         let version = |node: &Option<Node>| node.as_ref().map(|node| node.stat.version);
         let is_older = version(&self.value) < version(&before);
-        if is_older && self.view.has(Bug::OldVersionIsOld) {
+        if is_older && !self.view.bugs().accepts_recreated_node() {
             self.value = before;
         }
         let change = |node: &Node| node.stat.mzxid;

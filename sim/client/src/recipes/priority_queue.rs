@@ -25,9 +25,9 @@
 //! ```
 
 use super::queue::{Item, Queue, in_order};
+use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;
-use zabsim_bugs::Bug;
 use zabsim_types::ZPath;
 
 /// Stands before the rank in an element's name.
@@ -58,14 +58,14 @@ impl PriorityQueue {
 
     /// Takes the first element, and waits for one where there is none. Fails as [`Queue::take`] does.
     pub async fn take(&self) -> Result<Item, ClientError> {
-        let bugs = self.client.port().lock().bugs;
+        let bugs = self.client.bugs();
         let order = |names: &[Arc<str>]| {
             // Sorting is stable: equals stay in their order.
-            let mut names = in_order(names, bugs.has(Bug::EqualsByName));
-            match bugs.has(Bug::RanksAsText) {
-                true => names.sort_by_key(|name| rank_of(name).map(str::to_owned)),
-                false => names
+            let mut names = in_order(names, !bugs.orders_equal_ranks_by_sequence());
+            match bugs.sorts_ranks_as_numbers() {
+                true => names
                     .sort_by_key(|name| rank_of(name).and_then(|rank| rank.parse::<u32>().ok())),
+                false => names.sort_by_key(|name| rank_of(name).map(str::to_owned)),
             }
             names
         };

@@ -33,10 +33,10 @@
 
 use super::after_lost_reply::{ensure_path, past_read_only, settled_children};
 use super::contender::sequence_of;
+use crate::bugs::BreakableRules;
 use crate::port::child;
 use crate::{Client, ClientError, Watch};
 use std::sync::Arc;
-use zabsim_bugs::Bug;
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, ZPath, Zxid};
 
 /// Stands between the GUID and the sequence number in an element's name.
@@ -110,7 +110,7 @@ impl Queue {
     /// Takes the oldest element, and waits for one where there is none. Fails with [`ClientError::ConnectionLoss`] if it is not
     /// known whether it took one.
     pub async fn take(&self) -> Result<Item, ClientError> {
-        let by_name = self.client.has(Bug::ElementsByName);
+        let by_name = !self.client.bugs().orders_elements_by_sequence();
         self.take_first(|names| in_order(names, by_name)).await
     }
 
@@ -148,7 +148,7 @@ impl Queue {
             match self.client.delete(path.clone(), -1).await {
                 Ok(()) => break,
                 Err(ClientError::Service(ErrorCode::NoNode))
-                    if self.client.has(Bug::LateTakerHasIt) =>
+                    if !self.client.bugs().takes_only_what_it_deleted() =>
                 {
                     break;
                 }

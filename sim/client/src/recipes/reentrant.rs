@@ -39,13 +39,13 @@
 use super::after_lost_reply::past_read_only;
 use super::contender::first_of;
 use super::lock::{Guard, Lock};
+use crate::bugs::BreakableRules;
 use crate::port::{Contest, child};
 use crate::{Client, ClientError, Either, Watched};
 use std::future::poll_fn;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Poll, Waker};
-use zabsim_bugs::Bug;
 use zabsim_types::{ErrorCode, ZPath};
 
 /// A lock that may be taken again, named by a path. Clones hold it together.
@@ -119,7 +119,7 @@ impl ReentrantLock {
         if self.held().is_none() {
             self.ask_back().await?;
         }
-        if self.client.has(Bug::AskedMeansFree) {
+        if !self.client.bugs().waits_after_revocation() {
             let _taken = self.keep(self.lock.acquire_unasked().await?);
             return self.acquire().await;
         }
@@ -206,7 +206,7 @@ impl Deref for Held {
 impl Drop for Held {
     fn drop(&mut self) {
         let mut port = self.client.port().lock();
-        if port.bugs.has(Bug::InnerFreesOuter) && Arc::strong_count(&self.guard) > 1 {
+        if !port.bugs.last_release_frees_lock() && Arc::strong_count(&self.guard) > 1 {
             let (path, guid) = (self.guard.node().clone(), port.guid());
             port.discard("/".into(), guid, Some(path), false);
         }

@@ -33,9 +33,9 @@
 
 use super::contender::Contender;
 use super::lock::{Guard, Lock};
+use crate::bugs::BreakableRules;
 use crate::port::{Contest, child};
 use crate::{Client, ClientError};
-use zabsim_bugs::Bug;
 use zabsim_types::ZPath;
 
 /// A semaphore, named by a path. Cheap to make, and may be used again and again.
@@ -70,7 +70,7 @@ impl Semaphore {
 
     /// Takes a permit if one is free that nobody waits for.
     pub async fn try_acquire(&self) -> Result<Option<Guard>, ClientError> {
-        if self.client.has(Bug::PermitsCountedFirst) {
+        if !self.client.bugs().tries_permit_in_line() {
             return self.count_and_take().await;
         }
         // Without a turn: who does not wait is woken by nobody, and the place in the line decides.

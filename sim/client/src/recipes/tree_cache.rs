@@ -35,12 +35,13 @@
 //! ```
 
 use super::after_lost_reply::settle;
+use crate::bugs::BreakableRules;
 use crate::port::child;
 use crate::{Client, ClientError, Either, Standing, Watched, select};
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::ops::Bound;
-use zabsim_bugs::Bug;
+use zabsim_bugs::InjectedBugs;
 use zabsim_types::{
     AddWatchMode, Data, ErrorCode, RecipeStep, SessionId, Stat, WatchKind, ZPath, Zxid,
 };
@@ -144,7 +145,7 @@ impl TreeCache {
                 }
             }
             Some(Watched::Fired { .. }) => {}
-            Some(Watched::SetAgain) if self.has(Bug::NotReadAgain) => {}
+            Some(Watched::SetAgain) if !self.bugs().reads_again_after_reconnect() => {}
             Some(Watched::SetAgain) => {
                 self.unread.insert(self.path.clone(), true);
             }
@@ -181,7 +182,7 @@ impl TreeCache {
 
     async fn begin(&mut self) -> Result<(), ClientError> {
         let session = self.client.session();
-        if !self.has(Bug::ViewBeginsAnywhere) {
+        if self.bugs().syncs_in_new_session() {
             settle(&self.client, &self.path).await?;
         }
         let mode = match self.levels {
@@ -282,7 +283,7 @@ impl TreeCache {
         self.edition
     }
 
-    pub(super) fn has(&self, bug: Bug) -> bool {
-        self.client.has(bug)
+    pub(super) fn bugs(&self) -> InjectedBugs {
+        self.client.bugs()
     }
 }

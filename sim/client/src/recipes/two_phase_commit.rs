@@ -38,10 +38,10 @@
 //! ```
 
 use super::after_lost_reply::{ensure_path, past_read_only};
+use crate::bugs::BreakableRules;
 use crate::port::child;
 use crate::{Client, ClientError, Multi, Watch, Watched, select_all};
 use std::sync::Arc;
-use zabsim_bugs::Bug;
 use zabsim_types::{CreateMode, ErrorCode, RecipeStep, ZPath, parent_of};
 
 /// A transaction, named by a path, with its participants. All name the same ones.
@@ -116,7 +116,7 @@ impl TwoPhaseCommit {
     /// Commits it if all have voted yes, and it is not over.
     async fn commit(&self) -> Result<(), ClientError> {
         let mut all = Multi::new();
-        if !self.client.has(Bug::SilenceIsConsent) {
+        if self.client.bugs().commits_with_all_votes() {
             for participant in &*self.participants {
                 all = all.check(participant.clone(), 1);
             }
@@ -165,7 +165,7 @@ impl TwoPhaseCommit {
 
     /// Ends it without effect, unless it is over, and returns what became of it.
     pub async fn give_up(&self) -> Result<bool, ClientError> {
-        if self.client.has(Bug::AbortsAlone) {
+        if !self.client.bugs().aborts_through_service() {
             return Ok(self.learned(false));
         }
         self.abort().await?;

@@ -8,12 +8,13 @@
 //! Form: the pieces joined are `"ZSNP"`, version, begin zxid, session table, then nodes in path order, then the end mark
 //! with the zxid at the end and the number of nodes. Source: ZooKeeper 3.9 `FileSnap`, `DataTree.serialize`.
 
+use crate::bugs::BreakableRules;
 use crate::database::Database;
 use crate::database::node::Node;
 use crate::database::tree::Tree;
 use crate::encoding::codec::{DecodeError, Reader, Writer};
 use crate::encoding::txn::Owner;
-use zab::{Bug, Payload, SnapshotId};
+use zab::{Payload, SnapshotId};
 use zabsim_types::{Acl, ZPath, Zxid};
 
 const MAGIC: u32 = u32::from_be_bytes(*b"ZSNP");
@@ -52,7 +53,7 @@ impl SnapshotWriter {
         if !self.header_written {
             self.header_written = true;
             write_header(&mut w, self.begun, db);
-            if db.tree.bugs.has(Bug::AclTableBeforeNodes) {
+            if !db.tree.bugs.snapshot_has_acls_of_its_nodes() {
                 self.lists = Some(db.tree.lists());
             }
         }
@@ -80,14 +81,14 @@ impl SnapshotWriter {
 
 fn write_header(w: &mut Writer, begun: Zxid, db: &Database) {
     assert!(
-        begun <= db.applied() || db.tree.bugs.has(Bug::SnapshotClaimsCommitted),
+        begun <= db.applied() || !db.tree.bugs.names_snapshot_by_tree(),
         "named {begun}, applied {}",
         db.applied()
     );
     w.u32(MAGIC);
     w.u8(VERSION);
     w.zxid(begun);
-    let none = db.tree.bugs.has(Bug::SnapshotWithoutSessions);
+    let none = !db.tree.bugs.snapshot_has_sessions();
     let sessions = db.sessions().iter().filter(|_| !none);
     w.list(
         sessions.collect::<Vec<_>>().into_iter(),

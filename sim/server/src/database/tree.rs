@@ -10,13 +10,14 @@
 //!
 //! Source: ZooKeeper 3.9 `DataTree`, `AdHash`; ZOOKEEPER-1046, 3125, 3145, 3249 for what replay must not do.
 
+use crate::bugs::BreakableRules;
 use crate::database::node::Node;
 use crate::encoding::txn::Owner;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasherDefault, Hasher};
 use std::ops::Bound;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
 use zabsim_types::{Acl, Data, ErrorCode, Perms, SessionId, Stat, ZPath, Zxid};
 
 /// Hashes paths the same way in every run; only for look-ups, never walked.
@@ -179,9 +180,9 @@ impl Tree {
             .ok_or(ErrorCode::NoNode)?;
         self.digest = self.digest.wrapping_sub(parent.digest);
         // Also where the node is there already: the snapshot may have its parent from before the create (ZOOKEEPER-1046).
-        let creates = match self.bugs.has(Bug::CreateWithoutParentCversion) {
-            true => parent.creates + i32::from(!exists),
-            false => parent_creates,
+        let creates = match self.bugs.create_carries_parent_cversion() {
+            true => parent_creates,
+            false => parent.creates + i32::from(!exists),
         };
         parent.raise(creates, node.czxid);
         if !exists {
@@ -200,14 +201,14 @@ impl Tree {
     pub(crate) fn delete(&mut self, path: &str, zxid: Zxid) -> Result<(), ErrorCode> {
         let (parent, name) = split(path).ok_or(ErrorCode::BadArguments)?;
         let removed = self.remove(path);
-        if removed.is_none() && self.bugs.has(Bug::ReplayOverwritesParent) {
+        if removed.is_none() && !self.bugs.replayed_delete_updates_parent() {
             return Err(ErrorCode::NoNode);
         }
         // Also where the node is gone already (ZOOKEEPER-3125).
         if let Some(parent) = self.nodes.get_mut(resolve(parent)) {
             self.digest = self.digest.wrapping_sub(parent.digest);
             parent.children.remove(name);
-            if !self.bugs.has(Bug::PzxidNotOnDelete) {
+            if self.bugs.delete_sets_pzxid() {
                 parent.raise(parent.creates, zxid);
             }
             parent.rehash();

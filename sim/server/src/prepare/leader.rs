@@ -2,13 +2,14 @@
 //! tracker of sessions. It lives exactly as long as one established leadership.
 
 use crate::auth::Identities;
+use crate::bugs::BreakableRules;
 use crate::database::Database;
 use crate::encoding::request::{App, Request, RequestKind};
 use crate::prepare::sessions::Tracker;
 use crate::prepare::{Ensemble, Overlay, due, prepare};
 use crate::{Config, ConnId, Note, Rules};
 use std::collections::VecDeque;
-use zab::{Bug, InjectedBugs, PeerId, Time};
+use zab::{InjectedBugs, PeerId, Time};
 use zabsim_types::{SessionId, Xid, Zxid};
 
 pub(crate) struct Leader {
@@ -51,9 +52,9 @@ impl Leader {
     /// The whole initial history is applied: every session of its table is alive for a full timeout from now.
     pub(crate) fn take_over(&mut self, db: &Database, now: Time) {
         for (session, timeout_ms) in db.sessions() {
-            let timeout_ms = match self.bugs.has(Bug::SessionsEndWithLeader) {
-                true => 0,
-                false => *timeout_ms,
+            let timeout_ms = match self.bugs.grants_full_timeout_at_takeover() {
+                true => *timeout_ms,
+                false => 0,
             };
             self.tracker.track(*session, timeout_ms, None, now);
         }
@@ -84,7 +85,7 @@ impl Leader {
         ensemble: &Ensemble<'_>,
     ) -> Option<zab::Input> {
         let used_up = self.last_proposed.counter() >= self.counter_max;
-        if used_up && !self.bugs.has(Bug::NoRolloverGuard) {
+        if used_up && self.bugs.ends_epoch_at_last_counter() {
             return None;
         }
         let request = self.queue.pop_front()?;

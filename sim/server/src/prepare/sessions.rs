@@ -13,10 +13,11 @@
 //!
 //! Source: ZooKeeper 3.9 `SessionTrackerImpl`, `ExpiryQueue`, `ZooKeeperServer.generatePasswd`.
 
+use crate::bugs::BreakableRules;
 use crate::{Config, ConnId};
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
-use zab::{Bug, InjectedBugs, Time};
+use zab::{InjectedBugs, Time};
 use zabsim_types::{ErrorCode, ServerId, SessionId};
 
 /// The first session id that a server gives after it started: its own number in the top byte, then the time, then room to
@@ -103,7 +104,7 @@ impl Tracker {
         let Some(tracked) = self.sessions.get_mut(&session) else {
             return false;
         };
-        if tracked.closing && !self.bugs.has(Bug::TouchRevivesClosing) {
+        if tracked.closing && self.bugs.closing_is_final() {
             return false;
         }
         if std::mem::take(&mut tracked.closing) {
@@ -122,7 +123,7 @@ impl Tracker {
     /// The session goes on at this connection (ZOOKEEPER-710: if the owner stayed, every request would be refused).
     pub(crate) fn set_owner(&mut self, session: SessionId, owner: ConnId) {
         if let Some(tracked) = self.sessions.get_mut(&session) {
-            let stays = tracked.owner.is_some() && self.bugs.has(Bug::ReattachKeepsOwner);
+            let stays = tracked.owner.is_some() && !self.bugs.moves_owner_on_reattach();
             if !stays {
                 tracked.owner = Some(owner);
             }
@@ -164,11 +165,11 @@ impl Tracker {
                 _ => Ok(()),
             };
         };
-        if tracked.closing && !self.bugs.has(Bug::NoClosingFlagInPrep) {
+        if tracked.closing && self.bugs.refuses_closing_session() {
             return Err(ErrorCode::SessionExpired);
         }
         match tracked.owner {
-            Some(owner) if owner != conn && !self.bugs.has(Bug::IgnoreOwner) => {
+            Some(owner) if owner != conn && self.bugs.refuses_former_connection() => {
                 Err(ErrorCode::SessionMoved)
             }
             _ => {

@@ -12,6 +12,7 @@
 //! Source: ZooKeeper 3.9 `ZooKeeperServer.processConnectRequest`, `FinalRequestProcessor`, `DataTree.setWatches`.
 
 use crate::auth::Identities;
+use crate::bugs::BreakableRules;
 use crate::encoding::frame_len::fits;
 use crate::encoding::request::{App, Request, RequestKind};
 use crate::prepare::Ensemble;
@@ -20,7 +21,7 @@ use crate::service::watches::Watches;
 use crate::service::{Out, Service, Serving};
 use crate::{ConnId, Effect, Note, Rules};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use zab::{Bug, InjectedBugs, SyncId, Time};
+use zab::{InjectedBugs, SyncId, Time};
 use zabsim_types::{
     ClientFrame, ConnectReply, ConnectRequest, ErrorCode, NamedWatches, Op, ServerFrame, ServerId,
     SessionId, Xid, ZPath, Zxid,
@@ -182,7 +183,7 @@ impl Conn {
         if self.can_answer() {
             return self.queue.pop_front();
         }
-        if !bugs.has(Bug::ReadsOvertake) {
+        if bugs.answers_in_order() {
             return None;
         }
         let is_read = |pending: &Pending| matches!(pending, Pending::Read { .. });
@@ -331,7 +332,7 @@ impl Service {
             return;
         }
         let applied = self.view().applied();
-        let refused = !self.config.zab.bugs.has(Bug::AcceptClientFromFuture);
+        let refused = self.config.zab.bugs.refuses_client_from_future();
         if request.last_zxid_seen > applied && refused {
             let seen = request.last_zxid_seen;
             out.note(Note::RefusedFromFuture { seen, applied });
@@ -473,7 +474,7 @@ impl Service {
             self.refuse(id, out);
         } else if barrier.counter() == 0
             || barrier <= self.db.applied()
-            || self.config.zab.bugs.has(Bug::MovesBeforeItsWrites)
+            || !self.config.zab.bugs.applies_writes_before_reattach()
         {
             // Counter 0: nothing was proposed yet, and an epoch's initial history is applied before anybody is served.
             self.establish(id, out);

@@ -7,6 +7,7 @@
 //! zxid is the last applied here), 2623 (a bare check is no write).
 
 use crate::auth::Identities;
+use crate::bugs::BreakableRules;
 use crate::database::node::Node;
 use crate::database::{Database, Outcome};
 use crate::encoding::request::{Request, RequestKind};
@@ -18,7 +19,7 @@ use crate::service::watches::{List, Watches};
 use crate::service::{Out, Service, Serving};
 use crate::{ConnId, Note, Stage};
 use std::collections::VecDeque;
-use zab::{Bug, SyncId};
+use zab::SyncId;
 use zabsim_types::{
     ClientFrame, ErrorCode, NamedWatches, Op, OpResult, Perms, Reply, ServerFrame, SessionId, Stat,
     SyncMode, WatchEvent, WatchKind, Xid, ZPath, Zxid,
@@ -53,7 +54,7 @@ impl Service {
                     Pending::Held { xid, op }
                 }
                 op if op.is_update() => self.begin_write(id, xid, op, out),
-                op @ Op::Check { .. } if self.config.zab.bugs.has(Bug::CheckAsTransaction) => {
+                op @ Op::Check { .. } if !self.config.zab.bugs.answers_lone_check_locally() => {
                     self.begin_write(id, xid, op, out)
                 }
                 op => Pending::Read { xid, op },
@@ -201,7 +202,7 @@ impl Service {
             _ => &self.db,
         };
         let zxid = match &self.leader {
-            Some(leader) if self.config.zab.bugs.has(Bug::ReplyZxidIsLastProposed) => {
+            Some(leader) if !self.config.zab.bugs.reply_names_applied_state() => {
                 leader.last_proposed().max(db.applied())
             }
             _ => db.applied(),
@@ -279,13 +280,13 @@ impl Service {
         out: &mut Out<'_>,
     ) {
         let bugs = self.config.zab.bugs;
-        if bugs.has(Bug::WatchAfterReply) && self.clients.conns.contains_key(&txn.conn) {
+        if !bugs.notifies_before_reply() && self.clients.conns.contains_key(&txn.conn) {
             self.answer_write(zxid, txn, outcome, out);
         }
         let conns = &self.clients.conns;
-        let fired = match bugs.has(Bug::WatchLostOnMulti) {
-            true => 1,
-            false => usize::MAX,
+        let fired = match bugs.every_change_fires_watches() {
+            true => usize::MAX,
+            false => 1,
         };
         for change in outcome.changes.iter().take(fired) {
             self.clients.watches.fire(change, |conn, event| {
@@ -306,7 +307,7 @@ impl Service {
         {
             out.note(Note::Mark("local-session-upgraded"));
         }
-        if self.clients.conns.contains_key(&txn.conn) && !bugs.has(Bug::WatchAfterReply) {
+        if self.clients.conns.contains_key(&txn.conn) && bugs.notifies_before_reply() {
             self.answer_write(zxid, txn, outcome, out);
         }
         if let TxnBody::CloseSession { .. } = txn.body
@@ -489,7 +490,7 @@ fn read(db: &Database, watches: &mut Watches, by: &Reader<'_>, op: &Op) -> OpRes
             false => Err(ErrorCode::NoWatcher),
         },
         Op::CheckWatches { path, kind } => {
-            match watches.has(*kind, path, conn) || db.tree.bugs.has(Bug::FiredWatchIsThere) {
+            match watches.has(*kind, path, conn) || !db.tree.bugs.denies_fired_watch() {
                 true => Ok(Reply::WatchesChecked),
                 false => Err(ErrorCode::NoWatcher),
             }

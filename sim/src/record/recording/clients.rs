@@ -292,34 +292,8 @@ impl Seen {
             | RecipeStep::BarrierDone { token }
             | RecipeStep::LeaderResigned { term: token } => (token, false),
             RecipeStep::LockLost { token } => (token, true),
-            RecipeStep::LockWanted
-            | RecipeStep::ShareWanted
-            | RecipeStep::ElectionEntered
-            | RecipeStep::FencedWrite { .. }
-            | RecipeStep::ItemTaken { .. }
-            | RecipeStep::ItemDone { .. }
-            | RecipeStep::AddWanted { .. }
-            | RecipeStep::Added { .. }
-            | RecipeStep::BarrierReached
-            | RecipeStep::BarrierLeft { .. }
-            | RecipeStep::GateReached { .. }
-            | RecipeStep::GateFound { .. }
-            | RecipeStep::MemberJoined { .. }
-            | RecipeStep::MemberLeft { .. }
-            | RecipeStep::SettingRead { .. }
-            | RecipeStep::ViewBegun { .. }
-            | RecipeStep::ViewShown { .. }
-            | RecipeStep::ViewAsked { .. }
-            | RecipeStep::ViewFresh { .. }
-            | RecipeStep::KeyRouted { .. }
-            | RecipeStep::NumberDrawn { .. }
-            | RecipeStep::VoteCast { .. }
-            | RecipeStep::OutcomeLearned { .. }
-            | RecipeStep::TookEffect { .. }
-            | RecipeStep::Stored { .. }
-            | RecipeStep::Called
-            | RecipeStep::Installed { .. }
-            | RecipeStep::Follows { .. } => return,
+            // No other step begins or ends a hold.
+            _ => return,
         };
         let mut holds = self.holds.iter_mut().rev();
         if let Some(hold) = holds.find(|hold| hold.client == client && hold.token == token) {

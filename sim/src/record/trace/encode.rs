@@ -239,6 +239,12 @@ impl Encode for Acl {
     }
 }
 
+impl Encode for RecipeStep {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.append_to(out);
+    }
+}
+
 impl Encode for ErrorCode {
     fn encode(&self, out: &mut Vec<u8>) {
         self.code().encode(out);
@@ -384,45 +390,6 @@ enums! {
         4 Closed,
         5 AuthFailed,
         6 WatchesNamed(watches),
-    }
-    RecipeStep {
-        0 LockWanted,
-        1 LockAcquired { token },
-        2 LockReleased { token },
-        3 LockLost { token },
-        4 FencedWrite { token, accepted },
-        5 ElectionEntered,
-        6 LeaderElected { term },
-        7 LeaderResigned { term },
-        8 ShareWanted,
-        9 ShareHeld { token, most },
-        10 ShareEnded { token },
-        11 ItemTaken { item, seen },
-        12 ItemDone { item },
-        13 AddWanted { by },
-        14 Added { to },
-        15 BarrierReached,
-        16 BarrierEntered { token, size, round },
-        17 BarrierDone { token },
-        18 BarrierLeft { token },
-        19 ViewBegun { view, levels },
-        20 ViewShown { view, version },
-        21 ViewAsked { view },
-        22 ViewFresh { view },
-        23 KeyRouted { view, key },
-        24 NumberDrawn { source, number },
-        25 VoteCast { yes },
-        26 OutcomeLearned { committed, of },
-        27 TookEffect { token },
-        28 Follows { change },
-        29 Stored { version },
-        30 Called,
-        31 Installed { change },
-        32 GateReached { visit },
-        33 GateFound { visit, closed },
-        34 MemberJoined { token },
-        35 MemberLeft { token },
-        36 SettingRead { view, version },
     }
 
     zab::PeerState { 0 Looking, 1 Following, 2 Leading, 3 Observing }

@@ -4,12 +4,13 @@
 use super::{Barrier, Leader};
 use crate::api::StepDownReason;
 use crate::api::membership::Configuration;
+use crate::bugs::BreakableRules;
 use crate::core::{Core, Flow, Leave};
 use crate::handler::{Handler, HandlerStage};
 use crate::marks::mark;
 use crate::{
-    Bug, Delivery, Effect, LinkId, Message, Note, PeerId, PeerSet, QuorumConfig,
-    ReconfigureRefusal, SyncId, Txn, Zxid,
+    Delivery, Effect, LinkId, Message, Note, PeerId, PeerSet, QuorumConfig, ReconfigureRefusal,
+    SyncId, Txn, Zxid,
 };
 use std::sync::Arc;
 
@@ -75,7 +76,7 @@ impl Leader {
 
     fn propose_txn(&mut self, core: &mut Core, txn: Txn, out: &mut Vec<Effect>) {
         let (zxid, txn) = (txn.zxid, Arc::new(txn));
-        if !core.config.bugs.has(Bug::NoRolloverGuard) {
+        if core.config.bugs.ends_epoch_at_last_counter() {
             assert_eq!(zxid, self.proposed.next(), "a proposal out of order");
         }
         self.proposed = zxid;
@@ -91,7 +92,7 @@ impl Leader {
 
     pub(crate) fn proposals_left(&self, core: &Core) -> u32 {
         if self.established() && !self.retired {
-            if core.config.bugs.has(Bug::NoRolloverGuard) {
+            if !core.config.bugs.ends_epoch_at_last_counter() {
                 return u32::MAX;
             }
             core.config.counter_max - self.proposed.counter()
@@ -132,8 +133,11 @@ impl Leader {
             }
             let mut having = PeerSet::new();
             let bugs = core.config.bugs;
-            let unsynced = bugs.has(Bug::LeaderCountsUnsynced) && core.storage.last() >= next;
-            if core.storage.durable() >= next || unsynced {
+            let own = match bugs.counts_own_log_when_durable() {
+                true => core.storage.durable(),
+                false => core.storage.last(),
+            };
+            if own >= next {
                 having.insert(self.me);
             }
             for handler in self.handlers.values() {
@@ -141,14 +145,14 @@ impl Leader {
                     having.insert(handler.peer);
                 }
             }
-            if bugs.has(Bug::AckOutlivesLink) {
+            if !bugs.forgets_acks_with_link() {
                 let acks = core.bug_state.acks.iter();
                 having.extend(
                     acks.filter(|(_, acked)| **acked >= next)
                         .map(|(peer, _)| *peer),
                 );
             }
-            let half = bugs.has(Bug::CommitBelowQuorum)
+            let half = !bugs.needs_quorum_to_commit()
                 && 2 * having.len() >= core.membership.voters().len();
             if !core.membership.commits(next, having) && !half {
                 break;
@@ -165,10 +169,10 @@ impl Leader {
             return Ok(());
         }
         core.note_committed(out);
-        let told_after = if core.config.bugs.has(Bug::CommitWithoutPredecessor) {
-            Zxid(zxid.0 - 1)
-        } else {
+        let told_after = if core.config.bugs.announces_every_commit() {
             before
+        } else {
+            Zxid(zxid.0 - 1)
         };
         for (link, handler) in &mut self.handlers {
             if handler.is_forwarding() {
@@ -234,7 +238,7 @@ impl Leader {
             return Ok(());
         }
         // At once, without waiting for the tick.
-        let proven = quorum && !core.config.bugs.has(Bug::SyncUnproven);
+        let proven = quorum && core.config.bugs.proves_quorum_sync();
         let round = proven.then(|| self.ping(out));
         self.barriers.push_back(Barrier {
             link,

@@ -2,12 +2,14 @@
 //! `Leader.waitForNewLeaderAck`).
 
 use super::{Leader, Stage, decide_for, is_quorum};
+use crate::InjectedBugs;
+use crate::bugs::BreakableRules;
 use crate::core::{Core, Flow};
 use crate::handler::HandlerStage;
 use crate::marks::mark;
 use crate::sync::{Decision, Why, decide_within};
 use crate::{
-    Bug, Effect, LinkId, Message, Note, Payload, Phase, SnapshotId, SyncKind, SyncSource, Txn, Zxid,
+    Effect, LinkId, Message, Note, Payload, Phase, SnapshotId, SyncKind, SyncSource, Txn, Zxid,
 };
 use std::sync::Arc;
 
@@ -21,7 +23,7 @@ impl Leader {
         let handler = &self.handlers[&link];
         let decision = decide_for(core, handler, may_read);
         let from_memory = !matches!(decision, Decision::ReadDisk | Decision::Snap(_));
-        if from_memory && core.config.bugs.has(Bug::NonatomicDiffAndForward) {
+        if from_memory && !core.config.bugs.synchronizes_in_one_step() {
             return self.synchronize_later(core, link, decision, out);
         }
         match decision {
@@ -125,10 +127,10 @@ impl Leader {
             Decision::Trunc { to } => (SyncKind::Trunc, Message::Trunc { to }, to),
             Decision::TruncDiff { to } => (SyncKind::TruncDiff, Message::Trunc { to }, to),
             Decision::Snap(_) => {
-                let zxid = if core.config.bugs.has(Bug::SnapshotClaimsCommitted) {
-                    core.history.mark()
-                } else {
+                let zxid = if core.config.bugs.names_snapshot_by_tree() {
                     core.history.applied()
+                } else {
+                    core.history.mark()
                 };
                 let membership = Arc::new(core.membership.up_to(zxid));
                 (SyncKind::Snap, Message::Snap { zxid, membership }, zxid)
@@ -147,9 +149,11 @@ impl Leader {
             source,
         }));
         let first = match first {
-            Message::Trunc { to } if core.config.bugs.has(Bug::TruncTooShort) => Message::Trunc {
-                to: to.next().min(Zxid(last.0 - 1)),
-            },
+            Message::Trunc { to } if !core.config.bugs.truncates_to_common_history() => {
+                Message::Trunc {
+                    to: to.next().min(Zxid(last.0 - 1)),
+                }
+            }
             first => first,
         };
         handler.enter(HandlerStage::AwaitAck, core.now);
@@ -162,7 +166,7 @@ impl Leader {
         let chosen_to = handler.chosen.map_or(Zxid(u64::MAX), |(_, to)| to);
         let memory = core.history.marked_after(from);
         let memory = memory.take_while(|txn| txn.zxid <= chosen_to);
-        let skipped = core.config.bugs.has(Bug::DiffSkipsFirst);
+        let skipped = !core.config.bugs.sends_whole_diff();
         let rest = from_disk.iter().chain(memory).skip(usize::from(skipped));
         for txn in rest {
             handler.send(link, Message::Proposal(txn.clone()), out);
@@ -174,7 +178,7 @@ impl Leader {
             }
             for txn in core.history.outstanding() {
                 handler.propose(link, txn, core.now, out);
-                if core.config.bugs.has(Bug::SyncCommitsOutstanding) {
+                if !core.config.bugs.leaves_outstanding_uncommitted() {
                     handler.send(link, Message::Commit { zxid: txn.zxid }, out);
                 }
             }
@@ -210,7 +214,7 @@ impl Leader {
         if handler.counts() {
             self.acknowledged.insert(handler.peer);
         }
-        if core.config.bugs.has(Bug::UptodateBeforeQuorum) && !self.established() {
+        if !core.config.bugs.sends_uptodate_when_established() && !self.established() {
             self.bring_up_to_date(link, out);
         }
         if self.established() {
@@ -247,7 +251,11 @@ impl Leader {
         out: &mut Vec<Effect>,
     ) -> Flow {
         if self.stage == Stage::AwaitNewLeaderAcks
-            && is_quorum(core, self.acknowledged, Bug::EstablishedBelowQuorum)
+            && is_quorum(
+                core,
+                self.acknowledged,
+                InjectedBugs::needs_quorum_to_establish,
+            )
         {
             self.establish(core, out);
         }

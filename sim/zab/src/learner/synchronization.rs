@@ -2,10 +2,11 @@
 
 use super::{BY_LEADER, Cut, Intake, Learner, Stage};
 use crate::api::{IllegalMessage, StepDownReason};
+use crate::bugs::BreakableRules;
 use crate::bugs::rejects_gaps;
 use crate::core::{Core, Flow, Leave};
 use crate::marks::mark;
-use crate::{Bug, Delivery, Effect, Epoch, LinkId, Message, PeerId, Phase, Txn, Zxid};
+use crate::{Delivery, Effect, Epoch, LinkId, Message, PeerId, Phase, Txn, Zxid};
 use std::sync::Arc;
 
 /// Messages.
@@ -98,7 +99,7 @@ impl Learner {
         out: &mut Vec<Effect>,
     ) -> Flow {
         let accepted = core.storage.accepted();
-        if core.config.bugs.has(Bug::LowerEpochAccepted) && epoch < accepted {
+        if !core.config.bugs.refuses_lower_epoch() && epoch < accepted {
             self.epoch = epoch;
             let current = core.storage.current();
             self.ack_epoch(core, Some(current), out);
@@ -118,7 +119,7 @@ impl Learner {
         } else {
             self.stage = Stage::WritingAcceptedEpoch;
             core.storage.set_accepted_epoch(epoch, out);
-            if core.config.bugs.has(Bug::EpochPromisedBeforeDurable) {
+            if !core.config.bugs.promises_durable_epoch() {
                 let current = core.storage.current();
                 self.ack_epoch(core, Some(current), out);
             }
@@ -259,9 +260,7 @@ impl Learner {
         }
         let amid = self.stage >= Stage::Preparing && self.stage <= Stage::AwaitUpToDate;
         let legal = match &message {
-            Message::Commit { .. }
-                if amid && core.config.bugs.has(Bug::DropUncommittedOnNewLeader) =>
-            {
+            Message::Commit { .. } if amid && !core.config.bugs.keeps_proposals_at_newleader() => {
                 false
             }
             Message::Proposal(txn) => {
@@ -297,7 +296,7 @@ impl Learner {
         if self.stage > Stage::Preparing {
             core.deliver(self.delivery(), out);
         }
-        if core.config.bugs.has(Bug::AckBeforeFsync) {
+        if !core.config.bugs.acks_only_durable() {
             self.ack(core, out);
         }
         match message {
@@ -325,7 +324,7 @@ impl Learner {
         let accepts_gaps = !rejects_gaps(core.config.bugs);
         if self.is_logging(core) {
             let follows = accepts_gaps || txn.prev == core.storage.last() && txn.zxid > txn.prev;
-            let bug = core.config.bugs.has(Bug::CommitsBeforeUptodateNotLogged);
+            let bug = !core.config.bugs.logs_proposals_before_uptodate();
             if bug && self.stage <= Stage::AwaitUpToDate {
                 core.bug_state.unlogged = txn.zxid;
                 core.history.push(txn.clone());
@@ -344,14 +343,14 @@ impl Learner {
 
     /// With a bug a proposal is as good as its commit.
     fn commit_at_once(&self, core: &mut Core) {
-        if core.config.bugs.has(Bug::AppliesProposals) && self.stage == Stage::Serving {
+        if !core.config.bugs.applies_only_commits() && self.stage == Stage::Serving {
             core.history.mark_next();
         }
     }
 
     /// A COMMIT must be that of the first proposal not yet committed, logged or not.
     pub(super) fn commit(&mut self, core: &mut Core, zxid: Zxid) -> bool {
-        if core.config.bugs.has(Bug::AppliesProposals) && zxid <= core.history.mark() {
+        if !core.config.bugs.applies_only_commits() && zxid <= core.history.mark() {
             return true;
         }
         if let Some(next) = core.history.next_outstanding() {
@@ -376,17 +375,17 @@ impl Learner {
             let membership = core.replace_membership(membership, out);
             core.storage.install_snapshot(zxid, chunks, membership, out);
         }
-        if core.config.bugs.has(Bug::EpochBeforeHistory) {
+        if !core.config.bugs.writes_history_before_epoch() {
             core.storage.set_current_epoch(self.epoch, out);
         }
         self.advance(core, out)
     }
 
     pub(super) fn on_up_to_date(&mut self, core: &mut Core, out: &mut Vec<Effect>) -> Flow {
-        if core.config.bugs.has(Bug::LogSyncTxnsAtUptodate) {
+        if !core.config.bugs.logs_history_at_newleader() {
             self.log_intake(core, out);
         }
-        if core.config.bugs.has(Bug::CurrentEpochOnUptodate) {
+        if !core.config.bugs.writes_epoch_at_newleader() {
             core.storage.set_current_epoch(self.epoch, out);
         }
         let applied = core.history.mark();
@@ -467,12 +466,12 @@ impl Learner {
                     Cut::Snap { installed, .. } => installed,
                 };
                 let waits =
-                    bugs.has(Bug::EpochBeforeHistory) && core.storage.current() < self.epoch;
+                    !bugs.writes_history_before_epoch() && core.storage.current() < self.epoch;
                 (ready && !waits).then(|| {
-                    if !bugs.has(Bug::LogSyncTxnsAtUptodate) {
+                    if bugs.logs_history_at_newleader() {
                         self.log_intake(core, out);
                     }
-                    if bugs.has(Bug::ProposalAckBeforeNewLeaderAck) {
+                    if !bugs.acks_newleader_first() {
                         self.acked = core.storage.last();
                     }
                     Stage::Logging {
@@ -482,10 +481,10 @@ impl Learner {
                 })
             }
             Stage::Logging { durable, applied }
-                if core.storage.durable() >= durable || bugs.has(Bug::AckNewLeaderBeforeFsync) =>
+                if core.storage.durable() >= durable || !bugs.acks_newleader_when_durable() =>
             {
                 let written = core.storage.current() == self.epoch && !core.storage.is_blank()
-                    || bugs.has(Bug::CurrentEpochOnUptodate);
+                    || !bugs.writes_epoch_at_newleader();
                 Some(if written {
                     Stage::Applying { applied }
                 } else {
@@ -497,8 +496,8 @@ impl Learner {
             }
             Stage::Applying { applied }
                 if core.history.applied() >= applied
-                    || bugs.has(Bug::ApplySyncTxnsAsync)
-                    || bugs.has(Bug::AckNewLeaderBeforeFsync) =>
+                    || !bugs.acks_newleader_when_applied()
+                    || !bugs.acks_newleader_when_durable() =>
             {
                 Some(Stage::AwaitUpToDate)
             }
@@ -514,8 +513,7 @@ impl Learner {
                 })
             }
             Stage::CatchingUp { applied }
-                if core.history.applied() >= applied
-                    || bugs.has(Bug::ServeBeforeSyncCommitsApplied) =>
+                if core.history.applied() >= applied || !bugs.serves_when_caught_up() =>
             {
                 Some(Stage::Serving)
             }
@@ -541,12 +539,11 @@ impl Learner {
 
     /// Acknowledges what is durable, once NEWLEADER is acknowledged; a blank server once it may vote.
     pub(super) fn ack(&mut self, core: &Core, out: &mut Vec<Effect>) {
-        let zxid = match core.config.bugs.has(Bug::AckBeforeFsync) {
-            true => core.storage.last(),
-            false => core.storage.durable(),
+        let zxid = match core.config.bugs.acks_only_durable() {
+            true => core.storage.durable(),
+            false => core.storage.last(),
         };
-        let early =
-            core.config.bugs.has(Bug::ProposalAckBeforeNewLeaderAck) && self.is_logging(core);
+        let early = !core.config.bugs.acks_newleader_first() && self.is_logging(core);
         let acknowledged = self.stage >= Stage::AwaitUpToDate;
         let may_ack = (acknowledged || early) && !self.observer && !core.storage.is_blank();
         if may_ack && zxid > self.acked {

@@ -2,6 +2,7 @@
 //! only when the log is durable to its end and no snapshot is being put in its place.
 
 use super::*;
+use crate::bugs::BreakableRules;
 
 impl Storage {
     pub(super) fn request(&mut self, job: Job, out: &mut Vec<Effect>) {
@@ -75,7 +76,7 @@ impl Storage {
             Then::Recovered(found) => self.take_over(*found, out),
             Then::Truncated { to } => Event::Truncated { to },
             Then::Installed { zxid } => {
-                if !self.bugs.has(Bug::SnapKeepsLogTail) {
+                if self.bugs.snap_replaces_log() {
                     self.generation += 1;
                     self.snapshots.clear();
                 }
@@ -195,7 +196,7 @@ impl Storage {
                 };
                 self.find_cut(to, expect, false, out);
             }
-            None if self.snapshots.contains(&to) || self.bugs.has(Bug::TruncKeepsSnapshots) => {
+            None if self.snapshots.contains(&to) || !self.bugs.trunc_deletes_later_snapshots() => {
                 self.cut(to, None, out, events);
             }
             None => {
@@ -239,10 +240,10 @@ impl Storage {
         for first in later.into_iter().rev() {
             script.push_back(Action::Delete(FileName::Log { generation, first }));
         }
-        if self.bugs.has(Bug::KeepLogHandleOverTruncate) {
+        if !self.bugs.reopens_log_after_trunc() {
             self.stale_handle = at.and_then(|(file, len)| self.writer.stale_handle(file, len));
         }
-        if !self.bugs.has(Bug::TruncInMemoryAlone) {
+        if self.bugs.trunc_cuts_file() {
             script.extend(at.map(|(file, len)| Action::Cut(file, len)));
         }
         self.writer = Writer::new(generation, segments, to);
@@ -264,7 +265,7 @@ impl Storage {
         chunks: Vec<Payload>,
         membership: &Membership,
     ) -> VecDeque<Action> {
-        let keeps = self.bugs.has(Bug::SnapKeepsLogTail);
+        let keeps = !self.bugs.snap_replaces_log();
         let generation = self.generation + u32::from(!keeps);
         let part = FileName::SnapshotPart { generation, zxid };
         let mut script = VecDeque::from([Action::Append(
@@ -281,7 +282,7 @@ impl Storage {
         }
         let trailer = format::snapshot_trailer((generation, zxid), pieces, false);
         script.push_back(Action::Append(part, trailer));
-        if !self.bugs.has(Bug::InstallWithoutFsync) {
+        if self.bugs.syncs_snapshot_before_rename() {
             script.push_back(Action::Sync(part));
         }
         let installed = FileName::Snapshot { generation, zxid };

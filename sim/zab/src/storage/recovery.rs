@@ -20,8 +20,9 @@
 use super::format::{self, Snapshot};
 use super::script::Action;
 use crate::api::membership::{Configuration, Membership};
+use crate::bugs::BreakableRules;
 use crate::log::{self, Expect, Segment};
-use crate::{Bug, Epoch, FileName, InjectedBugs, Payload, Txn, Zxid};
+use crate::{Epoch, FileName, InjectedBugs, Payload, Txn, Zxid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -262,13 +263,13 @@ impl Recovery {
             None if !marker => found.current.max(tail),
             accepted => epoch(FileName::AcceptedEpoch, accepted)?,
         };
-        if self.bugs.has(Bug::EpochFromLogAlone) {
+        if !self.bugs.reads_epochs_from_files() {
             let log = found.txns.last().map_or(Epoch(0), |txn| txn.zxid.epoch());
             (found.accepted, found.current) = (log, log);
-        } else if self.bugs.has(Bug::VolatileAcceptedEpoch) {
+        } else if !self.bugs.stores_accepted_epoch() {
             found.accepted = found.accepted.max(found.current).max(tail);
         }
-        if self.bugs.has(Bug::ReplayStopsEarly)
+        if !self.bugs.replays_whole_log()
             && let Some(txn) = found.txns.pop()
         {
             found.last = txn.prev;
@@ -465,10 +466,10 @@ impl Recovery {
 
     fn check_epochs(&self, found: &mut Found) -> Result<(), Stop> {
         let (tail, current, accepted) = (found.last.epoch(), found.current, found.accepted);
-        if self.bugs.has(Bug::EpochFromLogAlone) {
+        if !self.bugs.reads_epochs_from_files() {
             return Ok(());
         }
-        if tail > current && self.bugs.has(Bug::RefuseBootOfTailAboveEpoch) {
+        if tail > current && !self.bugs.boots_with_tail_above_epoch() {
             return Err(Stop::Refuse(format!(
                 "currentEpoch: found {current}, expected at least {tail}, the epoch of the log's tail"
             )));

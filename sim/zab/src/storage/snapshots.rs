@@ -1,13 +1,14 @@
 //! The end of a running server's snapshot, and what it makes superfluous.
 
 use super::*;
+use crate::bugs::BreakableRules;
 
 impl Storage {
     /// Puts the snapshot in its place once it is durable and the log is, as far as its content may reach: it is fuzzy, and a
     /// server that lost the end of its log must not find traces of it in its snapshot.
     pub(super) fn rename_snapshot(&mut self, out: &mut Vec<Effect>) {
         let durable = self.durable();
-        let early = self.bugs.has(Bug::SnapshotBeforeLog);
+        let early = !self.bugs.syncs_log_before_snapshot();
         let ready = |taking: &mut Taking| taking.synced && (early || durable >= taking.reach);
         let Some(taking) = self.taking.take_if(ready) else {
             return;
@@ -39,9 +40,9 @@ impl Storage {
             let file = FileName::Snapshot { generation, zxid };
             self.chores.push_back(Action::Delete(file));
         }
-        let oldest = match self.bugs.has(Bug::PurgeTooMuch) {
-            true => self.snapshots.last().copied().unwrap_or(Zxid::ZERO),
-            false => self.floor(),
+        let oldest = match self.bugs.keeps_logs_of_oldest_snapshot() {
+            true => self.floor(),
+            false => self.snapshots.last().copied().unwrap_or(Zxid::ZERO),
         };
         while self
             .writer

@@ -5,9 +5,9 @@
 
 use super::{CONFIG, Host, ROOT, TASKS, go_on};
 use crate::workload::SessionOver;
+use crate::workload::applications::bugs::BreakableRules;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use zab::Bug;
 use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::queue::Queue;
 use zabsim_client::{Multi, MultiRead};
@@ -71,10 +71,10 @@ async fn look(
         return Ok(());
     }
     let mut dates: Vec<u64> = workflow.dates_due(host.client.now().as_ms()).collect();
-    if host.bugs.has(Bug::SchedulesFromNowOn) {
+    if !host.bugs.catches_up_on_due_runs() {
         dates.retain(|date| *date >= since_ms / 1_000);
     }
-    if host.bugs.has(Bug::ScheduleNotRead) {
+    if !host.bugs.follows_schedules() {
         dates = (0..=host.client.now().as_ms() / 1_000).collect();
     }
     let mut open = false;
@@ -108,9 +108,9 @@ async fn plan(host: &Host, run: &ZPath) -> Result<bool, SessionOver> {
         return Ok(false); // It has yet to hear of one.
     }
     let mode = CreateMode::Persistent;
-    let mut multi = match host.bugs.has(Bug::PlansByMemory) {
-        true => Multi::new(),
-        false => Multi::new().check(CONFIG, by.version),
+    let mut multi = match host.bugs.plans_by_current_configuration() {
+        true => Multi::new().check(CONFIG, by.version),
+        false => Multi::new(),
     };
     multi = multi.create(run.clone(), by.change.0.to_string(), mode);
     for (task, _) in TASKS {
@@ -145,9 +145,9 @@ async fn advance(host: &Host, run: &ZPath, workflow: &Workflow) -> Result<bool, 
             .is_some_and(|at| is(at, DONE))
     };
     for (at, task) in workflow.tasks.iter().enumerate() {
-        let may_run = match host.bugs.has(Bug::OneDependencyWillDo) {
-            true => task.after.is_empty() || task.after.iter().any(is_done),
-            false => task.after.iter().all(is_done),
+        let may_run = match host.bugs.waits_for_all_dependencies() {
+            true => task.after.iter().all(is_done),
+            false => task.after.is_empty() || task.after.iter().any(is_done),
         };
         if is(at, WAITING) && may_run {
             queue(host, &paths[at], states[at].1.version).await?;
@@ -160,7 +160,7 @@ async fn advance(host: &Host, run: &ZPath, workflow: &Workflow) -> Result<bool, 
 /// be queued never.
 async fn queue(host: &Host, task: &ZPath, version: i32) -> Result<(), SessionOver> {
     let queue = Queue::new(&host.client, QUEUE);
-    let says_first = host.bugs.has(Bug::QueuedInWordsOnly);
+    let says_first = !host.bugs.queues_before_marking();
     if says_first {
         go_on(host.client.set_data(task.clone(), QUEUED, version).await)?;
     }

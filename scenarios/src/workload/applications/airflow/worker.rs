@@ -3,8 +3,8 @@
 use super::scheduler::{DONE, QUEUE};
 use super::{Host, ROOT, TUNE, configuration, go_on};
 use crate::workload::SessionOver;
+use crate::workload::applications::bugs::BreakableRules;
 use std::time::Duration;
-use zab::Bug;
 use zabsim_client::recipes::counter::Counter;
 use zabsim_client::recipes::locking_queue::{Claimed, LockingQueue};
 use zabsim_client::{ClientError, Either, select};
@@ -47,7 +47,7 @@ async fn attempt(host: &mut Host, claimed: &Claimed) -> Result<bool, SessionOver
         // The task was queued twice, and who has the other one came later.
         return Ok(true);
     };
-    if !is_effective || host.bugs.has(Bug::TaskDoneAgain) {
+    if !is_effective || !host.bugs.skips_effective_task() {
         let work = Duration::from_micros(host.stream.range(host.work_us));
         let lost = select(claimed.lost(), host.client.sleep(work)).await;
         // Who is no longer sure stops. One in four goes on, as one that was stopped just before it acts.

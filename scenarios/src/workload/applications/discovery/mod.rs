@@ -21,12 +21,13 @@ mod metrics;
 mod release;
 
 use crate::streams;
+use crate::workload::applications::bugs::BreakableRules;
 use crate::workload::follow::listen;
 use crate::workload::{Actor, SessionOver, boxed, go_on};
 use metrics::Metrics;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use zab::{Bug, Planted};
+use zab::Planted;
 use zabsim::{Stopping, Stream};
 use zabsim_client::recipes::config;
 use zabsim_client::recipes::group::Group;
@@ -142,7 +143,7 @@ async fn call(process: &mut Process) -> Result<(), SessionOver> {
     loop {
         let now = process.client.now();
         let is_sure = seen.is_some_and(|seen| {
-            now < seen.plus(DOUBT.as_micros() as u64) || process.bugs.has(Bug::CallsByMemory)
+            now < seen.plus(DOUBT.as_micros() as u64) || !process.bugs.calls_only_recently_seen()
         });
         if !is_sure {
             seen = go_on(instances.refresh().await)?.map(|()| now);
@@ -152,7 +153,7 @@ async fn call(process: &mut Process) -> Result<(), SessionOver> {
             }
         }
         let key = process.stream.below(KEYS);
-        let takes_any = process.bugs.has(Bug::HealthNotRead);
+        let takes_any = !process.bugs.calls_only_ready();
         let wants_calls =
             |said: &zabsim_types::Data| takes_any || said.as_deref() == Some(READY.as_bytes());
         let other = process.known().is_hedged.then_some(key + KEYS);

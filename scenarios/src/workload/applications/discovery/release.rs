@@ -2,9 +2,9 @@
 
 use super::{LOOK, Process, go_on, publish};
 use crate::workload::SessionOver;
+use crate::workload::applications::bugs::BreakableRules;
 use std::fmt;
 use std::time::Duration;
-use zab::Bug;
 use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::view::View;
 use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, Stat, SyncMode, Zxid};
@@ -131,7 +131,7 @@ pub(super) async fn install(process: &mut Process) -> Result<(), SessionOver> {
             object: RELEASE.into(),
             step: RecipeStep::Installed { change },
         });
-        if process.bugs.has(Bug::ReleaseSkipped) {
+        if !process.bugs.installs_each_release() {
             // As if what is there now were what has just been installed.
             go_on(view.refresh().await)?;
         }

@@ -2,7 +2,7 @@
 
 use super::{NODES, Node, ROOT, ROUTING, go_on, with_children};
 use crate::workload::SessionOver;
-use zab::Bug;
+use crate::workload::applications::bugs::BreakableRules;
 use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::group::{Group, Members};
 use zabsim_client::recipes::ring::Ring;
@@ -45,10 +45,10 @@ async fn deal(node: &Node, members: &mut Members) -> Result<(), SessionOver> {
     };
     let before = Routing::parse(data.as_deref().unwrap_or_default()).unwrap_or_default();
     let has_come = || nodes.iter().any(|node| !before.nodes.contains(node));
-    if before.nodes != nodes && (!node.bugs.has(Bug::OrphansWait) || has_come()) {
-        let table = match node.bugs.has(Bug::ShardsByRemainder) {
-            true => by_remainder(nodes, node.shards),
-            false => dealt(&before, nodes, node.shards),
+    if before.nodes != nodes && (node.bugs.reassigns_lost_shards() || has_come()) {
+        let table = match node.bugs.moves_few_shards() {
+            true => dealt(&before, nodes, node.shards),
+            false => by_remainder(nodes, node.shards),
         };
         let table = table.to_string();
         go_on(node.client.set_data(ROUTING, table, stat.version).await)?;

@@ -4,8 +4,8 @@
 use super::{LOOK, Node, ROOT, go_on};
 use crate::streams;
 use crate::workload::SessionOver;
+use crate::workload::applications::bugs::BreakableRules;
 use std::time::Duration;
-use zab::Bug;
 use zabsim::Stream;
 use zabsim_client::recipes::lock::{Guard, Lock};
 use zabsim_client::recipes::locking_queue::{Claimed, LockingQueue};
@@ -54,7 +54,7 @@ async fn carry_out(
         };
         let Some(change) = claimed else { continue };
         let work = Duration::from_micros(stream.range(node.work_us));
-        if node.bugs.has(Bug::AcknowledgedFirst) {
+        if !node.bugs.stores_before_removing() {
             let known = known(&change);
             go_on(change.done().await)?;
             node.client.sleep(work).await;
@@ -83,7 +83,7 @@ fn known(change: &Claimed) -> (ZPath, Zxid) {
 
 /// Whether the store took it, or has a newer one.
 fn store(node: &Node, lock: &Lock, guard: &Guard, change: (ZPath, Zxid)) -> bool {
-    let anyway = node.bugs.has(Bug::VersionsNotCompared);
+    let anyway = !node.bugs.compares_document_versions();
     let term = (lock.path(), guard.token());
     node.store
         .change(&node.client, term, change, anyway)

@@ -21,12 +21,12 @@
 
 mod tables;
 
+use crate::workload::applications::bugs::BreakableRules;
 use crate::workload::follow::listen;
 use crate::workload::{Actor, SessionOver, go_on};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tables::{Tables, Wants, Write};
-use zab::Bug;
 use zabsim_client::recipes::view::View;
 use zabsim_client::{Client, ClientError};
 use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, ZPath};
@@ -94,7 +94,7 @@ impl Database {
             client: actor.client.clone(),
             tables: sqlite(Tables::new()),
             view: View::new(&actor.client, ROOT, 1),
-            drops_deleted: !actor.bugs.has(Bug::DeletedRowsStay),
+            drops_deleted: actor.bugs.drops_deleted_rows(),
         };
         let (view, levels) = (TABLES, 1);
         database.record(ROOT.into(), RecipeStep::ViewBegun { view, levels });
@@ -155,11 +155,11 @@ impl Database {
             }
             Wants::Delete { version } => self.client.delete(path, *version).await,
             Wants::Set { data, version } => {
-                let version = match actor.bugs.has(Bug::RowsWrittenBlindly) {
-                    true => -1,
-                    false => *version,
+                let version = match actor.bugs.updates_by_version() {
+                    true => *version,
+                    false => -1,
                 };
-                if actor.bugs.has(Bug::RowsBeforeAnswers) {
+                if !actor.bugs.shows_only_answered_writes() {
                     sqlite(self.tables.put(&path, data));
                 }
                 self.client.set_data(path.clone(), data, version).await?;
