@@ -6,7 +6,8 @@
 //!   the client or asked for the session to go on;
 //! - a learner tells its leader of the clients that it hears: none that it has kept to itself for a tick is among those whose
 //!   session ends. (It owes that every half tick, while it is not paused.)
-//! - a session that one server alone knows lives by the same rule there.
+//! - a session that one server alone knows lives by the same rule there, but not by what learners tell: its client is
+//!   refused wherever else it asks.
 //!
 //! What is no sign of life: frames of a connection from which the server has stopped reading, that are too long, or behind a proof
 //! of identity that was refused. Sessions to which that has happened are not judged, nor are those whose end somebody asked for.
@@ -39,7 +40,10 @@ struct Granted {
 /// What a server has heard of a session's client.
 #[derive(Clone, Copy, Default)]
 struct Heard {
+    /// From the client itself.
     last: Time,
+    /// From a learner.
+    told: Time,
     /// Since when it has kept that to itself.
     untold: Option<Time>,
 }
@@ -157,7 +161,7 @@ impl SessionTimeout {
         };
         if office.leader.is_none() {
             for session in zabsim_server::signs_of_life(payload) {
-                office.heard.entry(session).or_default().last = m.server(server).clock;
+                office.heard.entry(session).or_default().told = m.server(server).clock;
             }
         }
     }
@@ -210,6 +214,9 @@ impl SessionTimeout {
         let ends_local =
             (self.offices.get(&server)).is_some_and(|office| office.ends_local == step);
         if ends_local && let Some(session) = connections.get(conn).and_then(|conn| conn.session) {
+            if let Some(office) = self.offices.get_mut(&server) {
+                office.heard.entry(session).or_default().told = Time::default();
+            }
             self.judge(m, d, server, session);
             self.excuse(session);
         }
@@ -281,11 +288,12 @@ impl SessionTimeout {
             return;
         }
         let heard = office.heard.get(&session).copied().unwrap_or_default();
-        let last = heard.last.max(office.began);
+        let heard = heard.last.max(heard.told);
+        let last = heard.max(office.began);
         let passed_us = m.server(server).clock.0.saturating_sub(last.0);
         let timeout_ms = granted.timeout_ms;
         d.require(ID, passed_us >= u64::from(timeout_ms) * 1_000, || {
-            let since = match heard.last > office.began {
+            let since = match heard > office.began {
                 true => "it heard of its client",
                 false => "it took office",
             };
