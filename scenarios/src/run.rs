@@ -19,7 +19,7 @@ use std::io::Write;
 use std::path::Path;
 use zabsim::plan::Plan;
 use zabsim::seed_text;
-use zabsim::{ExternalSettings, Live, Program, RecordedInputs, RunOptions, Trace};
+use zabsim::{ExternalSettings, Live, Program, RecordedInputs, RunOptions, Runtime, Trace};
 use zabsim_model::Options;
 use zabsim_model::{CommittedLog, znode};
 use zabsim_reports::{SaveError, Saved, save_with};
@@ -133,7 +133,8 @@ pub(crate) fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) 
     let options = RunOptions {
         keep_trace,
         draw,
-        ..RunOptions::default()
+        // Workloads take time and randomness from the simulator alone. madsim would only add a twentieth to a run.
+        runtime: Runtime::Bare,
     };
     let plan = &drawn.plan;
     let mut outcome = match outside {

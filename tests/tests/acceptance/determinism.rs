@@ -1,5 +1,5 @@
 //! A run is a pure function of the source, the scenario and the seed: the same pair gives the same trace hash again, beside
-//! other runs, in another process, and without madsim. The hashes in `tests/data/trace-hashes.txt` were recorded by a release
+//! other runs, in another process, and on madsim. The hashes in `tests/data/trace-hashes.txt` were recorded by a release
 //! build, so that these tests hold a debug build against it too.
 //!
 //! `ZABSIM_TEST_PAIRS=200` in the environment compares that many pairs in each of these ways (`.ci/nightly`), recorded or not.
@@ -131,14 +131,14 @@ fn print_hashes() {
 }
 
 #[test]
-fn the_same_without_madsim() {
-    let bare = |(entry, seed): &Pair| {
+fn the_same_on_madsim() {
+    let on_madsim = |(entry, seed): &Pair| {
         let scenario = entry.scenario().expect("the library is right");
         let drawn = scenario.draw(*seed);
         let plan = workload::allowed(&drawn.workloads, drawn.plan.clone());
         let (programs, _held) = programs_of(&drawn, &plan);
         let options = RunOptions {
-            runtime: Runtime::Bare,
+            runtime: Runtime::Madsim,
             ..RunOptions::default()
         };
         let report = zabsim::run(&plan, *seed, programs, options).report;
@@ -146,7 +146,7 @@ fn the_same_without_madsim() {
     };
     let pairs = pairs();
     let some: Vec<&Pair> = one_of(2, &pairs).collect();
-    let again = spread(&some, 2, |pair| bare(pair));
+    let again = spread(&some, 2, |pair| on_madsim(pair));
     assert!(again.iter().eq(one_of(2, side_by_side())), "{again:?}");
 }
 

@@ -65,7 +65,8 @@ impl Moment {
     /// The world goes on.
     #[inline]
     pub(crate) fn pass(&self) {
-        self.0.steps.fetch_add(1, Ordering::Relaxed);
+        // Only the world writes it, and a locked addition would stall each event.
+        self.0.steps.store(self.now() + 1, Ordering::Relaxed);
     }
 
     fn now(&self) -> u64 {
@@ -74,7 +75,8 @@ impl Moment {
 
     /// Whether any task has ended since this was asked last.
     pub(crate) fn take_ended(&self) -> bool {
-        self.0.has_ended.swap(false, Ordering::Relaxed)
+        let has_ended = &self.0.has_ended;
+        has_ended.load(Ordering::Relaxed) && has_ended.swap(false, Ordering::Relaxed)
     }
 }
 
