@@ -51,6 +51,8 @@ pub const SETTINGS: &[Setting] = settings! {
         "ticks of silence";
     "snap_count" |plan| Number(&mut plan.ensemble.snap_count, 2..=ANY),
         "transactions between two snapshots";
+    "snap_retain" |plan| Number(&mut plan.ensemble.snap_retain, 3..=1_000),
+        "snapshots that are kept, with their logs, as autopurge.snapRetainCount";
     "commit_log_count" |plan| Number(&mut plan.ensemble.commit_log_count, 1..=1_000_000),
         "committed transactions kept in memory, for a DIFF";
     "disk_diff_bytes_max" |plan| Number(&mut plan.ensemble.disk_diff_bytes_max, 0..=1 << 40),
@@ -125,6 +127,8 @@ pub struct Ensemble {
     pub sync_limit: u32,
     /// Transactions between two snapshots; each server draws its own from (n/2, n].
     pub snap_count: u32,
+    /// Snapshots that are kept, with the logs behind the oldest.
+    pub snap_retain: u32,
     /// Committed transactions kept in memory.
     pub commit_log_count: u32,
     /// Bytes of log that a DIFF may read from disk.
@@ -165,6 +169,7 @@ impl Ensemble {
             init_limit: 10,
             sync_limit: 5,
             snap_count: 100_000,
+            snap_retain: 3,
             commit_log_count: 500,
             disk_diff_bytes_max: 1 << 20,
             counter_max: u32::MAX,

@@ -568,7 +568,7 @@ fn new_server(
             disk_diff_bytes_max: ensemble.disk_diff_bytes_max,
             snap_count: snap_count as u32,
             counter_max: ensemble.counter_max,
-            snap_retain: 3,
+            snap_retain: ensemble.snap_retain as usize,
             bugs: plan.bugs,
         },
         session_timeout_ms: (ensemble.tick_ms * 2, ensemble.tick_ms * 20),
