@@ -324,8 +324,16 @@ table! {
         "client-stall": "Connections of clients or programs are accepted and never answered."
             r#"do = { client_stall = [1] }"#;
     ]
+    /// Ends the sessions of clients, as if their time were over. Each client learns it by the end of its connection.
+    33 ClientExpire "client_expire" (ONCE.simulated_only()) {
+        /// The clients by number, from 1; none (`"any"`): one, drawn.
+        clients: Vec<u32> = Required "client_expire" Clients(Unnamed::One),
+    } [
+        "client-expire": "The session of a client or a program ends while that believes to have it."
+            r#"do = { client_expire = [1] }"#;
+    ]
     /// Does something to users' own programs.
-    28 Program "client_clock_jump" "client_expire" (LASTS) {
+    28 Program "client_clock_jump" (LASTS) {
         /// Their names; none (`"any"`): all where it is about their connections, else one, drawn.
         programs: Vec<String>,
         /// What it does.
@@ -333,8 +341,6 @@ table! {
     } [
         "client-clock-jump": "A program's calendar jumps ahead, and back."
             r#"do = { client_clock_jump = ["worker"], by = "1h" }"#;
-        "client-expire": "A program's sessions end while it believes to have them."
-            r#"do = { client_expire = ["worker"] }"#;
     ]
     /// Does nothing: a named step that other faults and operations wait for.
     26 Mark "mark" (ONCE) [

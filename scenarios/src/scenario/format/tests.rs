@@ -432,7 +432,8 @@ fn programs_are_struck_by_name() {
             "client_pause = \"worker-3\"",
             "no program is called \"worker-3\"; there are: worker-1, worker-2",
         ),
-        ("client_expire = [1]", "by their names"),
+        ("client_clock_jump = [1], by = \"1s\"", "by their names"),
+        ("client_expire = [1]", "there are no clients"),
         ("client_stall = [1]", "there are no clients"),
         ("client_duplicate = \"any\"", "there are no clients"),
     ] {

@@ -188,6 +188,17 @@ impl World {
         left
     }
 
+    /// It waits for a leader, which alone can end a session, and for a client that has one.
+    pub(super) fn expire_clients(&mut self, context: FaultContext) -> Option<String> {
+        self.established_leader()?;
+        let mut clients = self.pick_clients(context);
+        clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
+        self.each_client(&clients, "ends the session of", |world, client| {
+            world.sessions_may_end_early();
+            world.expire_external(world.clients[client].session_id());
+        })
+    }
+
     pub(super) fn duplicate_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
         self.each_client(&clients, "duplicates the connection of", |world, client| {

@@ -331,6 +331,7 @@ impl World {
             }
             Action::ClientStall { .. } => self.hamper_clients(context, Hampered::Unanswered),
             Action::ClientDuplicate { .. } => self.duplicate_clients(context),
+            Action::ClientExpire { .. } => self.expire_clients(context),
             Action::Program { programs, fault } => self.strike_programs(context, programs, fault),
             Action::Mark => Some("is reached".to_string()),
             Action::Heal => {
