@@ -134,6 +134,7 @@ pub const ALL: &[Check] = &[
     recipes::monotone_hashing::CHECK,
     recipes::unique_numbers::CHECK,
     recipes::atomic_commitment::CHECK,
+    recipes::lock_sets::CHECK,
     applications::effective_once::CHECK,
     applications::dependencies_first::CHECK,
     applications::every_due_run::CHECK,

@@ -245,6 +245,13 @@ steps! {
         /// The transaction that made it.
         change: Zxid,
     } => format!("goes by the state of {change} of");
+    /// Holds this lock together with the others of a set, whose steps follow one another in the order in which they were taken.
+    37 HeldInSet {
+        /// Tells the set from others of the same client.
+        set: u64,
+        /// The token of the hold.
+        token: Zxid,
+    } => format!("holds, with token {token} and among others, the lock");
 }
 
 /// The type of a step's field, with its bytes in the trace.

@@ -7,6 +7,7 @@ use zabsim_client::recipes::barrier::Barrier;
 use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::gate::Gate;
 use zabsim_client::recipes::lock::{Guard, Lock};
+use zabsim_client::recipes::multi_lock::MultiLock;
 use zabsim_client::recipes::read_write::ReadWriteLock;
 use zabsim_client::recipes::reentrant::{Held, ReentrantLock};
 use zabsim_client::recipes::semaphore::Semaphore;
@@ -38,6 +39,30 @@ pub(super) async fn read_write(actor: &mut Actor) -> Result<(), SessionOver> {
             true => take_turn(actor, lock.read(), None).await?,
             false => take_turn(actor, lock.write(), Some(key)).await?,
         }
+    }
+    Ok(())
+}
+
+/// Locks that are taken two or three at once, named in any order. Every other time a client waits for as long as it takes, so that a deadlock
+/// leaves programs that never end.
+pub(super) async fn multi_lock(actor: &mut Actor) -> Result<(), SessionOver> {
+    while !actor.stopping.is_set() {
+        let count = actor.stream.range((2, 3));
+        let paths: Vec<_> = (0..count).map(|_| actor.any("/multi-locks/l")).collect();
+        let locks = MultiLock::new(&actor.client, paths);
+        let outcome = match actor.stream.per_mille(500) {
+            true => select(locks.acquire(), actor.client.sleep(PATIENCE)).await,
+            false => Either::First(locks.acquire().await),
+        };
+        if let Either::First(outcome) = outcome
+            && let Some(held) = actor.go_on(outcome)?
+        {
+            let hold = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
+            actor.client.sleep(hold).await;
+            let outcome = held.release().await;
+            actor.go_on(outcome)?;
+        }
+        actor.think().await;
     }
     Ok(())
 }

@@ -189,6 +189,8 @@ workloads! {
         "transactions on which three participants vote, and which who waits too long gives up";
     Reentrant "reentrant-lock" below "/reentrant" => coordination::reentrant,
         "locks that are taken twice, and that others ask to have back";
+    MultiLock "multi-lock" below "/multi-locks" => coordination::multi_lock,
+        "locks that are taken two or three at once, named in any order";
     Directories "directories" => overlap::directories,
         "directories that some make, fill and watch while others empty and remove them";
     Pipelined "pipelined" => overlap::pipelined,

@@ -9,6 +9,7 @@ pub(crate) mod elements;
 pub(crate) mod fencing;
 pub(crate) mod gate;
 pub(crate) mod k_exclusion;
+pub(crate) mod lock_sets;
 pub(crate) mod lost_update;
 pub(crate) mod lost_wakeup;
 pub(crate) mod membership;

@@ -1,7 +1,7 @@
 //! Recipes: ordinary programs over a [`Client`](crate::Client), built only from the service's operations.
 //!
 //! [`lock`], [`election`], [`read_write`] and [`semaphore`] are one contest under several rules; what they share is in `contender`. A
-//! [`reentrant`] lock is one that its holder shares with itself, and a [`locking_queue`] a queue of such contests. [`fenced`] is the
+//! [`reentrant`] lock is one that its holder shares with itself, a [`multi_lock`] several as one, and a [`locking_queue`] a queue of such contests. [`fenced`] is the
 //! other half of a lock: a resource that refuses those who lost it without knowing.
 //!
 //! [`queue`], [`priority_queue`], [`atomic_long`] and [`id_generator`] rest on what the service does by itself: a node is deleted once, and a version
@@ -21,6 +21,7 @@ pub mod group;
 pub mod id_generator;
 pub mod lock;
 pub mod locking_queue;
+pub mod multi_lock;
 pub mod node_cache;
 mod presence;
 pub mod priority_queue;

@@ -1,0 +1,105 @@
+//! Lock sets: a client that says it holds several locks as one holds each of them, and has taken them in the order of their paths.
+//!
+//! Exactly, of each lock of a set: the client has acquired it with that token and has neither released nor lost it since; and of two locks the
+//! one with the greater path has the greater token. One order for all clients rules out that they wait for each other in a circle.
+//!
+//! Source: Havender, "Avoiding deadlock in multitasking systems" (IBM Systems Journal 1968).
+
+use crate::checks::{Check, Evidence, Finding};
+use std::collections::BTreeMap;
+use zabsim_types::{RecipeStep, Zxid};
+
+pub(crate) const CHECK: Check = Check {
+    name: "lock-sets",
+    about: "A client that holds a set of locks holds each of them, and has taken them in the order of their paths.",
+    run,
+};
+
+fn run(evidence: &Evidence<'_>) -> Finding {
+    let history = &evidence.history;
+    let mut finding = evidence.finding();
+    let in_set = |step| matches!(step, RecipeStep::HeldInSet { .. });
+    if !history.recipes.iter().any(|deed| in_set(deed.step)) {
+        return Finding::nothing("no set of locks was held");
+    }
+    // Tokens by client and lock; and the last lock of each set, by client.
+    let mut held: BTreeMap<(u32, u32), Zxid> = BTreeMap::new();
+    let mut last: BTreeMap<(u32, u64), (u32, Zxid)> = BTreeMap::new();
+    for deed in &history.recipes {
+        let hold = (deed.client, deed.object);
+        let (set, token) = match deed.step {
+            RecipeStep::LockAcquired { token } => {
+                held.insert(hold, token);
+                continue;
+            }
+            RecipeStep::LockReleased { .. } | RecipeStep::LockLost { .. } => {
+                held.remove(&hold);
+                continue;
+            }
+            RecipeStep::HeldInSet { set, token } => (set, token),
+            _ => continue,
+        };
+        finding.examined += 1;
+        let client = history.clients()[deed.client as usize].0;
+        let path = history.objects[deed.object as usize];
+        let at = history.time(deed.at);
+        if held.get(&hold) != Some(&token) {
+            finding.fail_about(at, &[deed.at], || {
+                format!("client {client} says that it holds a set of locks, and does not hold {path} with token {token}")
+            });
+        }
+        let Some((before, its_token)) = last.insert((deed.client, set), (deed.object, token))
+        else {
+            continue;
+        };
+        let before = history.objects[before as usize];
+        if (before < path) != (its_token < token) {
+            finding.fail_about(at, &[deed.at], || {
+                format!("client {client} took {before} and {path} against the order of their paths; two clients that do so can wait for each other")
+            });
+        }
+    }
+    finding.with_detail("locks held in sets".into())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::checks::Report;
+    use crate::checks::testing::{World, report};
+    use zabsim_types::{RecipeStep, Zxid};
+
+    /// A client takes two locks in this order, does something, and says that it holds both.
+    fn judged(paths: [&str; 2], between: Option<RecipeStep>) -> Report {
+        let mut world = World::new(1, 1);
+        let locks = [(paths[0], Zxid::new(1, 5)), (paths[1], Zxid::new(1, 6))];
+        for (path, token) in locks {
+            world.step(1, path, RecipeStep::LockAcquired { token });
+        }
+        if let Some(step) = between {
+            world.step(1, paths[0], step);
+        }
+        for (path, token) in locks {
+            world.step(1, path, RecipeStep::HeldInSet { set: 1, token });
+        }
+        report(&world.finish(), "lock-sets")
+    }
+
+    #[test]
+    fn locks_that_are_all_held_and_were_taken_in_order_pass() {
+        let fits = judged(["/a", "/b"], None);
+        assert!(fits.ok() && fits.examined == 2, "{}", fits.detail);
+    }
+
+    #[test]
+    fn locks_taken_against_the_order_fail() {
+        let detail = judged(["/b", "/a"], None).detail;
+        assert!(detail.contains("took /b and /a against"), "{detail}");
+    }
+
+    #[test]
+    fn a_lock_that_was_lost_meanwhile_fails() {
+        let token = Zxid::new(1, 5);
+        let detail = judged(["/a", "/b"], Some(RecipeStep::LockLost { token })).detail;
+        assert!(detail.contains("does not hold /a"), "{detail}");
+    }
+}
