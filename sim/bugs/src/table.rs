@@ -415,4 +415,6 @@ catalog! {
         "", "a row shows a write before the service has done it", "convergence" in "superset";
     BeginsWithTheNewest: "pipeline#3", "begins-with-the-newest", Application, Slip,
         "", "the next worker of a pipeline begins with the newest element", "exactly once" in "beam";
+    LocksTakenAsNamed: "slip#30", "locks-taken-as-named", Recipe, Slip,
+        "", "several locks are taken in the order in which they were named", "freedom from deadlock" in "multi-lock";
 }

@@ -45,6 +45,8 @@ zabsim_bugs::breakable_rules! {
     last_release_frees_lock unless InnerFreesOuter;
     /// A client that asks for a lock back waits until it is given back.
     waits_after_revocation unless AskedMeansFree;
+    /// Several locks are taken in the order of their paths.
+    takes_locks_in_order unless LocksTakenAsNamed;
 
     // Queues and counters
     /// Elements are ordered by their sequence numbers.

@@ -24,6 +24,7 @@
 //! ```
 
 use super::lock::{Guard, Lock};
+use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use zabsim_types::{RecipeStep, ZPath};
 
@@ -43,7 +44,9 @@ impl MultiLock {
                 distinct.push(path);
             }
         }
-        distinct.sort_unstable();
+        if client.bugs().takes_locks_in_order() {
+            distinct.sort_unstable();
+        }
         MultiLock {
             client: client.clone(),
             paths: distinct,
