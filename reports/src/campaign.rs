@@ -47,7 +47,7 @@ pub fn render_campaign(summary: &Summary) -> String {
     for scenario in &summary.scenarios {
         let planted = match scenario.planted.join(", ") {
             none if none.is_empty() => none,
-            ids => format!(" with {ids} planted"),
+            ids => format!(" with {ids} injected"),
         };
         line!(
             out,

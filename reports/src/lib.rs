@@ -59,5 +59,5 @@ pub use text::{RECORD, render};
 pub use visible::{shown, visible};
 pub use waits::{in_words, reason};
 
-/// What the last hunt for planted bugs found (`zabsim bugs hunt`), as JSON.
+/// What the last hunt for injected bugs found (`zabsim bugs hunt`), as JSON.
 pub const BUGS: &str = include_str!("../bugs.json");

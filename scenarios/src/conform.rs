@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use zabsim::client::{Client, Notice, Notices, Outcome as Answered, SessionState};
-use zabsim::plan::{Climate, Plan};
+use zabsim::plan::{Environment, Plan};
 use zabsim::{Rules, Sim};
 use zabsim_model::Settings;
 use zabsim_model::conformance::{
@@ -173,7 +173,7 @@ fn run_by_sockets(case: &Case, rules: &Rules, way: Way) -> Run {
         plan.ensemble.rules = rules.clone();
         // A request finds another one under way only where there are delays: in every other attempt.
         if case.racy && way.seed.is_multiple_of(2) {
-            plan.climate = Climate::default();
+            plan.climate = Environment::default();
         }
     };
     let played = serve_in_steps(change, way.seed, |served| {

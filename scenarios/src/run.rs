@@ -159,7 +159,7 @@ pub(crate) fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) 
     let planted = &report.planted;
     report.reproduce = reproduce(named, &report.seed, corpus.map(Corpus::dir), planted);
     for bug in drawn.plan.bugs.iter() {
-        report.about += &format!(" Planted: {bug}, {}.", bug.entry().title);
+        report.about += &format!(" Injected: {bug}, {}.", bug.entry().title);
     }
     // What is repeated without the corpus is what was drawn from it.
     report.scenario_toml = match corpus {
@@ -271,7 +271,7 @@ fn held_to_script(
     unmet
 }
 
-/// The command that repeats a run, with what was planted in it.
+/// The command that repeats a run, with what was injected in it.
 pub(crate) fn reproduce(
     named: &str,
     seed: &str,

@@ -434,7 +434,7 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
     }
 }
 
-/// The bugs' ids, in the museum's order.
+/// The bugs' ids, in the catalog's order.
 fn ids(bugs: zab::InjectedBugs) -> Vec<String> {
     bugs.iter().map(|bug| bug.to_string()).collect()
 }

@@ -129,7 +129,7 @@ pub struct SlowRun {
 pub struct ScenarioSummary {
     /// Its name.
     pub name: String,
-    /// The bugs that were planted in it, by their ids; not there where none were.
+    /// The bugs that were injected in it, by their ids; not there where none were.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub planted: Vec<String>,
     /// Runs of it.
@@ -180,7 +180,7 @@ pub struct FailedRun {
     /// The source's commit.
     #[serde(default)]
     pub commit: String,
-    /// What else the run is a function of (source, scenario, planted bugs, corpus), in 16 hexadecimal digits.
+    /// What else the run is a function of (source, scenario, injected bugs, corpus), in 16 hexadecimal digits.
     #[serde(default)]
     pub of: String,
     /// The command that repeats it.

@@ -63,7 +63,7 @@ pub struct RunReport {
     pub about: String,
     /// `0x` and 16 hexadecimal digits.
     pub seed: String,
-    /// The bugs that were planted, by their ids; not there where none were.
+    /// The bugs that were injected, by their ids; not there where none were.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub planted: Vec<String>,
     /// Of those, the ones whose switch the run came by: what nobody asked for did no harm either.

@@ -91,7 +91,7 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
                 p {
                     b.theirs { (visible(&scenario.name)) } ", " (grouped(scenario.runs)) " runs"
                     span.soft { ", seeds " (visible(&seed(&scenario.first))) " to " (visible(&seed(&scenario.last))) }
-                    @if !scenario.planted.is_empty() { ", with " (visible(&scenario.planted.join(", "))) " planted" }
+                    @if !scenario.planted.is_empty() { ", with " (visible(&scenario.planted.join(", "))) " injected" }
                 }
             }
             p.soft.theirs { "Commit " code { (visible(&summary.commit)) } }
@@ -290,7 +290,7 @@ const FOLLOWED: [Followed; 6] = [
     ),
 ];
 
-/// What was planted in a campaign's runs: it is no night like the others.
+/// What was injected in a campaign's runs: it is no night like the others.
 fn planted(summary: &Summary) -> Option<String> {
     let bugs: BTreeSet<&str> = (summary.scenarios.iter())
         .flat_map(|scenario| scenario.planted.iter().map(String::as_str))

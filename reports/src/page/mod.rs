@@ -163,13 +163,18 @@ fn head(report: &RunReport) -> Value {
     })
 }
 
-/// What the scenario is, and the bugs that were planted, which are told behind it: `fear#34, setData accepts any version`.
+/// What the scenario is, and the bugs that were injected, which are told behind it: `fear#34, setData accepts any version`.
 fn about(report: &RunReport) -> (&str, Vec<&str>) {
-    const PLANTED: &str = " Planted: ";
-    let first = report.planted.first();
-    let begin = first.and_then(|bug| report.about.find(&format!("{PLANTED}{bug}, ")));
-    let (about, planted) = report.about.split_at(begin.unwrap_or(report.about.len()));
-    let planted = planted.split(PLANTED).skip(1);
+    // Runs of the first release have the second word.
+    let begins = [" Injected: ", " Planted: "].into_iter().find_map(|word| {
+        let first = report.planted.first()?;
+        Some((word, report.about.find(&format!("{word}{first}, "))?))
+    });
+    let Some((word, begin)) = begins else {
+        return (&report.about, Vec::new());
+    };
+    let (about, planted) = report.about.split_at(begin);
+    let planted = planted.split(word).skip(1);
     (
         about,
         planted.map(|bug| bug.trim_end_matches('.')).collect(),
@@ -188,6 +193,8 @@ mod tests {
         report.about += " Planted: fear#3, one. Planted: fear#34, setData accepts any version.";
         report.planted = vec!["fear#3".to_string(), "fear#34".to_string()];
         let planted = vec!["fear#3, one", "fear#34, setData accepts any version"];
+        assert_eq!(about(&report), ("The leader dies.", planted.clone()));
+        report.about = report.about.replace("Planted", "Injected");
         assert_eq!(about(&report), ("The leader dies.", planted));
     }
 

@@ -18,10 +18,10 @@ pub(crate) fn of(bug: Bug) -> Result<Scenario, FormatError> {
 mod tests {
     use super::*;
     use crate::bug_catalog::results::Results;
-    use crate::bug_catalog::scripts::{check_of, planted};
+    use crate::bug_catalog::scripts::{check_of, with_bugs};
     use crate::run::run_scenario;
     use crate::support::parallel::spread;
-    use zab::Planted;
+    use zab::InjectedBugs;
     use zabsim_bugs::Kind;
 
     const JOBS: usize = 2;
@@ -36,7 +36,10 @@ mod tests {
         let slips = Bug::ALL.iter().copied();
         let slips: Vec<Bug> = slips.filter(|bug| bug.entry().kind == Kind::Slip).collect();
         let missed = spread(&slips, JOBS, |bug| {
-            let home = planted(&of(*bug).expect("in the library"), Planted::of(&[*bug]));
+            let home = with_bugs(
+                &of(*bug).expect("in the library"),
+                InjectedBugs::of(&[*bug]),
+            );
             let check = check_of(*bug, &results).expect("it was hunted");
             let caught = (1..=SEEDS).any(|seed| {
                 let report = run_scenario(&home, name(*bug), seed, false).report;

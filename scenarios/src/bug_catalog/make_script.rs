@@ -1,4 +1,4 @@
-//! From a catch to a script: the run that caught a bug, shrunk with the bug planted, as far as what is left still shows it with most
+//! From a catch to a script: the run that caught a bug, shrunk with the bug injected, as far as what is left still shows it with most
 //! seeds.
 //!
 //! What a shrinking leaves need not fail with other seeds than its own. So it is done twice: first by the fingerprint, as any
@@ -6,11 +6,11 @@
 //! then shrunk further with that as what must stay. Where none is, one is made of the least ([`remove_seed_dependence`]).
 
 use super::remove_seed_dependence;
-use super::scripts::{self, MUST_FAIL, SEEDS, planted};
+use super::scripts::{self, MUST_FAIL, SEEDS, with_bugs};
 use crate::run::fingerprint::Fingerprint;
 use crate::scenario::format::{Expect, Scenario};
 use crate::shrink::{self, Attempt, FailingRun, NotShrunk, Request, Runner, State, sizes};
-use zab::{Bug, Planted};
+use zab::{Bug, InjectedBugs};
 use zabsim::seed_text;
 
 /// A run that shows a bug.
@@ -50,7 +50,7 @@ pub(crate) fn script(
     budget: u64,
     runner: &dyn Runner,
 ) -> Result<Script, String> {
-    let scenario = planted(&showing.scenario, Planted::of(&[bug]));
+    let scenario = with_bugs(&showing.scenario, InjectedBugs::of(&[bug]));
     let blaming = Blaming(runner);
     let request = Request {
         scenario: &scenario,
@@ -103,7 +103,7 @@ pub(crate) fn script(
     }
     let size = sizes(&script);
     let remarks = format!(
-        "# Shows {bug} ({}), where it is planted: {fails} of the seeds 1 to 20 fail by {check}. Without it all pass.\n# Shrunk from {from} ({}), to {size}.\n",
+        "# Shows {bug} ({}), where it is injected: {fails} of the seeds 1 to 20 fail by {check}. Without it all pass.\n# Shrunk from {from} ({}), to {size}.\n",
         bug.entry().alias,
         shrunk.origin.size,
     );
@@ -116,7 +116,7 @@ pub(crate) fn script(
 
 /// As it is kept: no bug, no seed, and everybody's expectations.
 fn finished(bug: Bug, best: &Scenario) -> Scenario {
-    let mut script = planted(best, Planted::NONE);
+    let mut script = with_bugs(best, InjectedBugs::NONE);
     script.plan.name = scripts::name(bug);
     script.plan.about = format!("{}: {}.", bug.entry().alias, bug.entry().title);
     script.seed = None;
@@ -175,8 +175,12 @@ impl Runner for Blaming<'_> {
     ) -> Attempt {
         let tried = self.0.attempt(worker, candidate, seed, wanted);
         let sound = || {
-            self.0
-                .attempt(worker, &planted(candidate, Planted::NONE), seed, wanted)
+            self.0.attempt(
+                worker,
+                &with_bugs(candidate, InjectedBugs::NONE),
+                seed,
+                wanted,
+            )
         };
         let is_written_out = !candidate.plan.ops.is_empty();
         match &tried {

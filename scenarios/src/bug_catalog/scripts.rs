@@ -1,5 +1,5 @@
 //! The scripts under `scenarios/bugs/`: for a bug a scenario that fails with it, by the check that the table names, for most seeds,
-//! and passes without it for all of them. A script knows nothing of the bug: it is planted by whoever runs it.
+//! and passes without it for all of them. A script knows nothing of the bug: it is injected by whoever runs it.
 
 use super::homes;
 use super::results::Results;
@@ -8,7 +8,7 @@ use crate::scenario::format::Scenario;
 use crate::support::parallel::spread;
 use std::fmt;
 use std::ops::RangeInclusive;
-use zab::{Bug, Planted};
+use zab::{Bug, InjectedBugs};
 use zabsim_types::run::{RunReport, Verdict};
 
 include!(concat!(env!("OUT_DIR"), "/bug_scripts.rs"));
@@ -49,7 +49,7 @@ pub(crate) fn strangers() -> Vec<&'static str> {
 }
 
 /// The scenario with these bugs and no others.
-pub(crate) fn planted(scenario: &Scenario, bugs: Planted) -> Scenario {
+pub(crate) fn with_bugs(scenario: &Scenario, bugs: InjectedBugs) -> Scenario {
     let mut planted = scenario.clone();
     planted.plan.bugs = bugs;
     planted
@@ -82,8 +82,8 @@ pub(crate) fn hold(
     let mut runs: Vec<(u64, bool)> = with.map(|seed| (seed, true)).collect();
     runs.extend(without.map(|seed| (seed, false)));
     let (sick, sound) = (
-        planted(script, Planted::of(&[bug])),
-        planted(script, Planted::NONE),
+        with_bugs(script, InjectedBugs::of(&[bug])),
+        with_bugs(script, InjectedBugs::NONE),
     );
     let reports = spread(&runs, jobs, |(seed, with)| {
         let scenario = if *with { &sick } else { &sound };
@@ -157,7 +157,7 @@ const LOOKING_RUNS: u64 = 2_000;
 /// For a bug without a script: whether any run of its home comes by its switch.
 pub(crate) fn is_asked(bug: Bug) -> Result<bool, String> {
     let home = homes::of(bug).map_err(|error| error.to_string())?;
-    let home = planted(&home, Planted::of(&[bug]));
+    let home = with_bugs(&home, InjectedBugs::of(&[bug]));
     let mut seeds = 1..=LOOKING_RUNS;
     Ok(seeds.any(|seed| {
         let report = run_scenario(&home, homes::name(bug), seed, false).report;
@@ -222,7 +222,7 @@ mod tests {
         assert!(wrong[0].contains("0 of 2 seeds fail by"), "{wrong:?}");
         let wrong = right.wrong(check, 3);
         assert_eq!(wrong.len(), 1, "{wrong:?}");
-        let failing = planted(&script, Planted::of(&[Bug::EpochBeforeHistory]));
+        let failing = with_bugs(&script, InjectedBugs::of(&[Bug::EpochBeforeHistory]));
         let report = run_scenario(&failing, "x", 1, false).report;
         let mut held = Held::default();
         held.take(1, true, check, Bug::SortByFullName, &report);

@@ -38,7 +38,7 @@ const GROUPS: [Group; 4] = [
     Group {
         kind: Kind::Feared,
         room: None,
-        named: "mutations that an engineer would fear",
+        named: "mutations of servers, client and locks",
     },
     Group {
         kind: Kind::Slip,
@@ -151,9 +151,11 @@ pub(crate) fn markdown(results: &Results, home: &str) -> String {
         );
         for (bug, found) in &bugs {
             let entry = bug.entry();
+            // An id that no issue tracker has says nothing.
+            let name = if reported { entry.id } else { entry.alias };
             let name = match &found.scenario {
-                Some(scenario) => format!("[{}]({home}{scenario})", entry.id),
-                None => entry.id.to_string(),
+                Some(scenario) => format!("[{name}]({home}{scenario})"),
+                None => name.to_string(),
             };
             let affected = match reported {
                 true => format!("{} | ", entry.affected),

@@ -1,4 +1,4 @@
-//! A hunt: how many seeds of a scenario a planted bug takes until a check finds it; where it can, that is the ordinary generator.
+//! A hunt: how many seeds of a scenario an injected bug takes until a check finds it; where it can, that is the ordinary generator.
 //!
 //! The seeds from 1 on are cut into nine ranges that follow one another, and each is searched up to its first catch. Caught is
 //! what five ranges catch, and the *median* is the number of seeds that the fifth fastest of them took: with ranges that caught
@@ -34,7 +34,7 @@ const CATCHES: [&str; 3] = ["fail", "stuck", "crashed"];
 /// What is hunted, and by how many.
 #[derive(Clone, Debug)]
 pub(crate) struct Hunt {
-    /// The scenario, with the bug planted.
+    /// The scenario, with the bug injected.
     pub(crate) subject: CampaignScenario,
     /// Seeds of each range.
     pub(crate) seeds: u64,

@@ -172,15 +172,14 @@ pub fn read(
             Ok(_) => {
                 under = Under::Lost;
                 damaged.push(wrong(
-                    "a journal begins with its charter; the runs before it are left out"
-                        .to_string(),
+                    "a journal begins with its header; the runs before it are left out".to_string(),
                 ));
             }
             Err(Unread::Foreign(why)) => return Err(wrong(why)),
             Err(Unread::Damaged(why)) if begins_with(text, b"\"charter\"") => {
                 under = Under::Lost;
                 damaged.push(wrong(format!(
-                    "{why}; the runs of that charter are left out"
+                    "{why}; the runs of that header are left out"
                 )));
             }
             // Whatever begins a file and is no run says that this is another one.
@@ -548,7 +547,7 @@ pub(super) mod tests {
         let run = serde_json::to_string(&Line::Run(passed(1))).expect("JSON");
         std::fs::write(&path, run + "\n").expect("writes");
         let error = lines(&path).expect_err("no charter");
-        assert!(error.contains("begins with its charter"), "{error}");
+        assert!(error.contains("begins with its header"), "{error}");
         std::fs::write(&path, "process,type,f,value\n").expect("writes");
         let error = lines(&path).expect_err("of another kind");
         assert!(error.contains(":1: damaged, or no line of a"), "{error}");

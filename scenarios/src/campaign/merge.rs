@@ -206,7 +206,7 @@ fn each_run(path: &Path, mut take: impl FnMut(Key, RunLine)) -> Result<journal::
                 let of = charter
                     .as_ref()
                     .and_then(|charter| charter.identity(run.scenario));
-                let of = of.ok_or("a run of a scenario that its charter has not")?;
+                let of = of.ok_or("a run of a scenario that its header does not name")?;
                 take((of, run.seed), run);
             }
         }
@@ -349,14 +349,14 @@ impl<'a> Merger<'a> {
             }
             Line::Run(run) => match section {
                 Some(section) => self.take_run(run, section),
-                None => Err("a run before the charter".to_string()),
+                None => Err("a run before the header".to_string()),
             },
         }
     }
 
     fn take_run(&mut self, mut run: RunLine, section: &mut Section) -> Result<(), String> {
         let identity = section.charter.identity(run.scenario);
-        let identity = identity.ok_or("a run of a scenario that its charter has not")?;
+        let identity = identity.ok_or("a run of a scenario that its header does not name")?;
         if !self.seen.entry(identity).or_default().insert(run.seed) {
             return Ok(());
         }

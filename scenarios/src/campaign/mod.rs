@@ -104,7 +104,7 @@ pub struct Wanted {
     pub memory_mib: u64,
     /// For how long the failures are shrunk at the end, all together.
     pub shrink_for: Duration,
-    /// What a test planted.
+    /// What a test injected.
     pub plants: Vec<TestFailure>,
 }
 
@@ -293,7 +293,7 @@ impl Campaign {
         } = read
         else {
             return Err(format!(
-                "{}: it has no charter: that campaign was killed before it had begun; take the file away and begin it again",
+                "{}: it has no header: that campaign was killed before it had begun; take the file away and begin it again",
                 path.display()
             ));
         };
@@ -541,7 +541,7 @@ impl Campaign {
     fn scenario(&self, name: &str) -> Result<(usize, Scenario), String> {
         let mut subjects = self.charter.scenarios.iter().enumerate();
         let found = subjects.find(|(_, subject)| subject.name == name);
-        let (place, subject) = found.ok_or("a run of a scenario that its charter has not")?;
+        let (place, subject) = found.ok_or("a run of a scenario that its header does not name")?;
         Ok((place, subject.scenario()?))
     }
 }
@@ -598,7 +598,7 @@ impl Read {
             (Line::Charter(_), Some(_)) => Err(
                 "these are several campaigns, merged: they cannot be taken up again".to_string(),
             ),
-            (Line::Run(_), None) => Err("a run before the charter".to_string()),
+            (Line::Run(_), None) => Err("a run before the header".to_string()),
             (Line::Run(run), Some((_, items, places))) => {
                 let item = Item {
                     scenario: run.scenario,

@@ -53,7 +53,7 @@ pub(super) struct Conditions {
     pub(super) watchdog: Duration,
     /// How much memory a worker may ask the system for, in MiB.
     pub(super) memory_mib: u64,
-    /// What a test planted.
+    /// What a test injected.
     pub(super) plants: Vec<TestFailure>,
 }
 

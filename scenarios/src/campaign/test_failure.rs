@@ -1,5 +1,5 @@
-//! Failures that a test plants into a campaign, to see that the night goes on. Reached by a hidden option of the command
-//! alone; what is planted stands in the command line of every worker.
+//! Failures that a test injects into a campaign, to see that the night goes on. Reached by a hidden option of the command
+//! alone; what is injected stands in the command line of every worker.
 
 use crate::run::{Finished, How, run_as};
 use crate::scenario::format::Scenario;
@@ -95,7 +95,7 @@ impl TestFailure {
         }
     }
 
-    /// Ends the process, or hinders it from going on, if that is what is planted.
+    /// Ends the process, or hinders it from going on, if that is what is injected.
     pub(super) fn end(&self) {
         let on_its_own_thread = |act: fn()| {
             let thread = std::thread::spawn(act);

@@ -30,7 +30,7 @@ pub struct Totals {
     runs: u64,
     verdicts: BTreeMap<String, u64>,
     rechecked: u64,
-    /// By their names, and what is planted in them.
+    /// By their names, and what is injected in them.
     scenarios: BTreeMap<(String, Vec<String>), ScenarioTotals>,
     failures: BTreeMap<String, FailureTotals>,
     marks: BTreeMap<Arc<str>, u64>,
@@ -103,7 +103,7 @@ pub struct Places {
     /// The hash of its corpus, and of which scenarios everything is drawn.
     corpus: Option<String>,
     whole: Vec<bool>,
-    /// The bugs that are planted in each scenario.
+    /// The bugs that are injected in each scenario.
     planted: Vec<Vec<String>>,
     /// The source that made the runs.
     pub commit: String,
@@ -194,7 +194,7 @@ impl Totals {
         let scenario = places
             .scenarios
             .get(line.scenario)
-            .ok_or_else(|| format!("there is no scenario {} in its charter", line.scenario))?;
+            .ok_or_else(|| format!("there is no scenario {} in its header", line.scenario))?;
         self.add_marks(places, line)?;
         self.runs += 1;
         *self.verdicts.entry(line.verdict.clone()).or_default() += 1;
@@ -268,7 +268,7 @@ impl Totals {
         let mut reached = Vec::with_capacity(line.marks.len());
         for (place, count) in &line.marks {
             let mark = places.marks.get(usize::from(*place));
-            let mark = mark.ok_or_else(|| format!("there is no mark {place} in its charter"))?;
+            let mark = mark.ok_or_else(|| format!("there is no mark {place} in its header"))?;
             reached.push((mark, *count));
         }
         for (mark, count) in &reached {

@@ -45,7 +45,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     if !scenario.plan.bugs.is_empty() && arguments.into == Path::new(REGRESSIONS) {
         let planted: Vec<String> = scenario.plan.bugs.iter().map(|b| b.to_string()).collect();
         return Err(format!(
-            "{from} plants {}: that is no regression, which must pass one day; take `bugs` out of it, or keep it elsewhere with --into",
+            "{from} injects {}: that is no regression, which must pass one day; take `bugs` out of it, or keep it elsewhere with --into",
             planted.join(", ")
         ));
     }

@@ -76,7 +76,7 @@ pub(super) struct Arguments {
     /// Print exactly one JSON object: the summary
     #[arg(long)]
     json: bool,
-    /// A failure that a test plants
+    /// A failure that a test injects
     #[arg(long, hide = true)]
     plant: Vec<TestFailure>,
 }

@@ -255,7 +255,7 @@ fn run_several(
     Ok(if worst == 0 && is_unreached { 1 } else { worst })
 }
 
-/// Plants bugs in a scenario, by their ids or aliases, beside those that its file names.
+/// Injects bugs in a scenario, by their ids or aliases, beside those that its file names.
 pub(super) fn plant(scenario: &mut Scenario, names: &[String]) -> Result<(), String> {
     for name in names {
         scenario.plan.bugs = scenario.plan.bugs.and(bug_named(name)?);

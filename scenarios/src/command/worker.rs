@@ -9,7 +9,7 @@ pub(super) struct Arguments {
     /// The most memory that it may have, in MiB
     #[arg(long)]
     memory_mib: Option<u64>,
-    /// A failure that a test plants
+    /// A failure that a test injects
     #[arg(long)]
     plant: Vec<TestFailure>,
 }

@@ -298,12 +298,12 @@ mod tests {
         }
     }
 
-    /// What is planted is a matter of the campaign, and not of where a scenario was found.
+    /// What is injected is a matter of the campaign, and not of where a scenario was found.
     #[test]
     fn what_is_planted_stays_planted_in_what_is_drawn_from_it() {
         let home = tempfile::tempdir().expect("a directory");
         let corpus = corpus(home.path(), 1..9);
-        let bugs = zab::Planted::of(&[zab::Bug::VoteById]);
+        let bugs = zab::InjectedBugs::of(&[zab::Bug::VoteById]);
         let mut planted = swarm();
         planted.plan.bugs = bugs;
         assert!((0..40).all(|seed| corpus.draw(&planted, seed).plan.bugs == bugs));

@@ -15,7 +15,7 @@ use crate::streams;
 use crate::workload::{MIXED, Workload, WorkloadKind};
 use std::collections::BTreeMap;
 use zabsim::Stream;
-use zabsim::plan::{Climate, Ensemble, Plan, ScriptedOp, Trigger};
+use zabsim::plan::{Ensemble, Environment, Plan, ScriptedOp, Trigger};
 use zabsim_types::{Acl, CreateMode, Op, OpKind, ServerId, SyncMode, Time};
 
 /// The scenario of a seed: of `scenario`, only its name, its profile of faults, and what it expects.
@@ -297,11 +297,11 @@ fn weights(stream: &mut Stream, servers: &[ServerId]) -> BTreeMap<ServerId, u32>
     weights
 }
 
-fn climate(stream: &mut Stream, ensemble: &Ensemble) -> Climate {
+fn climate(stream: &mut Stream, ensemble: &Ensemble) -> Environment {
     // A way there and back must fit into a tick by far: leaders and learners give each other up after some of them.
     let way_us_max = u64::from(ensemble.tick_ms) * 1_000 / 20;
     let fitting = |(least, most): (u64, u64)| (least.min(way_us_max), most.min(way_us_max));
-    Climate {
+    Environment {
         link_us: fitting(*stream.pick(&[(50, 200), (200, 1_000), (200, 20_000), (5_000, 40_000)])),
         client_link_us: *stream.pick(&[(1_000, 3_000), (1_000, 10_000), (5_000, 30_000)]),
         fsync_us: fitting(*stream.pick(&[(0, 100), (500, 3_000), (500, 3_000), (2_000, 30_000)])),

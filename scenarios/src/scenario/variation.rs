@@ -42,7 +42,7 @@ pub(super) fn change(
     out
 }
 
-/// What of it is a matter of the scenario in whose place it runs: its name, what is planted, and what is expected.
+/// What of it is a matter of the scenario in whose place it runs: its name, what is injected, and what is expected.
 pub(super) fn finish(mut out: Scenario, scenario: &Scenario, seed: u64) -> Scenario {
     out.plan.name.clone_from(&scenario.plan.name);
     out.plan.about.clone_from(&scenario.plan.about);

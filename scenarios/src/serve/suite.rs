@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
-use zab::{Bug, Planted};
+use zab::{Bug, InjectedBugs};
 use zabsim::plan::Plan;
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, OpResult, ServerFrame, ServerId,
@@ -209,7 +209,7 @@ fn each_test_has_its_own_verdict_while_a_client_stays() {
 /// The servers set data whatever version is asked for.
 #[test]
 fn what_servers_did_wrong_in_one_test_fails_no_other() {
-    let with_bug = |plan: &mut Plan| plan.bugs = Planted::of(&[Bug::VersionNotChecked]);
+    let with_bug = |plan: &mut Plan| plan.bugs = InjectedBugs::of(&[Bug::VersionNotChecked]);
     let run = serve_in_steps(with_bug, 1, |served| {
         let mut client = Guest::new(served);
         client

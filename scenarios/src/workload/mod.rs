@@ -43,7 +43,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use views::Followed;
-use zab::Planted;
+use zab::InjectedBugs;
 use zabsim::plan::Plan;
 use zabsim::{Program, ProgramContext, Stopping, Stream};
 use zabsim_client::recipes::fenced::FencedResource;
@@ -404,7 +404,7 @@ struct Actor {
     /// What it goes by, in whatever session.
     configuration: applications::airflow::Configuration,
     /// What is wrong on purpose.
-    bugs: Planted,
+    bugs: InjectedBugs,
     /// The paths that it has named, by their beginning and their number.
     paths: BTreeMap<(&'static str, Option<u32>), ZPath>,
     /// What it follows, beyond its sessions.
@@ -498,7 +498,7 @@ fn boxed<'a>(
 async fn run_client(
     mut context: ProgramContext,
     parts: Vec<(Workload, Outside)>,
-    (servers, bugs): (u32, Planted),
+    (servers, bugs): (u32, InjectedBugs),
     mut holds: Holds,
 ) {
     let mut actors: Vec<Actor> = parts

@@ -183,7 +183,7 @@ fn a_signal_to_the_whole_group_is_no_failure_and_failures_are_saved() {
             "campaign small.toml --for 1h --out group-{n} --jobs 3 --plant panic@2"
         ));
         let journal = place.path(&format!("group-{n}")).join("campaign.jsonl");
-        // The planted failure may take longer than the runs beside it.
+        // The injected failure may take longer than the runs beside it.
         let has_failed = || {
             let text = std::fs::read_to_string(&journal).unwrap_or_default();
             text.contains("\"check\":\"panic\"")

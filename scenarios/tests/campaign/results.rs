@@ -1,4 +1,4 @@
-//! What campaigns tell: shards that are merged, runs that are repeated, failures of several scenarios, what was planted.
+//! What campaigns tell: shards that are merged, runs that are repeated, failures of several scenarios, what was injected.
 
 use super::*;
 
@@ -36,7 +36,7 @@ fn a_repetition_that_differs_is_a_divergence() {
     assert_eq!(summary.failures[0].seeds[0].seed, seed_text(4));
 }
 
-/// What was planted is said wherever a run is told of, and what repeats a run plants it again.
+/// What was injected is said wherever a run is told of, and what repeats a run injects it again.
 #[test]
 fn what_is_planted_in_a_campaign_is_said_and_repeated() {
     let place = Place::new();
@@ -55,7 +55,7 @@ fn what_is_planted_in_a_campaign_is_said_and_repeated() {
     );
     let text = fs::read_to_string(place.path("night/summary.txt")).expect("a text");
     assert!(
-        text.contains("small.toml with fear#18, fear#30 planted: 4 runs"),
+        text.contains("small.toml with fear#18, fear#30 injected: 4 runs"),
         "{text}"
     );
     let saved = place

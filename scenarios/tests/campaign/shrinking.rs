@@ -108,7 +108,7 @@ fn what_ends_its_process_is_shrunk_too() {
         minimal.contains("# Shows a run that told nothing of itself (process): the worker died"),
         "{minimal}"
     );
-    // Whatever is planted dies with that seed: nothing is needed for it.
+    // Whatever is injected dies with that seed: nothing is needed for it.
     assert!(
         minimal.contains("to 1 server, 0 clients, 0 operations, 0 faults"),
         "{minimal}"

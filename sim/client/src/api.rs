@@ -173,7 +173,7 @@ pub struct Config {
     pub guid_seed: u64,
     /// Whether a server without a quorum, which only reads, will do until a full one is found (`canBeReadOnly`).
     pub read_only: bool,
-    /// What is wrong with this client on purpose: nothing, outside of the museum.
+    /// What is wrong with this client on purpose: nothing, outside of the bug catalog.
     pub bugs: InjectedBugs,
 }
 

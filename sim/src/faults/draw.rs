@@ -25,15 +25,15 @@ pub const PROFILES: &[(&str, &str)] = &[
     ("calm", "No faults."),
     (
         "standard",
-        "Every seed draws about half of the fault kinds; storms of them, with calm in between.",
+        "Every seed draws about half of the fault kinds; bursts of them, with calm in between.",
     ),
     (
         "swarm",
-        "More and longer storms, and faults that strike in the middle of elections and synchronization.",
+        "More and longer bursts, and faults that strike in the middle of elections and synchronization.",
     ),
     (
         "any",
-        "How many storms, how long and how harsh, is drawn from the seed too: from calm to far beyond `swarm`.",
+        "How many bursts, how long and how harsh, is drawn from the seed too: from calm to far beyond `swarm`.",
     ),
 ];
 

@@ -60,11 +60,11 @@ fn what_is_planted_is_caught_and_said() {
         "--bug",
         "epoch-before-history",
     ]);
-    assert!(ran.out.contains("Planted: ZOOKEEPER-4643"), "{}", ran.out);
+    assert!(ran.out.contains("Injected: ZOOKEEPER-4643"), "{}", ran.out);
     assert!(ran.out.contains("--bug ZOOKEEPER-4643"), "{}", ran.out);
 }
 
-/// A saved run says what was planted in it, and whether the run came by its switch; whoever repeats it plants it again.
+/// A saved run says what was injected in it, and whether the run came by its switch; whoever repeats it injects it again.
 #[test]
 fn a_saved_run_says_what_was_planted_and_repeats_it() {
     let home = tempfile::tempdir().expect("a directory");

@@ -1,7 +1,7 @@
 //! The recipes' own scenarios judge: the locks of articles do not keep what they promise, and mistakes that two recipes share are caught
 //! in both. (Every mistake is caught in its own scenario: `scenarios/src/bug_catalog/homes.rs`.)
 
-use zab::{Bug, Planted};
+use zab::{Bug, InjectedBugs};
 use zabsim_scenarios::library::find;
 use zabsim_scenarios::runner::run_scenario;
 use zabsim_tests::spread;
@@ -21,7 +21,7 @@ fn a_configuration_that_is_not_followed_well_is_found() {
     ];
     for (bug, name) in slips {
         let mut scenario = find(name).expect("in the library");
-        scenario.plan.bugs = Planted::of(&[bug]);
+        scenario.plan.bugs = InjectedBugs::of(&[bug]);
         let caught = (1..=SEEDS).any(|seed| {
             let report = run_scenario(&scenario, name, seed, false).report;
             report

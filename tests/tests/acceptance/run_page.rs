@@ -16,7 +16,7 @@ pub(super) struct Page {
     _dir: TempDir,
 }
 
-/// Runs a scenario, perhaps with a bug planted, and has its page made.
+/// Runs a scenario, perhaps with a bug injected, and has its page made.
 pub(super) fn page_of(scenario: &str, bug: Option<&str>) -> Page {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().to_str().expect("a name in Unicode");
@@ -129,7 +129,7 @@ fn a_failure_of_each_class_opens_where_it_shows() {
         let told = browser.text("#what");
         assert!(told.contains("What should be: "), "{class}: {told}");
         let planted = browser.text("#planted");
-        let says_so = planted.starts_with(&format!("Planted on purpose: {bug}, "));
+        let says_so = planted.starts_with(&format!("Injected on purpose: {bug}, "));
         assert!(says_so, "{class}: {planted}");
         assert_no_errors(&mut browser, class);
     }

@@ -5,14 +5,14 @@ use super::named;
 use crate::bug_catalog::homes;
 use crate::bug_catalog::make_script::{Script, Showing, script};
 use crate::bug_catalog::results::{FILE, Found, Results};
-use crate::bug_catalog::scripts::{self, planted};
+use crate::bug_catalog::scripts::{self, with_bugs};
 use crate::campaign::{ShrinkRuns, Stop};
 use crate::scenario::format::Scenario;
 use crate::scenario::library::{self, LIBRARY};
 use crate::shrink::{Attempt, Runner};
 use crate::support::atomic_file::replace;
 use std::path::PathBuf;
-use zab::{Bug, Planted};
+use zab::{Bug, InjectedBugs};
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -155,7 +155,7 @@ fn shown_by(
     runner: &dyn Runner,
 ) -> Option<(Showing, String)> {
     const SEEDS: u64 = 3;
-    let sick = planted(scenario, Planted::of(&[bug]));
+    let sick = with_bugs(scenario, InjectedBugs::of(&[bug]));
     (1..=SEEDS).find_map(|seed| match runner.attempt(0, &sick, seed, None) {
         Attempt::Shows(shown) => {
             let showing = Showing {

@@ -4,12 +4,12 @@ use super::super::{MEMORY_MIB, Output, cores, must_be_here};
 use super::named;
 use crate::bug_catalog::homes;
 use crate::bug_catalog::results::{FILE, Found, Results};
-use crate::bug_catalog::scripts::planted;
+use crate::bug_catalog::scripts::with_bugs;
 use crate::campaign::{CampaignScenario, Catch, Hunt, MAJORITY, RANGES, Stop};
 use crate::support::version::COMMIT;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zab::{Bug, Planted};
+use zab::{Bug, InjectedBugs};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -153,7 +153,7 @@ fn hunt_one(
     let hunt = Hunt {
         subject: CampaignScenario {
             name: homes::name(bug).to_string(),
-            toml: planted(&home, Planted::of(&[bug])).to_toml(),
+            toml: with_bugs(&home, InjectedBugs::of(&[bug])).to_toml(),
         },
         seeds,
         enough: if arguments.first { 1 } else { MAJORITY },

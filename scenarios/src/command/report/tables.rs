@@ -33,7 +33,7 @@ pub(super) fn of_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, St
         let extent = read_journal(journal, |line| {
             match (line, &places) {
                 (Line::Charter(charter), _) => places = Some(Places::of(&charter)),
-                (Line::Run(_), None) => return Err("a run before the charter".to_string()),
+                (Line::Run(_), None) => return Err("a run before the header".to_string()),
                 (Line::Run(line), Some(places)) => {
                     let row = row_of_line(&line, places, home)?;
                     let run = tables.add_run(&row)?;
@@ -128,11 +128,11 @@ fn source_of(version: &str) -> String {
 fn row_of_line(line: &RunLine, places: &Places, home: &Path) -> Result<RunRow, String> {
     let mark = |(place, count): &(u16, u64)| {
         let name = places.marks.get(usize::from(*place));
-        let name = name.ok_or_else(|| format!("there is no mark {place} in its charter"))?;
+        let name = name.ok_or_else(|| format!("there is no mark {place} in its header"))?;
         Ok((name.to_string(), *count))
     };
     let scenario = places.scenarios.get(line.scenario);
-    let scenario = scenario.ok_or("a run of a scenario that its charter has not")?;
+    let scenario = scenario.ok_or("a run of a scenario that its header does not name")?;
     Ok(RunRow {
         scenario: scenario.clone(),
         seed: seed_text(line.seed),

@@ -42,7 +42,7 @@ use places::{Places, in_table};
 use reader::{Source, Table};
 use std::collections::BTreeMap;
 use toml::de::DeTable;
-use zab::{Bug, Planted};
+use zab::{Bug, InjectedBugs};
 use zabsim::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
 use zabsim::plan::{Ensemble, Fault, Plan, ScriptedOp, Trigger};
 use zabsim::{ProgramSpec, parse_seed};
@@ -210,7 +210,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             .map_or(Ok(Vec::new()), |v| read_clients(&v))?,
         bugs: top
             .get("bugs")
-            .map_or(Ok(Planted::NONE), |v| read_bugs(&v))?,
+            .map_or(Ok(InjectedBugs::NONE), |v| read_bugs(&v))?,
         ..plain
     };
     read_settings(top, SETTINGS, &mut plan)?;
@@ -345,8 +345,8 @@ fn read_clients(value: &reader::Value<'_>) -> Result<Vec<u32>, FormatError> {
     list.iter().map(|v| v.int(1, CLIENTS_MAX)).collect()
 }
 
-fn read_bugs(value: &reader::Value<'_>) -> Result<Planted, FormatError> {
-    let mut bugs = Planted::NONE;
+fn read_bugs(value: &reader::Value<'_>) -> Result<InjectedBugs, FormatError> {
+    let mut bugs = InjectedBugs::NONE;
     for name in value.list()? {
         bugs = bugs.and(bug_named(name.str()?).map_err(|why| name.error(why))?);
     }

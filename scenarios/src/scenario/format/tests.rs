@@ -462,12 +462,12 @@ fn programs_are_struck_by_name() {
     assert_eq!(again, drawn);
 }
 
-/// Of a scenario in which everything is drawn, what is planted is not: it is written and read like its name.
+/// Of a scenario in which everything is drawn, what is injected is not: it is written and read like its name.
 #[test]
 fn what_is_planted_is_kept_also_where_the_rest_is_drawn() {
     let text = "bugs = [\"zookeeper-4643\", \"vote-by-id-first\"]\n[random]\nprofile = \"any\"\nwhole = true\n";
     let planted = parse(text).expect("it is a scenario");
-    let bugs = Planted::of(&[Bug::EpochBeforeHistory, Bug::VoteById]);
+    let bugs = InjectedBugs::of(&[Bug::EpochBeforeHistory, Bug::VoteById]);
     assert_eq!(planted.plan.bugs, bugs);
     assert_eq!(planted.draw(7).plan.bugs, bugs);
     for scenario in [planted.clone(), planted.draw(7)] {

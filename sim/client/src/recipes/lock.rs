@@ -82,7 +82,7 @@ impl Lock {
         }
     }
 
-    /// Takes it without a look at the line: a mistake to plant.
+    /// Takes it without a look at the line: for an injected bug.
     pub(super) async fn acquire_unasked(&self) -> Result<Guard, ClientError> {
         let holder = self.enter().await?.unasked().await?;
         Ok(Guard { holder })

@@ -1,7 +1,7 @@
 //! One server's disk, and how it fails. It knows bytes and an order, not the world's queue: [`Disk::submit`] says when the
 //! world must call [`Disk::complete`].
 //!
-//! **Order.** Operations are carried out in the order of their submission. An answered one takes as long as the climate says
+//! **Order.** Operations are carried out in the order of their submission. An answered one takes as long as the environment says
 //! (and the nemesis adds) after the one before it; an append takes no time, since it goes to the page cache.
 //!
 //! **What is durable.** The bytes that a `Sync` covered when it *completed*; the whole effect of a completed `Replace`,

@@ -66,7 +66,7 @@ impl Net {
         self.connections.add_process();
     }
 
-    /// Sets how long the ways between a client and the servers take, least and most, instead of what the climate says.
+    /// Sets how long the ways between a client and the servers take, least and most, instead of what the environment says.
     pub(crate) fn set_latency(&mut self, client: Node, latency_us: (u64, u64)) {
         self.paths.set_latency(client, latency_us);
     }

@@ -9,7 +9,7 @@ use crate::plan::streams;
 #[derive(Debug, Default)]
 pub(super) struct Path {
     stream: Option<Box<Stream>>,
-    /// How long it takes, where the climate does not say that.
+    /// How long it takes, where the environment does not say that.
     latency_us: Option<(u64, u64)>,
     /// Cuts and stalls that lie on it.
     pub(super) blocked: u16,

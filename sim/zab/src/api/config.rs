@@ -32,7 +32,7 @@ pub struct Config {
     pub counter_max: u32,
     /// Snapshots kept on disk when a new one is taken, with the logs that they need (autopurge.snapRetainCount, 3).
     pub snap_retain: usize,
-    /// What is wrong with this peer on purpose: nothing, outside of the museum.
+    /// What is wrong with this peer on purpose: nothing, outside of the bug catalog.
     pub bugs: InjectedBugs,
 }
 

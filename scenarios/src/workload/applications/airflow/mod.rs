@@ -34,7 +34,7 @@ pub(in crate::workload) use warehouse::Warehouse;
 use crate::streams;
 use crate::workload::{Actor, SessionOver, boxed, go_on};
 use std::time::Duration;
-use zab::Planted;
+use zab::InjectedBugs;
 use zabsim::{Stopping, Stream};
 use zabsim_client::{Client, Either, join_all, select};
 use zabsim_types::workflow::{Schedule, Task, Workflow};
@@ -98,7 +98,7 @@ struct Host {
     configuration: Configuration,
     /// With the schedule that each has from the beginning.
     workflows: Vec<(ZPath, &'static str)>,
-    bugs: Planted,
+    bugs: InjectedBugs,
 }
 
 impl Host {

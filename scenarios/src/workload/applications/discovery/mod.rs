@@ -27,7 +27,7 @@ use crate::workload::{Actor, SessionOver, boxed, go_on};
 use metrics::Metrics;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use zab::Planted;
+use zab::InjectedBugs;
 use zabsim::{Stopping, Stream};
 use zabsim_client::recipes::config;
 use zabsim_client::recipes::group::Group;
@@ -88,7 +88,7 @@ struct Process {
     /// How long something takes that is no call: an installation, an instance's last calls.
     work_us: (u64, u64),
     memory: Memory,
-    bugs: Planted,
+    bugs: InjectedBugs,
 }
 
 /// What a process knows in whatever session; clones are the same process's.

@@ -32,7 +32,7 @@ use crate::workload::{Actor, SessionOver, boxed, go_on};
 use std::future::pending;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use zab::Planted;
+use zab::InjectedBugs;
 use zabsim::{Stopping, Stream};
 use zabsim_client::recipes::config::Config;
 use zabsim_client::recipes::group::{Group, Member, Members};
@@ -94,7 +94,7 @@ struct Node {
     store: Store,
     /// As this node last heard of it.
     routing: Arc<Mutex<Routing>>,
-    bugs: Planted,
+    bugs: InjectedBugs,
 }
 
 impl Node {
