@@ -1,0 +1,364 @@
+//! Small histories, and the lines that tell them.
+
+use super::*;
+
+fn event(ms: u64, client: u32, kind: HistoryKind) -> HistoryEvent {
+    HistoryEvent {
+        time: Time::from_ms(ms),
+        process: ProcessId(client),
+        session: SessionId(7),
+        kind,
+    }
+}
+
+fn connected(server: u8, reattached: bool) -> HistoryKind {
+    HistoryKind::Session {
+        change: SessionChange::Connected {
+            server: ServerId(server),
+            conn: 1,
+            timeout_ms: 5_000,
+            reattached,
+            read_only: false,
+        },
+    }
+}
+
+fn changed(change: SessionChange) -> HistoryKind {
+    HistoryKind::Session { change }
+}
+
+fn unknown(id: u64) -> HistoryKind {
+    HistoryKind::Info {
+        id: CallId(id),
+        error: ErrorCode::ConnectionLoss,
+        sent: true,
+        xid: None,
+    }
+}
+
+fn invoke(id: u64, request: Op) -> HistoryKind {
+    HistoryKind::Invoke {
+        id: CallId(id),
+        request,
+    }
+}
+
+fn ok(id: u64, result: Reply) -> HistoryKind {
+    HistoryKind::Ok {
+        id: CallId(id),
+        zxid: Zxid::new(1, 1),
+        xid: zabsim_types::Xid(1),
+        conn: 1,
+        result,
+    }
+}
+
+fn step(step: RecipeStep) -> HistoryKind {
+    HistoryKind::Recipe(RecipeEvent {
+        object: "/locks/ledger".into(),
+        step,
+    })
+}
+
+fn told(history: &[HistoryEvent], dead: &[u32]) -> Vec<String> {
+    let dead = dead.iter().map(|client| ProcessId(*client)).collect();
+    let world = vec![TimelineEntry {
+        at: Time::from_ms(20),
+        who: String::new(),
+        topic: Topic::Fault,
+        what: "first: crashes s1".into(),
+    }];
+    told_with(world, history, &dead, &[])
+        .into_iter()
+        .map(|line| format!("{} {} {}", line.at.as_ms(), line.who, line.what))
+        .collect()
+}
+
+#[test]
+fn a_lost_connection_counts_what_it_left_without_an_answer_whichever_comes_first() {
+    let history = [
+        event(1, 1, connected(1, false)),
+        event(1, 2, connected(1, false)),
+        event(20, 1, unknown(1)),
+        event(20, 1, unknown(2)),
+        event(20, 1, changed(SessionChange::Disconnected)),
+        event(20, 2, changed(SessionChange::Disconnected)),
+        event(20, 2, unknown(3)),
+        event(1_520, 1, connected(2, true)),
+        event(9_000, 2, changed(SessionChange::Expired)),
+        event(9_001, 2, connected(2, false)),
+    ];
+    assert_eq!(
+        told(&history, &[]),
+        [
+            "1 c1 opens its session, at s1",
+            "1 c2 opens its session, at s1",
+            "20  first: crashes s1",
+            "20 c1 loses its connection to s1; 2 requests unanswered",
+            "20 c2 loses its connection to s1; 1 request unanswered",
+            "1520 c1 is connected again, to s2; after 1.5 s",
+            "9000 c2 loses its session to expiry; 0x7",
+            "9001 c2 opens a new session, at s2",
+        ]
+    );
+}
+
+/// A session that its client has given up lives on until a leader ends it. That is not the one that the client has now.
+#[test]
+fn a_session_that_its_client_no_longer_has_is_a_former_one() {
+    let of = |ms, session, kind| HistoryEvent {
+        session: SessionId(session),
+        ..event(ms, 1, kind)
+    };
+    let history = [
+        of(1, 7, connected(1, false)),
+        of(15, 7, changed(SessionChange::Expired)),
+        of(16, 8, connected(1, false)),
+    ];
+    let ends = |ms, session| TimelineEntry {
+        at: Time::from_ms(ms),
+        who: "s3".into(),
+        topic: Topic::Session,
+        what: format!("expires session {}", SessionId(session)),
+    };
+    let world = vec![ends(10, 7), ends(20, 7), ends(30, 8)];
+    let told = told_with(world, &history, &BTreeSet::new(), &[]);
+    let told = told.iter().filter(|line| line.who == "s3");
+    let told: Vec<_> = told.map(|line| line.what.as_str()).collect();
+    assert_eq!(
+        told,
+        [
+            "expires the session of c1; 0x7",
+            "expires the former session of c1; 0x7",
+            "expires the session of c1; 0x8",
+        ]
+    );
+}
+
+#[test]
+fn a_read_from_a_server_that_is_behind_says_what_it_lacked() {
+    let answer = |id, counter, result| HistoryKind::Ok {
+        id: CallId(SCRIPTED + id),
+        zxid: Zxid::new(1, counter),
+        xid: zabsim_types::Xid(1),
+        conn: 1,
+        result,
+    };
+    let ask = |id, op| invoke(SCRIPTED + id, op);
+    let create = Op::Create {
+        path: "/m/p".into(),
+        data: None,
+        mode: zabsim_types::CreateMode::Persistent,
+        with_stat: false,
+        acl: zabsim_types::Acl::default(),
+    };
+    let read = || Op::GetData {
+        path: "/m/p".into(),
+        watch: false,
+    };
+    let missing = |id, counter| HistoryKind::Fail {
+        id: CallId(SCRIPTED + id),
+        zxid: Zxid::new(1, counter),
+        xid: zabsim_types::Xid(1),
+        conn: 1,
+        error: ErrorCode::NoNode,
+    };
+    let created = Reply::Created {
+        path: "/m/p".into(),
+        stat: None,
+    };
+    let history = [
+        event(1, 2, connected(1, false)),
+        event(2, 2, ask(1, read())),
+        event(3, 1, ask(2, create)),
+        event(5, 1, answer(2, 6, created)),
+        // It was asked before the node was there.
+        event(6, 2, missing(1, 5)),
+        event(7, 2, ask(3, read())),
+        event(8, 2, missing(3, 5)),
+        event(9, 2, ask(4, read())),
+        event(10, 2, missing(4, 6)),
+    ];
+    let told = told(&history, &[]);
+    let reads: Vec<bool> = told
+        .iter()
+        .filter(|line| line.contains("get /m/p"))
+        .map(|line| line.ends_with("; s1 was behind, without the \"create /m/p\" of c1"))
+        .collect();
+    assert_eq!(reads, [false, true, false], "{told:?}");
+}
+
+#[test]
+fn a_lock_is_one_line_and_its_loss_another() {
+    let (one, two) = (Zxid::new(1, 1), Zxid::new(1, 2));
+    let history = [
+        event(30, 1, step(RecipeStep::LockAcquired { token: one })),
+        event(42, 1, step(RecipeStep::LockReleased { token: one })),
+        event(50, 2, step(RecipeStep::LockAcquired { token: two })),
+        event(60, 2, step(RecipeStep::LockLost { token: two })),
+        event(
+            61,
+            2,
+            step(RecipeStep::FencedWrite {
+                token: two,
+                accepted: false,
+            }),
+        ),
+        event(70, 3, step(RecipeStep::LeaderElected { term: two })),
+    ];
+    assert_eq!(
+        told(&history, &[])[1..],
+        [
+            "30 c1 holds /locks/ledger; for 12 ms",
+            "50 c2 holds /locks/ledger, and will lose it",
+            "60 c2 can no longer be sure that it holds /locks/ledger, and stops",
+            "61 c2 writes too late to what /locks/ledger guards: refused, by its token",
+            "70 c3 leads at /locks/ledger to the end",
+        ]
+    );
+}
+
+/// Who sleeps believes to hold what another one has by then.
+#[test]
+fn a_lock_ends_for_others_with_its_session() {
+    let token = Zxid::new(1, 1);
+    let world = TimelineEntry {
+        at: Time::from_ms(40),
+        who: "s1".into(),
+        topic: Topic::Session,
+        what: "expires session 0x7".into(),
+    };
+    let told = |history: &[HistoryEvent]| {
+        let lines = told_with(vec![world.clone()], history, &BTreeSet::new(), &[]);
+        lines[0].what.clone()
+    };
+    let mut history = vec![
+        event(30, 1, step(RecipeStep::LockAcquired { token })),
+        event(90, 1, step(RecipeStep::LockReleased { token })),
+    ];
+    // That leader was deposed, and the session lives.
+    assert_eq!(told(&history), "holds /locks/ledger; for 60 ms");
+    history.push(event(91, 1, changed(SessionChange::Expired)));
+    let late = "holds /locks/ledger; its session expires at 0.040s, and it does not know";
+    assert_eq!(told(&history), late);
+    history.remove(1);
+    assert_eq!(told(&history), late);
+}
+
+#[test]
+fn a_server_that_closes_a_connection_has_a_reason() {
+    let check = Op::Check {
+        path: "/a".into(),
+        version: -1,
+    };
+    let refused = HistoryKind::Fail {
+        id: CallId(1),
+        zxid: Zxid::new(1, 1),
+        xid: zabsim_types::Xid(1),
+        conn: 1,
+        error: ErrorCode::Unimplemented,
+    };
+    let history = [
+        event(1, 1, connected(1, false)),
+        event(2, 1, invoke(1, check)),
+        event(3, 1, refused),
+        event(4, 1, unknown(2)),
+        event(4, 1, changed(SessionChange::Disconnected)),
+        event(5, 1, connected(2, true)),
+        event(6, 1, changed(SessionChange::Disconnected)),
+    ];
+    let told = told(&history, &[]);
+    assert_eq!(
+        told[1],
+        "4 c1 loses its connection to s1, as does whoever sends a check outside of a multi; 1 request unanswered"
+    );
+    assert_eq!(told[3], "6 c1 loses its connection to s2");
+}
+
+/// A lock that is unlocked by deleting its node: whoever wakes up too late deletes that of the next one.
+#[test]
+fn who_deletes_what_another_holds_is_told_when_it_asks_to() {
+    let (one, two) = (Zxid::new(1, 1), Zxid::new(1, 2));
+    let create = |id, client| {
+        let request = Op::Create {
+            path: "/locks/ledger".into(),
+            data: None,
+            mode: zabsim_types::CreateMode::Ephemeral,
+            with_stat: false,
+            acl: Default::default(),
+        };
+        let result = Reply::Created {
+            path: "/locks/ledger".into(),
+            stat: None,
+        };
+        [
+            event(30, client, invoke(id, request)),
+            event(31, client, ok(id, result)),
+        ]
+    };
+    let delete = |id, client, ms| {
+        let request = Op::Delete {
+            path: "/locks/ledger".into(),
+            version: -1,
+        };
+        [
+            event(ms, client, invoke(id, request)),
+            event(ms + 2, client, ok(id, Reply::Deleted)),
+        ]
+    };
+    let held = |client, token| event(32, client, step(RecipeStep::LockAcquired { token }));
+    let mut history = Vec::new();
+    history.extend(create(1, 1));
+    history.push(held(1, one));
+    history.extend(create(2, 2));
+    history.push(held(2, two));
+    history.extend(delete(3, 1, 40));
+    let told_of = |history: &[HistoryEvent]| {
+        let mut lines = told(history, &[]).into_iter();
+        lines.find(|line| line.contains("deletes"))
+    };
+    assert_eq!(
+        told_of(&history).as_deref(),
+        Some("40 c1 deletes /locks/ledger, the node of c2")
+    );
+    // Its own node is nobody else's business.
+    history.truncate(history.len() - 2);
+    history.extend(delete(3, 2, 40));
+    assert_eq!(told_of(&history), None);
+}
+
+#[test]
+fn the_scripts_own_operations_are_told_with_their_answers_and_no_others() {
+    let scripted = 1 << 40 | (SCRIPTED + 1);
+    let ask = |id| HistoryKind::Invoke {
+        id: CallId(id),
+        request: Op::Delete {
+            path: "/a".into(),
+            version: -1,
+        },
+    };
+    let history = [
+        event(21, 1, ask(scripted)),
+        event(22, 1, ask(1 << 40 | 5)),
+        event(
+            23,
+            1,
+            HistoryKind::Fail {
+                id: CallId(scripted),
+                zxid: Zxid::new(1, 1),
+                xid: zabsim_types::Xid(1),
+                conn: 1,
+                error: ErrorCode::NoNode,
+            },
+        ),
+        event(24, 2, unknown(2 << 40 | 6)),
+        event(24, 2, changed(SessionChange::Disconnected)),
+    ];
+    assert_eq!(
+        told(&history, &[2])[1..],
+        [
+            "23 c1 delete /a: NoNode (-101) (0.021 to 0.023 s)",
+            "24 c2 dies; 1 request unanswered"
+        ]
+    );
+}
