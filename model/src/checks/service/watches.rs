@@ -35,16 +35,18 @@
 //! Source: ZooKeeper's guarantees on watches; `WatchManager`, `DataTree.setWatches`; ZOOKEEPER-1412 is a bug it finds.
 
 mod answers;
+mod client;
 
 use crate::checks::replay::Replay;
 use crate::checks::replay::history::{At, Call, History, NEVER, Step};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
 use crate::reference::{WatchList, grants, watch_of};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use client::{Client, Due, Key, Kind, Watch, keys_of};
+use std::collections::BTreeSet;
 use zabsim_types::{
     AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, NamedWatches, Op, Perms, ProcessId, Reply,
-    SessionChange, SessionId, Time, WatchEvent, WatchKind, WatcherType, Zxid,
+    SessionChange, SessionId, Time, WatchEvent, WatchKind, Zxid,
 };
 
 pub(crate) const CHECK: Check = Check {
@@ -104,16 +106,6 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail(format!("{left} watches left, {events} events"))
 }
 
-/// A watch: of which kind, and the place of its path among those that are watched.
-type Key = (Kind, u32);
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Kind {
-    Once(WatchList),
-    Persistent,
-    Recursive,
-}
-
 /// Whether a client is told of a change: who may not read the node is not. From when on a proof of its identity counted is not
 /// certain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -121,58 +113,6 @@ enum Told {
     Yes,
     Perhaps,
     No,
-}
-
-/// A change that a watch waits for, by its place among all that fired.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-struct Due {
-    zxid: Zxid,
-    place: u32,
-}
-
-/// What a client's watches are, as its server must see them.
-#[derive(Default)]
-struct Client<'a> {
-    process: ProcessId,
-    session: SessionId,
-    /// The session was made by a server without a quorum: its watches go on in the next one.
-    provisional: bool,
-    /// The connection broke or is new: the watches are not set on any server.
-    detached: bool,
-    /// The connection is new, and nothing was named on it.
-    begins: bool,
-    set: BTreeMap<Key, Watch>,
-    /// Those that have become due, by their transaction.
-    due: BTreeSet<(Due, Key)>,
-    /// What a client from outside has named to be set again, by request: each as a client that has these watches alone.
-    named: VecDeque<Client<'a>>,
-    /// The events without a zxid since the connection began.
-    caught_up: Vec<(Key, Watch, WatchKind)>,
-    /// Those that were used up unheard, and whether the client has set them again since.
-    unheard: BTreeMap<Key, bool>,
-    /// Of those caught up the last path that was gone and watched in both lists: it may be told of once more.
-    may_repeat: Option<&'a str>,
-    /// Those of which something was wrong before the time that is judged: they may be set, or not.
-    in_doubt: BTreeSet<Key>,
-    /// These are watches that a client from outside has named.
-    is_named: bool,
-    /// Places that it has named as there and as absent: that they are there is news of its own.
-    named_twice: BTreeSet<u32>,
-}
-
-#[derive(Clone)]
-struct Watch {
-    /// The state behind which it watches.
-    since: Zxid,
-    /// Whether the node was there.
-    present: bool,
-    /// When the read that left it was answered.
-    left: At,
-    /// The changes that it waits for: one, or of one that stays all of one transaction, whose order is open where a session's
-    /// end removes several nodes.
-    due: Vec<Due>,
-    /// Where in its list of changes, or in its two lists, it found the last of these: the next one is near.
-    near: [usize; 2],
 }
 
 struct Scan<'r, 'a> {
@@ -769,89 +709,6 @@ impl<'a> Scan<'_, 'a> {
             Kind::Recursive => first(&triggers.within, &mut near[0]),
         }
     }
-}
-impl Due {
-    /// Behind everything of that transaction.
-    fn behind(zxid: Zxid) -> Due {
-        Due {
-            zxid,
-            place: u32::MAX,
-        }
-    }
-}
-
-impl Client<'_> {
-    fn new(process: ProcessId) -> Self {
-        Client {
-            process,
-            ..Client::default()
-        }
-    }
-
-    fn arm(&mut self, key: Key, watch: Watch) {
-        for due in &watch.due {
-            self.due.insert((*due, key));
-        }
-        self.set.insert(key, watch);
-    }
-
-    fn disarm(&mut self, key: Key) -> Option<Watch> {
-        let watch = self.set.remove(&key)?;
-        for due in &watch.due {
-            self.due.remove(&(*due, key));
-        }
-        Some(watch)
-    }
-
-    fn remove(&mut self, place: u32, kind: WatcherType) {
-        for kind in answers::kinds_of(kind) {
-            self.disarm((*kind, place));
-            self.unheard.remove(&(*kind, place));
-        }
-    }
-
-    /// Whether an event may be for a watch that was in doubt, which it ends.
-    fn takes_doubtful(&mut self, replay: &Replay<'_>, event: &WatchEvent) -> bool {
-        let mut is_one = false;
-        for key in keys_of(replay, event) {
-            is_one |= self.in_doubt.remove(&key);
-        }
-        is_one
-    }
-
-    /// No server has the watches now: nothing is due, though the client keeps them.
-    fn detach(&mut self) {
-        self.detached = true;
-        self.unheard.values_mut().for_each(|set| *set = false);
-        self.due.clear();
-        self.caught_up.clear();
-        self.named.clear();
-        self.may_repeat = None;
-    }
-
-    fn forget(&mut self) {
-        self.set.clear();
-        self.unheard.clear();
-        self.due.clear();
-        self.caught_up.clear();
-        self.in_doubt.clear();
-    }
-}
-
-/// The watches that an event may be for.
-fn keys_of(replay: &Replay<'_>, event: &WatchEvent) -> impl Iterator<Item = Key> + use<> {
-    let data = event.kind != WatchKind::NodeChildrenChanged;
-    let child = matches!(
-        event.kind,
-        WatchKind::NodeChildrenChanged | WatchKind::NodeDeleted
-    );
-    let place = replay.place(&event.path);
-    let lists = [
-        data.then_some(Kind::Once(WatchList::Data)),
-        child.then_some(Kind::Once(WatchList::Child)),
-    ];
-    let kinds = lists.into_iter().flatten();
-    kinds.filter_map(move |kind| place.map(|place| (kind, place)))
 }
 
 #[cfg(test)]

@@ -6,9 +6,9 @@
 //! to which all watches of a client at a path are one, whatever they were set as (ZOOKEEPER-4466): those whose events name no
 //! transaction, or that sent none.
 
-use super::{Client, Kind, Scan};
+use super::Scan;
+use super::client::{Client, kinds_of};
 use crate::checks::replay::history::Call;
-use crate::reference::WatchList;
 use zabsim_types::{ErrorCode, Reply, WatcherType, ZPath};
 
 impl<'a> Scan<'_, 'a> {
@@ -53,19 +53,6 @@ impl<'a> Scan<'_, 'a> {
                 ),
             }
         });
-    }
-}
-
-/// The watches that a request to remove or to check means.
-pub(super) const fn kinds_of(kind: WatcherType) -> &'static [Kind] {
-    const DATA: Kind = Kind::Once(WatchList::Data);
-    const CHILD: Kind = Kind::Once(WatchList::Child);
-    match kind {
-        WatcherType::Children => &[CHILD],
-        WatcherType::Data => &[DATA],
-        WatcherType::Any => &[DATA, CHILD, Kind::Persistent, Kind::Recursive],
-        WatcherType::Persistent => &[Kind::Persistent],
-        WatcherType::PersistentRecursive => &[Kind::Recursive],
     }
 }
 
