@@ -13,7 +13,7 @@
 //! | [`run`] | one scenario, one seed: from the plan to the verdict |
 //! | [`scenario`] | the format of scenario files, their library, random scenarios, the corpus |
 //! | [`workload`] | what clients do: recipes, mixed requests, whole applications |
-//! | [`support`] | files, threads, clocks, suggestions |
+//! | [`support`], `streams.rs` | files, threads, clocks, suggestions; the names of random streams |
 
 mod bug_catalog;
 pub mod campaign;

@@ -41,7 +41,7 @@
 //! | `prepare` | what the leader decides: access, quotas, versions, names, sessions that expire, members |
 //! | `database` | the tree of nodes, its snapshots, and recovery from disk |
 //! | `encoding` | requests and transactions as bytes |
-//! | `auth.rs`, `api.rs` | who a client is; inputs, effects and settings |
+//! | `auth.rs`, `api.rs`, `bugs.rs` | who a client is; inputs, effects and settings; the rules that injected bugs break |
 //!
 //! # A server alone
 //!

@@ -3,23 +3,32 @@
 
 use std::fs;
 use std::path::Path;
-use zab::Bug;
-use zabsim_tests::zabsim;
+use zab::{Bug, InjectedBugs};
+use zabsim_scenarios::library;
+use zabsim_scenarios::run::run_scenario;
+use zabsim_tests::{spread, zabsim};
+use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::RunReport;
 
 #[test]
 fn every_switch_is_consulted() {
     let mut sources = String::new();
-    for room in ["sim/zab", "sim/server", "sim/client", "scenarios"] {
-        let house = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-        read_all(&Path::new(house).join(room).join("src"), &mut sources);
+    for folder in ["sim/zab", "sim/server", "sim/client", "scenarios"] {
+        let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+        read_all(&Path::new(root).join(folder).join("src"), &mut sources);
     }
-    let words: std::collections::BTreeSet<&str> = sources
-        .split(|c: char| !c.is_alphanumeric() && c != ':')
-        .collect();
     for bug in Bug::ALL {
-        let switch = format!("Bug::{bug:?}");
-        assert!(words.contains(&*switch), "{bug}: nothing asks for {switch}");
+        let rules: Vec<&str> = sources
+            .lines()
+            .filter_map(|line| line.trim().strip_suffix(&format!(" unless {bug:?};")))
+            .collect();
+        let is_asked = |rule: &&str| {
+            sources.contains(&format!(".{rule}()")) || sources.contains(&format!("Bugs::{rule}"))
+        };
+        assert!(
+            rules.iter().any(is_asked),
+            "{bug}: nothing asks for {rules:?}"
+        );
     }
 }
 
@@ -34,7 +43,7 @@ fn read_all(dir: &Path, out: &mut String) {
     }
 }
 
-/// One of each room.
+/// One of each component.
 const CAUGHT: &[(&str, &str)] = &[
     ("ZOOKEEPER-4643", "durability-before-ack"),
     ("zab#commit-order", "no-illegal-event"),
@@ -138,4 +147,30 @@ fn each_script_shows_its_bug_and_comes_by_its_switch() {
         results,
     ]);
     assert_eq!(ran.code, 0, "{}", ran.out);
+}
+
+/// A fingerprint is made of a check's message, and stored journals and `--after` know failures by it. A message that is worded anew would
+/// make a known failure look new: change what follows its first semicolon, or nothing.
+#[test]
+fn the_failures_of_the_scripts_keep_their_fingerprints() {
+    let lines = spread(Bug::ALL, 2, |bug| {
+        let name = bug.entry().id.replace('#', "-");
+        let file = format!(
+            "{}/../scenarios/bugs/{name}.toml",
+            env!("CARGO_MANIFEST_DIR")
+        );
+        let mut script = library::find(&file).expect("each bug has a script");
+        script.plan.bugs = InjectedBugs::of(&[*bug]);
+        let found = (1..=20)
+            .find_map(|seed| Fingerprint::of(&run_scenario(&script, &name, seed, false).report));
+        let found = found.expect("a script shows its bug");
+        // That of a panic has its place in the source.
+        let id = if found.check == "panic" {
+            String::new()
+        } else {
+            found.id()
+        };
+        format!("{bug} {} {id}", found.check).trim_end().to_string()
+    });
+    insta::assert_snapshot!(lines.join("\n"));
 }

@@ -65,17 +65,61 @@ fn files_that_import_each_other_are_found() {
 
 #[test]
 fn no_files_import_each_other() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for folder in IN_ORDER {
-        let mut files = BTreeMap::new();
-        read(&root.join(folder).join("src"), "", &mut files);
-        let found = Imports { files }.circles();
+        let found = Imports::of(folder).circles();
         assert!(
             found.is_empty(),
             "files or folders of {folder}/src import each other; move what they share into one of them, or below both:\n{}",
             found.join("\n")
         );
     }
+}
+
+/// The map at the top of `lib.rs` is the order of a run's data, read from below: scenario and plan, the simulator with its recording and
+/// its checks, the verdict, what is told of it.
+#[test]
+fn folders_use_only_those_below_them_in_the_map_of_their_crate() {
+    for name in ["scenarios", "sim", "sim/server"] {
+        let text = std::fs::read_to_string(sources(name).join("lib.rs")).expect("a crate");
+        let rows = text.lines().filter_map(|line| line.strip_prefix("//! | "));
+        let rows: Vec<&str> = rows.filter_map(|row| row.split('|').next()).collect();
+        let row = |module: &str| {
+            let names = [".rs", ""].map(|ending| format!("`{}{ending}`", folder(module)));
+            let found = rows
+                .iter()
+                .position(|row| names.iter().any(|name| row.contains(name)));
+            found.unwrap_or_else(|| panic!("{name}: the map in lib.rs lacks `{}`", folder(module)))
+        };
+        let imports = Imports::of(name);
+        for module in imports.files.keys().filter(|module| !module.is_empty()) {
+            for used in imports.used_by(module) {
+                assert!(
+                    row(module) <= row(used),
+                    "{name}: {module} uses {used}, which stands above it in the map of lib.rs"
+                );
+            }
+        }
+    }
+}
+
+/// The code under test asks whether a rule holds, and knows no bug by name.
+#[test]
+fn only_one_file_of_a_crate_names_bugs() {
+    for name in ["sim/client", "sim/server", "sim/zab"] {
+        for (module, file) in Imports::of(name).files {
+            let names_bug = file.paths.iter().flatten().any(|part| part == "Bug");
+            let may = ["", "bugs"].contains(&module.as_str());
+            assert!(
+                may || !names_bug,
+                "{name}: {module} names a bug; add a rule to bugs.rs"
+            );
+        }
+    }
+}
+
+fn sources(folder: &str) -> PathBuf {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    root.join(folder).join("src")
 }
 
 /// Reads the file of `module` and of each module that it declares. The crate itself is the module "".
@@ -159,6 +203,13 @@ struct Imports {
 }
 
 impl Imports {
+    /// Those of the crate in that folder.
+    fn of(folder: &str) -> Imports {
+        let mut files = BTreeMap::new();
+        read(&sources(folder), "", &mut files);
+        Imports { files }
+    }
+
     /// All circles of files; if there are none, those of the crate's folders, each with the file of its name.
     fn circles(&self) -> Vec<String> {
         let files = self.files.keys().filter(|module| !module.is_empty());

@@ -61,6 +61,7 @@ fn faults_of_programs() -> String {
 
 /// `INSTA_UPDATE=always` writes the file anew, as it does the snapshots of other tests.
 #[test]
+#[expect(clippy::disallowed_methods, reason = "no run is made here")]
 fn the_file_with_every_key_follows_the_tables() {
     let mut text = EVERY_KEY.to_string();
     for (title, lines) in [
