@@ -22,7 +22,7 @@ use super::observed_ensemble::ObservedEnsemble;
 use std::collections::BTreeMap;
 use zab::{PeerState, Phase, Role, Time, Txn};
 use zabsim_server::{ConnId, SessionStep};
-use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId};
+use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, SessionId};
 
 pub(super) const NAME: &str = "session-timeout";
 pub(super) const ABOUT: &str =
@@ -136,6 +136,12 @@ impl SessionTimeout {
         connection: &Connection,
         frame: &ServerFrame,
     ) {
+        // The refusal of an identity may have waited behind a write: it is not of the frame that was read last.
+        if let (ServerFrame::Reply { result, .. }, Some(session)) = (frame, connection.session)
+            && matches!(result, Err(ErrorCode::AuthFailed))
+        {
+            self.excuse(session);
+        }
         let ServerFrame::Connected(reply) = frame else {
             return;
         };
@@ -193,7 +199,7 @@ impl SessionTimeout {
         };
         match mark {
             "local-session-expired" => office.ends_local = Some(m.server(server).steps),
-            "reading-stopped" | "frame-too-long" | "auth-refused" | "client-out-of-turn" => {
+            "reading-stopped" | "frame-too-long" | "client-out-of-turn" => {
                 let session = office.reads;
                 self.excuse(session);
             }
