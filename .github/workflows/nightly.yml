@@ -22,8 +22,10 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
+        with:
+          components: llvm-tools
       - uses: Swatinem/rust-cache@v2
-      - run: cargo build --profile night --bin zabsim
+      - run: .ci/optimized
       # What the nights before found: every shard begins with a copy of the same.
       - uses: actions/cache/restore@v4
         with:
