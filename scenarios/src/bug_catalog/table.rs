@@ -224,11 +224,11 @@ mod tests {
             "{page}"
         );
         assert!(
-            page.contains("| fear#1 | election | the vote order looks at ids before histories | liveness | not in 900 |  |"),
+            page.contains("| vote-by-id-first | election | the vote order looks at ids before histories | liveness | not in 900 |  |"),
             "{page}"
         );
         assert!(page.contains(
-            "| fear#2 | election | the vote order does not look at zxids | liveness | not hunted |  |"
+            "| vote-ignores-zxid | election | the vote order does not look at zxids | liveness | not hunted |  |"
         ));
         assert!(page.contains("1 of 53 documented bugs are caught, 52 not hunted; 1 within 1000 seeds. 1 have a script."), "{page}");
         for bug in Bug::ALL {
