@@ -101,16 +101,19 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     if target.exists() {
         let there = read_bounded(&target, BYTES_MAX, "scenario")
             .map_err(|why| format!("{}: {why}", target.display()))?;
-        if there != regression {
+        // By what it says: an earlier release may have spelled it otherwise.
+        let kept = Scenario::parse("", &there).map(|kept| kept.to_toml());
+        if kept.ok() != Some(scenario.to_toml()) {
             return Err(format!(
                 "{} is another regression; give this one a name with --name",
                 target.display()
             ));
         }
+    } else {
+        replace(&target, &regression)?;
     }
-    replace(&target, &regression)?;
     output.print(&format!(
-        "Adopted    {}\nShows      {fingerprint}\nIt must pass from the day on which this is mended; `cargo test -p zabsim-tests library::` runs it.\n",
+        "Adopted    {}\nShows      {fingerprint}\nIt must pass from the day on which this is fixed; `cargo test -p zabsim-tests library::` runs it.\n",
         target.display()
     ));
     Ok(0)

@@ -166,7 +166,7 @@ fn listed<'a>(top: &Table<'a>, key: &'static str) -> Result<Vec<reader::Value<'a
     top.get(key).map_or(Ok(Vec::new()), |list| list.list())
 }
 
-/// The keys of a scenario that are drawn where its whole is, beside its settings.
+/// The keys of a scenario that are drawn where its whole is, beside its settings and its environment.
 const DRAWN: &[&str] = &[
     "servers",
     "observers",
@@ -175,7 +175,6 @@ const DRAWN: &[&str] = &[
     "read_only_clients",
     "groups",
     "weights",
-    "environment",
     "workload",
     "hold",
     "fault",
@@ -214,7 +213,8 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         ..plain
     };
     read_settings(top, SETTINGS, &mut plan)?;
-    if let Some(value) = top.get("environment") {
+    let environment = top.either("environment", "climate")?;
+    if let Some(value) = environment {
         read_environment(value.table("[environment]")?, &mut plan)?;
     }
     read_only(top, &plan)?;
@@ -239,7 +239,8 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             table.finish()?;
             let settings = SETTINGS.iter().map(|setting| setting.key);
             let mut drawn = DRAWN.iter().copied().chain(settings);
-            if whole && let Some(said) = drawn.find_map(|key| top.get(key)) {
+            if whole && let Some(said) = environment.or_else(|| drawn.find_map(|key| top.get(key)))
+            {
                 return Err(said.error("this is drawn: `[random]` says `whole = true`"));
             }
             (Some(profile.to_string()), whole)

@@ -43,8 +43,9 @@ pub(super) fn name_all(scenario: &mut Scenario, places: &Places<'_>) -> Result<(
     let programs = &scenario.programs;
     let all = ProgramSpec::all_names(programs);
     for (index, fault) in scenario.plan.faults.iter_mut().enumerate() {
-        // What was drawn for clients is about clients, where a drawn scenario is read.
-        let is_drawn = fault.label.starts_with(RANDOM_PREFIX);
+        // What was drawn for clients is about clients, where a drawn scenario is read. An expiry is drawn for programs alone.
+        let is_drawn = fault.label.starts_with(RANDOM_PREFIX)
+            && !matches!(fault.action, Action::ClientExpire { .. });
         if let Some(of_any) = action::of_any_program(&fault.action)
             && !is_drawn
             && !all.is_empty()

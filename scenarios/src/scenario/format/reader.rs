@@ -91,9 +91,6 @@ pub(crate) struct Value<'a> {
     key: &'a str,
 }
 
-/// Keys that had another name in a release, which is read for good.
-const FORMER_KEYS: [(&str, &str); 1] = [("environment", "climate")];
-
 /// A table and where it stands.
 pub(crate) struct Table<'a> {
     source: &'a Source<'a>,
@@ -124,17 +121,28 @@ impl<'a> Table<'a> {
         self.asked.borrow_mut().push(key);
         #[cfg(test)]
         tests::asked(self.what, key);
-        let entry = |key: &str| self.table.iter().find(|(k, _)| k.get_ref() == key);
-        let (found, value) = entry(key).or_else(|| {
-            let (_, former) = FORMER_KEYS.iter().find(|(now, _)| *now == key)?;
-            // Known only in place of the present one: both at once are refused.
-            entry(former).inspect(|_| self.asked.borrow_mut().push(former))
-        })?;
+        let (found, value) = self.table.iter().find(|(k, _)| k.get_ref() == key)?;
         Some(Value {
             source: self.source,
             value,
             key: found.get_ref(),
         })
+    }
+
+    /// The value of a key that had another name in a release, under either name.
+    pub(crate) fn either(
+        &self,
+        key: &'static str,
+        former: &'static str,
+    ) -> Result<Option<Value<'a>>, FormatError> {
+        // Asked for only where it stands, so that no message offers it.
+        let of_former = self.has(former).then(|| self.get(former)).flatten();
+        match (self.get(key), of_former) {
+            (Some(_), Some(second)) => Err(second.error(format!(
+                "`{former}` is the former name of `{key}`: keep one of the two"
+            ))),
+            (value, of_former) => Ok(value.or(of_former)),
+        }
     }
 
     pub(crate) fn need(&self, key: &'static str) -> Result<Value<'a>, FormatError> {

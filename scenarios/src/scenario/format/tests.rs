@@ -138,6 +138,22 @@ fn a_mistake_is_named_with_its_line_and_what_was_allowed() {
             &["this is drawn", "whole = true"],
         ),
         ("[climate]\nclient_link = \"1us\"\n", 4, &["1ms"]),
+        ("[environment]\nclient_link = \"1us\"\n", 4, &["1ms"]),
+        (
+            "[environment]\n[climate]\n",
+            4,
+            &["former name", "keep one"],
+        ),
+        (
+            "[climate]\n[random]\nprofile = \"any\"\nwhole = true\n",
+            3,
+            &["this is drawn"],
+        ),
+        (
+            "[[program]]\nname = \"ab\"\nrun = [\"a\"]\nclimate = { A = \"b\" }\n",
+            6,
+            &["unknown key `climate`"],
+        ),
         ("[expect]\nverdict = \"good\"\n", 4, &["\"good\"", "pass"]),
         (
             "servers\u{a0}= 3\n",
@@ -441,6 +457,14 @@ fn programs_are_struck_by_name() {
         assert!(error.message.contains(said), "{error}");
         assert_eq!(error.line, 9, "{error}");
     }
+    let drawn = fault("client_expire = \"any\"") + "label = \"random-1\"\n";
+    let action = parse(&drawn)
+        .expect("it is right")
+        .plan
+        .faults
+        .remove(0)
+        .action;
+    assert!(matches!(action, Action::Program { .. }), "{action:?}");
     // A drawn scenario says the same when it is read, for clients beside programs, too.
     let both = parse(&format!(
         "clients = 3\n{worker}[random]\nprofile = \"swarm\"\n"
