@@ -251,7 +251,7 @@ steps! {
         set: u64,
         /// The token of the hold.
         token: Zxid,
-    } => format!("holds, with token {token} and among others, the lock");
+    } => format!("holds, with token {token} and as part of a set, the lock");
 }
 
 /// The type of a step's field, with its bytes in the trace.

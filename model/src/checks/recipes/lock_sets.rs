@@ -5,6 +5,7 @@
 //!
 //! Source: Havender, "Avoiding deadlock in multitasking systems" (IBM Systems Journal 1968).
 
+use crate::checks::replay::history::Deed;
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
 use zabsim_types::{RecipeStep, Zxid};
@@ -24,7 +25,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     // Tokens by client and lock; and the last lock of each set, by client.
     let mut held: BTreeMap<(u32, u32), Zxid> = BTreeMap::new();
-    let mut last: BTreeMap<(u32, u64), (u32, Zxid)> = BTreeMap::new();
+    let mut last: BTreeMap<(u32, u64), (&Deed, Zxid)> = BTreeMap::new();
     for deed in &history.recipes {
         let hold = (deed.client, deed.object);
         let (set, token) = match deed.step {
@@ -48,13 +49,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 format!("client {client} says that it holds a set of locks, and does not hold {path} with token {token}")
             });
         }
-        let Some((before, its_token)) = last.insert((deed.client, set), (deed.object, token))
-        else {
+        let Some((earlier, its_token)) = last.insert((deed.client, set), (deed, token)) else {
             continue;
         };
-        let before = history.objects[before as usize];
+        let before = history.objects[earlier.object as usize];
         if (before < path) != (its_token < token) {
-            finding.fail_about(at, &[deed.at], || {
+            finding.fail_about(at, &[earlier.at, deed.at], || {
                 format!("client {client} took {before} and {path} against the order of their paths; two clients that do so can wait for each other")
             });
         }
