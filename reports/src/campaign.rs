@@ -158,7 +158,7 @@ fn render_failure(
             true => "",
             false => "; perhaps not minimal",
         };
-        line!(out, "   Least  {minimal}, beside this summary{state}");
+        line!(out, "   Shrunk {minimal}, beside this summary{state}");
     }
     if let Some(saved) = &failure.saved {
         line!(out, "   Saved  {saved}, beside this summary");

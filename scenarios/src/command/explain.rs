@@ -44,7 +44,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     ));
     if report.violation.is_some() && !saved.is_of_clients_from_outside() && !saved.is_of_a_test() {
         output.print(&format!(
-            "Least  zabsim shrink {run}    the smallest scenario that fails so\n"
+            "Shrink zabsim shrink {run}    the smallest scenario that fails so\n"
         ));
     }
     output.print(&format!("Again  {}\n", typed(&report.reproduce)));

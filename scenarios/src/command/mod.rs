@@ -116,7 +116,7 @@ enum Command {
     Merge(merge::Arguments),
     /// Say whether a history is linearizable: Jepsen's, Porcupine's, a recorded ZooKeeper's, or one of a run
     Check(check::Arguments),
-    /// Hold the reference model, or a simulated ensemble, to the recorded answers of a real ZooKeeper server
+    /// Compare the reference model, or a simulated ensemble, with the recorded answers of a real ZooKeeper server
     Conform(conform::Arguments),
     /// Make runs for a campaign, by orders on the standard input
     #[command(hide = true)]

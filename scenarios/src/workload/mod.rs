@@ -148,7 +148,7 @@ macro_rules! workloads {
 // A row has a workload's name, where its recipe's nodes stand, its loop in one session, and its sentence.
 workloads! {
     Registers "registers" => data::registers,
-        "few nodes, set (also by version) and read by all, half of the reads behind a sync";
+        "few nodes, set (also by version) and read by all, half of the reads after a sync";
     Mixed "mixed" => mixed::mixed,
         "every operation: nodes of every kind and with access control lists made, removed, set and read, watched once and for good, multi, multi_read, sync, identities, pipelined";
     Lock "lock" below "/locks" => coordination::lock,
@@ -194,7 +194,7 @@ workloads! {
     Directories "directories" => overlap::directories,
         "directories that some make, fill and watch while others empty and remove them";
     Pipelined "pipelined" => overlap::pipelined,
-        "few nodes, read and set by clients that ask on before they have an answer";
+        "few nodes, read and set by clients that send further requests before they have an answer";
     Airflow "airflow" below "/airflow" => applications::airflow::airflow,
         "a workflow scheduler: hosts of which one plans what is due, and all work on tasks that depend on each other";
     Elasticsearch "elasticsearch" below "/elasticsearch" => applications::elasticsearch::elasticsearch,

@@ -25,7 +25,7 @@ fn failures_are_shrunk_at_the_end() {
     assert_eq!(minimal("none"), Some(shrunk));
     let text = fs::read_to_string(place.path("all/summary.txt")).expect("a text");
     assert!(
-        text.contains("Least  ") && !text.contains("perhaps not minimal"),
+        text.contains("Shrunk ") && !text.contains("perhaps not minimal"),
         "{text}"
     );
     assert!(place.summary("all").failures[0].is_minimal);

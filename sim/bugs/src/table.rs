@@ -210,7 +210,7 @@ catalog! {
     NoRetryOnCleanup: "kazoo#732", "no-retry-on-cleanup", Recipe, Documented,
         "fixed in February 2025", "a failure to delete a contender's node is ignored", "liveness";
     SortByString: "kazoo#730", "sort-by-string", Recipe, Documented,
-        "fixed in October 2023", "sequence numbers are sorted as text, behind the overflow too", "mutual exclusion, liveness";
+        "fixed in October 2023", "sequence numbers are sorted as text, after the overflow too", "mutual exclusion, liveness";
     ExistsWatchOnPredecessor: "kazoo#4a2dce8", "exists-watch-on-predecessor", Recipe, Documented,
         "fixed by that commit", "a contender waits for the creation of a predecessor that is gone", "liveness";
     NoCleanupOnRetryFailure: "kazoo#a96b1e4", "no-cleanup-on-retry-failure", Recipe, Documented,
@@ -280,7 +280,7 @@ catalog! {
     EphemeralOutlivesSession: "fear#31", "ephemeral-outlives-session", Service, Feared,
         "", "the end of a session forgets its last ephemeral", "ephemeral owners";
     WatchAfterReply: "fear#32", "watch-after-reply", Service, Feared,
-        "", "a watch fires behind the reply to the change", "order of watches and replies";
+        "", "a watch fires after the reply to the change", "order of watches and replies";
     WatchLostOnMulti: "fear#33", "watch-lost-on-multi", Service, Feared,
         "", "only the first change of a multi fires watches", "watches";
     VersionNotChecked: "fear#34", "version-not-checked", Service, Feared,

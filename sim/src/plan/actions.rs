@@ -30,7 +30,7 @@ table! {
         /// Which unsynced writes survive: drawn, lost, kept or torn.
         unsynced: Unsynced = Rare "unsynced" Unsynced,
     } [
-        "crash": "A process and its machine die; unsynced writes are lost, kept or torn as the disk's stream says."
+        "crash": "A process and its machine die; unsynced writes are lost, kept or torn as the seed decides."
             r#"do = { crash = "leader" }"#;
         "crash-at-effect": "A process dies between two effects of one step, at a protocol event."
             r#"do = { crash = "leader", after_effects = 2 }"#;
@@ -262,7 +262,7 @@ table! {
         "slow-stage": "A stage of a server's pipeline gets its turns late."
             r#"do = { slow_stage = "leader", stage = "apply", extra = ["10ms", "100ms"] }"#;
     ]
-    /// Kills client processes, for good.
+    /// Kills client processes. Unlike programs, they do not start again after `for`.
     21 ClientCrash "client_crash" (LASTS) {
         /// The clients by number, from 1; none (`"any"`): one, drawn.
         clients: Vec<u32> = Required "client_crash" Clients(Unnamed::One),
@@ -339,7 +339,7 @@ table! {
         /// What it does.
         fault: ProgramFault,
     } [
-        "client-clock-jump": "A program's calendar jumps ahead, and back."
+        "client-clock-jump": "A program's wall clock jumps ahead, and back."
             r#"do = { client_clock_jump = ["worker"], by = "1h" }"#;
     ]
     /// Does nothing: a named step that other faults and operations wait for.
@@ -373,7 +373,7 @@ table! {
     } []
     /// Accepts their connections and never answers.
     5 Stall "client_stall" (LASTS) []
-    /// Sets their calendars ahead, and back when that is undone.
+    /// Sets their wall clocks ahead, and back when that is undone.
     6 ClockJump "client_clock_jump" (LASTS) {
         /// How far.
         by_us: u64 = Required "by" Micros,

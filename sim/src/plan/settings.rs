@@ -52,7 +52,7 @@ pub const SETTINGS: &[Setting] = settings! {
     "snap_count" |plan| Number(&mut plan.ensemble.snap_count, 2..=ANY),
         "transactions between two snapshots";
     "snap_retain" |plan| Number(&mut plan.ensemble.snap_retain, 3..=1_000),
-        "snapshots that are kept, with their logs, as autopurge.snapRetainCount";
+        "snapshots that a simulated server keeps, with their logs, as autopurge.snapRetainCount";
     "commit_log_count" |plan| Number(&mut plan.ensemble.commit_log_count, 1..=1_000_000),
         "committed transactions kept in memory, for a DIFF";
     "disk_diff_bytes_max" |plan| Number(&mut plan.ensemble.disk_diff_bytes_max, 0..=1 << 40),
@@ -62,7 +62,7 @@ pub const SETTINGS: &[Setting] = settings! {
     "snapshot_chunk_nodes" |plan| Number(&mut plan.ensemble.snapshot_chunk_nodes, 1..=1_000_000),
         "nodes in a piece of a snapshot";
     "first_sequence" |plan| Number(&mut plan.ensemble.rules.first_sequence, 0..=i32::MAX as i64),
-        "the number of a node's first sequential child; behind 2147483647 comes -2147483648";
+        "the number of a node's first sequential child; after 2147483647 comes -2147483648";
     "frame_bytes_max" |plan| Number(&mut plan.ensemble.rules.frame_bytes_max, 1_000..=1 << 30),
         "of a request or a reply, as jute.maxbuffer; a longer one costs the connection";
     "connections_max" |plan| Number(&mut plan.ensemble.rules.connections_max, 0..=ANY),

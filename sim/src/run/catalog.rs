@@ -61,7 +61,7 @@ const WORLD_MARKS: &[(&str, &str)] = &[
     ),
     (
         "read-only-left",
-        "A client found a full server and left one that only reads.",
+        "A client found a server that takes writes, and left one that only reads.",
     ),
     (
         "read-only-refused",

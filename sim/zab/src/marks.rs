@@ -62,7 +62,7 @@ pub const MARKS: &[(&str, &str)] = &[
     ),
     (
         "drain-reload",
-        "A role ended with the application's state ahead of the disk; it was loaded anew (ZOOKEEPER-3642).",
+        "A role ended with the state machine ahead of the disk; it was loaded anew (ZOOKEEPER-3642).",
     ),
     (
         "drain-replayed-tail",
@@ -158,7 +158,7 @@ pub const MARKS: &[(&str, &str)] = &[
     ),
     (
         "proposal-refused",
-        "The application proposed where no proposal is possible.",
+        "The state machine proposed where no proposal is possible.",
     ),
     (
         "recovery-dead-generation",
@@ -170,7 +170,7 @@ pub const MARKS: &[(&str, &str)] = &[
     ),
     (
         "recovery-older-snapshot",
-        "The newest snapshot was no good; an older one and the log behind it were.",
+        "The newest snapshot was no good; an older one and the log after it were.",
     ),
     (
         "recovery-pending-configuration",
@@ -204,7 +204,7 @@ pub const MARKS: &[(&str, &str)] = &[
     ("snap-too-old", "A learner was too far behind for a DIFF."),
     (
         "snapshot-refused-by-application",
-        "The application could not restore the leader's snapshot.",
+        "The state machine could not restore the leader's snapshot.",
     ),
     (
         "sync-amid-proposals",

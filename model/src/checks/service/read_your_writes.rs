@@ -86,7 +86,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         }
     }
-    finding.with_detail("answers behind a write whose own answer was lost".to_owned())
+    finding.with_detail("answers after a write whose own answer was lost".to_owned())
 }
 
 #[cfg(test)]

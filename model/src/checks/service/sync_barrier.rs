@@ -22,7 +22,7 @@ use zabsim_types::{HistoryKind, Op, ProcessId, ServerId, SessionChange, SyncMode
 
 pub(crate) const CHECK: Check = Check {
     name: "sync-barrier",
-    about: "Behind a sync a session sees everything that anybody had seen when it was called.",
+    about: "After a sync a session sees everything that anybody had seen when it was called.",
     run,
 };
 
@@ -95,7 +95,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     finding.with_detail(format!(
-        "syncs and answers behind them; {deposed} syncs were answered by a deposed leader (ZOOKEEPER-1675), {lagging} by a leader \
+        "syncs and answers after them; {deposed} syncs were answered by a deposed leader (ZOOKEEPER-1675), {lagging} by a leader \
          behind its followers"
     ))
 }

@@ -51,7 +51,7 @@ use zabsim_types::{
 
 pub(crate) const CHECK: Check = Check {
     name: "watches",
-    about: "Each watch fires once, for the first change behind it, before its data is seen.",
+    about: "Each watch fires once, for the first change after it, before its data is seen.",
     run,
 };
 

@@ -148,7 +148,7 @@ pub const BESIDE_OPERATIONS: &[(&str, &str)] = &[
     ),
     (
         r#"claims = { what = "ledger", in_turn = true, for = "5s", until = "disconnected" }"#,
-        "the same: once the node that it made is the first of its line; for so long; until its client is disconnected, or its session \
+        "the same: once the node that it made has the lowest sequence number; for so long; until its client is disconnected, or its session \
          expired",
     ),
     (

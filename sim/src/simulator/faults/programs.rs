@@ -46,7 +46,10 @@ impl World {
             }
             ProgramFault::Stall => format!("leaves {names} without an answer"),
             ProgramFault::ClockJump { by_us } => {
-                format!("sets the calendar of {names} ahead by {}", duration(*by_us))
+                format!(
+                    "sets the wall clock of {names} ahead by {}",
+                    duration(*by_us)
+                )
             }
             ProgramFault::Expire => format!("ends the sessions of {names}"),
         })

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use zab::Bug;
 use zabsim_tests::zabsim;
 
 const HOME: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -124,8 +123,13 @@ fn the_readme_is_short_and_lists_each_page() {
             "README.md does not list docs/{name}"
         );
     }
-    let bugs = format!("all {} bugs", Bug::ALL.len());
-    assert!(readme.contains(&bugs), "README.md does not say `{bugs}`");
+    let caught = zabsim(["bugs", "--markdown"]).out;
+    assert!(
+        readme.contains("every bug of a")
+            && !caught.contains("not hunted")
+            && !caught.contains("not in "),
+        "README.md says that every bug is found"
+    );
 }
 
 /// Whoever adds a check says there what it guarantees.
