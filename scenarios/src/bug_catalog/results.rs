@@ -36,7 +36,7 @@ pub(crate) struct Found {
     pub(crate) caught: bool,
     /// The median of the seeds that the nine ranges took; `None`: fewer than five caught it.
     pub(crate) seeds_median: Option<u64>,
-    /// The check that its script shows it by, if a range caught it by that; else the one that found it most often.
+    /// The check that its script shows it by; without a script, the one that found it most often.
     pub(crate) check: Option<String>,
     /// Its script, from the top of the project.
     pub(crate) scenario: Option<String>,
@@ -83,15 +83,24 @@ impl Found {
         }
     }
 
+    /// The check that catches it in a hunt: that of its script if any range did so, else the most frequent one.
+    pub(crate) fn caught_by(&self) -> Option<String> {
+        let checks = self.catches.iter().map(|catch| &*catch.check);
+        match checks
+            .clone()
+            .any(|check| Some(check) == self.check.as_deref())
+        {
+            true => self.check.clone(),
+            false => most_frequent(checks).or_else(|| self.check.clone()),
+        }
+    }
+
     /// What a hunt with so many seeds a range makes of what was known before.
     pub(crate) fn hunted(&self, seeds: u64, catches: Vec<Catch>) -> Found {
         let caught = catches.len() >= MAJORITY;
         let median = catches.last().map(|catch| catch.after);
-        let scripted = self.check.as_ref().filter(|check| {
-            let by_it = catches.iter().any(|catch| catch.check == **check);
-            self.scenario.is_some() && (by_it || catches.is_empty())
-        });
-        let check = scripted.cloned().or_else(|| most_frequent(&catches));
+        let scripted = self.check.clone().filter(|_| self.scenario.is_some());
+        let check = scripted.or_else(|| most_frequent(catches.iter().map(|catch| &*catch.check)));
         let catches = catches.into_iter().map(|catch| CaughtBy {
             seed: catch.seed,
             after: catch.after,
@@ -112,10 +121,10 @@ impl Found {
 }
 
 /// Of two that found it equally often, the one that comes first in the alphabet.
-fn most_frequent(catches: &[Catch]) -> Option<String> {
+fn most_frequent<'a>(checks: impl Iterator<Item = &'a str>) -> Option<String> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for catch in catches {
-        *counts.entry(&catch.check).or_default() += 1;
+    for check in checks {
+        *counts.entry(check).or_default() += 1;
     }
     let most = counts.values().copied().max()?;
     let first = counts.into_iter().find(|(_, count)| *count == most);
@@ -223,17 +232,22 @@ mod tests {
         };
         let found = before.hunted(100, some(5));
         assert_eq!((found.caught, found.seeds_median), (true, Some(15)));
-        assert_eq!(found.check.as_deref(), Some("a"));
+        assert_eq!(found.caught_by().as_deref(), Some("a"));
+        assert_eq!(
+            found.check.as_deref(),
+            Some("by-script"),
+            "the script stays right"
+        );
         assert_eq!((found.seeds, &found.scenario), (900, &before.scenario));
         let found = before.hunted(100, some(4));
         assert_eq!((found.caught, found.seeds_median), (false, None));
-        assert_eq!(found.check.as_deref(), Some("a"), "of two the first");
+        assert_eq!(found.caught_by().as_deref(), Some("a"), "of two the first");
         let found = before.hunted(100, Vec::new());
-        assert_eq!(found.check.as_deref(), Some("by-script"));
+        assert_eq!(found.caught_by().as_deref(), Some("by-script"));
         // That of the script, as long as it is one of them.
         let catches = vec![catch(1, 1, "a"), catch(2, 2, "a"), catch(3, 3, "by-script")];
         let found = before.hunted(100, catches);
-        assert_eq!(found.check.as_deref(), Some("by-script"));
+        assert_eq!(found.caught_by().as_deref(), Some("by-script"));
     }
 
     #[test]

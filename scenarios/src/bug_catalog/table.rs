@@ -116,7 +116,7 @@ pub(crate) fn text(results: &Results) -> String {
                 put(&mut out, &format!("  affected  {}", entry.affected));
             }
             put(&mut out, &format!("  breaks    {}", entry.breaks));
-            let check = match &found.check {
+            let check = match found.caught_by() {
                 Some(check) => format!("  check {check}"),
                 None => String::new(),
             };
@@ -161,7 +161,7 @@ pub(crate) fn markdown(results: &Results, home: &str) -> String {
                 true => format!("{} | ", entry.affected),
                 false => String::new(),
             };
-            let check = found.check.as_deref().unwrap_or("");
+            let check = found.caught_by().unwrap_or_default();
             put(
                 &mut out,
                 &format!(

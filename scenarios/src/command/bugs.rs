@@ -35,7 +35,7 @@ enum Command {
     Hunt(hunt::Arguments),
     /// Make scripts of what hunts caught: shrink a catch as far as most seeds show it, and keep it in scenarios/bugs/
     Adopt(adopt::Arguments),
-    /// Run the scripts: each must fail with its bug, by the check in the table, and pass without it
+    /// Run the scripts: each must fail with its bug, by the check in the results, and pass without it
     Check(check::Arguments),
 }
 

@@ -122,7 +122,8 @@ fn showing(
     let home = homes::of(bug).map_err(|error| error.to_string())?;
     // Those by the check that the table names; the ones with the fewest events are the smallest.
     let mut catches = found.catches.clone();
-    catches.retain(|catch| Some(&catch.check) == found.check.as_ref());
+    let caught_by = found.caught_by();
+    catches.retain(|catch| Some(&catch.check) == caught_by.as_ref());
     catches.sort_by_key(|catch| catch.events);
     let caught = catches.into_iter().map(|catch| {
         let showing = Showing {

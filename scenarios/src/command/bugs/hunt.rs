@@ -170,7 +170,7 @@ fn hunt_one(
 
 fn told(found: &Found) -> String {
     let Found { id, alias, .. } = found;
-    let check = found.check.as_deref().unwrap_or("no check");
+    let check = found.caught_by().unwrap_or_else(|| "no check".to_string());
     match (found.seeds_median, found.catches.len()) {
         (Some(median), _) => format!("{id} ({alias}): {median} seeds, {check}\n"),
         (None, 0) => format!("{id} ({alias}): not in {} seeds\n", found.seeds),
