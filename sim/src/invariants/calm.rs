@@ -6,7 +6,7 @@
 //! another role or configuration. Without any of that, and with all servers serving, it is a violation. (The world knows what has
 //! happened: `simulator/quiet.rs`.)
 //!
-//! A client's connection may be closed where its session has ended or goes on at another one, where its client could not prove who it
+//! A client's connection may be closed where its session has ended or goes on at another one (even at an earlier attempt, whose request came late), where its client could not prove who it
 //! is, has asked for too much at once, or for something that no server knows; and where the client has left it already.
 //!
 //! Source: what a service is for; ZOOKEEPER-4306, by which an ensemble falls as a whole without a fault.

@@ -1,7 +1,7 @@
 //! Clients' connections as their servers must see them: whose each is, and which of its requests are open. Drawn from the frames
 //! both ways; the checks of what clients are owed read it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use zabsim_server::ConnId;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Xid};
 
@@ -36,6 +36,8 @@ pub(super) struct Connection {
 #[derive(Default)]
 pub(super) struct ClientConnections {
     connections: BTreeMap<ConnId, Connection>,
+    /// Sessions that were asked for by a connection which ended without an answer. That request may still reach the leader.
+    asked_in_vain: BTreeSet<SessionId>,
 }
 
 impl ClientConnections {
@@ -96,14 +98,32 @@ impl ClientConnections {
         }
     }
 
+    /// The leader has given `session` to another connection. That is a reason to close the client's present one, if an earlier attempt of
+    /// the client can have reached the leader after it.
+    pub(super) fn moved(&mut self, session: SessionId) {
+        let waits = |other: &Connection| other.wanted == session && other.session.is_none();
+        if self.asked_in_vain.contains(&session) || self.connections.values().any(waits) {
+            for connection in self.connections.values_mut() {
+                connection.may_close |= connection.session == Some(session);
+            }
+        }
+    }
+
     /// A connection is over at its server's end.
     pub(super) fn over(&mut self, conn: ConnId) -> Option<Connection> {
-        self.connections.remove(&conn)
+        let connection = self.connections.remove(&conn)?;
+        if connection.session.is_none() {
+            self.asked_in_vain.insert(connection.wanted);
+        }
+        Some(connection)
     }
 
     /// A server's process is gone, and its connections with it.
     pub(super) fn crashed(&mut self, server: ServerId) {
-        self.connections
-            .retain(|_, connection| connection.server != server);
+        let all = self.connections.iter();
+        let its = all.filter(|(_, connection)| connection.server == server);
+        for conn in its.map(|(conn, _)| *conn).collect::<Vec<_>>() {
+            self.over(conn);
+        }
     }
 }

@@ -508,6 +508,7 @@ impl Checks {
                 let (m, d) = (&self.ensemble, &mut self.check_log);
                 self.session_timeout.on_expiring(m, d, server, *session);
             }
+            Note::SessionMoved { session } => self.connections.moved(*session),
             Note::Mark(mark) => self.session_timeout.on_mark(&self.ensemble, server, mark),
             _ => {}
         }
