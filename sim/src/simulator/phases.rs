@@ -154,22 +154,22 @@ impl World {
         let servers = &self.servers;
         self.damage_budget
             .acquit(&|id| servers[usize::from(id.0) - 1].disk.is_rotten());
-        let fit = |id: &ServerId| !self.damage_budget.is_damaged(*id);
-        let fit = self.voters.iter().copied().filter(fit);
+        // A leader may not have noticed yet that a server is gone for good, and take it into a configuration.
+        let is_lost = |id: &ServerId| {
+            self.damage_budget.is_damaged(*id) || servers[usize::from(id.0) - 1].stays_broken
+        };
+        let fit = self.voters.iter().copied().filter(|id| !is_lost(id));
         let asked = self.memberships.was_changed();
         if !asked || self.established_leader().is_some() || self.memberships.is_quorum(fit) {
             return None;
         }
         let configurations: Vec<String> =
             self.memberships.present().map(|c| c.to_string()).collect();
-        let damaged = self
-            .voters
-            .iter()
-            .filter(|id| self.damage_budget.is_damaged(**id));
-        let damaged: Vec<String> = damaged.map(ServerId::to_string).collect();
+        let lost = self.voters.iter().filter(|id| is_lost(id));
+        let lost: Vec<String> = lost.map(ServerId::to_string).collect();
         Some(format!(
-            "a reconfiguration came upon damaged disks: those of {}, without whom there is no quorum of {}",
-            damaged.join(", "),
+            "a reconfiguration came upon damaged disks, or servers that stay down: {}, without whom there is no quorum of {}",
+            lost.join(", "),
             configurations.join(" and of ")
         ))
     }
