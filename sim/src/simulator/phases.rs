@@ -149,7 +149,7 @@ impl World {
 
     /// Whom a reconfiguration that nobody can complete needs. Disks are damaged as far as the configurations of that moment
     /// survive it; one that is proposed later, by a leader that does not know yet, may ask for the votes of just these servers.
-    /// What was pending stays so, and no protocol may go on without them.
+    /// The same goes for servers that stay broken. What was pending stays so, and no protocol may go on without them.
     pub(crate) fn bereft(&mut self) -> Option<String> {
         let servers = &self.servers;
         self.damage_budget
