@@ -1,7 +1,15 @@
 //! The tree's rules: which request changes what, what it answers, and which watches it triggers.
 //!
 //! The order of the checks decides which error a request gets, so each function below lists them in ZooKeeper's order
-//! (`PrepRequestProcessor.pRequest2Txn`, seen on 3.9.5).
+//! (`PrepRequestProcessor.pRequest2Txn`, seen on 3.9.5). The common ones, once the path is well-formed:
+//!
+//! | request | errors, in their order |
+//! | --- | --- |
+//! | create | `NoNode` (the parent), `NoAuth` (CREATE on the parent), `NodeExists`, `NoChildrenForEphemerals`, `QuotaExceeded` |
+//! | delete | `NoNode` (the parent), `NoAuth` (DELETE on the parent), `NoNode`, `BadVersion`, `NotEmpty` |
+//! | setData | `NoNode`, `NoAuth` (WRITE), `QuotaExceeded`, `BadVersion` |
+//!
+//! The version −1 matches any.
 
 use super::acl::{Rights, fixed_up};
 use super::config::{Change, Configuration, Mistake};

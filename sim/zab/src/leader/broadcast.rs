@@ -1,5 +1,7 @@
 //! An established leader: proposals and commits (`Leader.propose`, `Leader.tryToCommit`), barriers, and the proof that it
 //! still leads.
+//!
+//! A transaction is committed when a quorum has it on disk and all before it are committed. The leader counts by its own disk (`commit`).
 
 use super::{Barrier, Leader};
 use crate::api::StepDownReason;
