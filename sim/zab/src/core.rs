@@ -52,6 +52,7 @@ pub(crate) struct Core {
     logged: u32,
     pub(crate) snapshot: Option<OwnSnapshot>,
     snapshots: u64,
+    log_reads: u64,
     /// What a bug makes this peer believe.
     pub(crate) bug_state: BugState,
 }
@@ -85,9 +86,16 @@ impl Core {
             logged: 0,
             snapshot: None,
             snapshots: 0,
+            log_reads: 0,
             bug_state: BugState::default(),
             config,
         }
+    }
+
+    /// What names a read of the log for a learner. It is counted across terms: the answer may come in a later one.
+    pub(crate) fn next_log_read(&mut self) -> u64 {
+        self.log_reads += 1;
+        self.log_reads
     }
 
     pub(crate) fn change_role(&mut self, role: Role, out: &mut Vec<Effect>) {

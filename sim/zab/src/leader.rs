@@ -66,7 +66,6 @@ pub(crate) struct Leader {
     proposed: Zxid,
     half_ticks: u64,
     ping_round: u64,
-    log_reads: u64,
     barriers: VecDeque<Barrier>,
     /// It activated a configuration without itself.
     retired: bool,
@@ -122,7 +121,6 @@ impl Leader {
             proposed: Zxid::ZERO,
             half_ticks: 0,
             ping_round: 0,
-            log_reads: 0,
             barriers: VecDeque::new(),
             retired: false,
         }

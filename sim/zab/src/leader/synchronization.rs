@@ -28,8 +28,7 @@ impl Leader {
         }
         match decision {
             Decision::ReadDisk => {
-                self.log_reads += 1;
-                let token = self.log_reads;
+                let token = core.next_log_read();
                 let handler = self.handlers.get_mut(&link).expect("looked up above");
                 handler.enter(HandlerStage::ReadingLog { token }, core.now);
                 core.storage.read_log_from(handler.last, token, out);
@@ -47,8 +46,7 @@ impl Leader {
         decision: Decision,
         out: &mut Vec<Effect>,
     ) {
-        self.log_reads += 1;
-        let token = self.log_reads;
+        let token = core.next_log_read();
         let handler = self
             .handlers
             .get_mut(&link)
