@@ -227,6 +227,7 @@ fn rules(settings: Settings) -> Rules {
         guard_delete_container: settings.guard_delete_container,
         frame_bytes_max: settings.max_frame,
         first_sequence: settings.first_sequence,
+        first_version: settings.first_version,
         unused_container_ms: settings.unused_container_ms,
         ..Rules::default()
     }

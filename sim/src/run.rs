@@ -490,10 +490,16 @@ fn settings(plan: &Plan) -> Settings {
         guard_delete_container,
         frame_bytes_max,
         first_sequence,
+        first_version,
         unused_container_ms,
         connections_max: _,
         outstanding_max: _,
     } = plan.ensemble.rules.clone();
+    // Real servers cannot be told where their numbers begin.
+    let (first_sequence, first_version) = match plan.ensemble.foreign {
+        Some(_) => (0, 1),
+        None => (first_sequence, first_version),
+    };
     Settings {
         extended_types,
         enforce_quota,
@@ -503,6 +509,7 @@ fn settings(plan: &Plan) -> Settings {
         guard_delete_container,
         max_frame: frame_bytes_max,
         first_sequence,
+        first_version,
         unused_container_ms,
         local_sessions: plan.ensemble.local_sessions,
         upgrade_local_sessions: plan.ensemble.upgrade_local_sessions,

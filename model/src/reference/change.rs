@@ -344,7 +344,7 @@ impl Model {
         let more = length(data) - length(&node.data);
         self.within_quota(path, more, 0)?;
         matches_version(node.version, version)?;
-        let next = node.version.wrapping_add(1);
+        let next = self.settings().version_after(node.version);
         let stat = self.replace(path, data, next, stamp);
         self.count(path, more, 0);
         Ok(Reply::Set { stat })
@@ -391,8 +391,9 @@ impl Model {
         let node = self.node(path)?;
         self.allow(node, Perms::ADMIN, rights)?;
         matches_version(node.aversion, version)?;
+        let next = self.settings().version_after(node.aversion);
         let node = self.nodes.get_mut(path).expect("it was looked up");
-        node.aversion = node.aversion.wrapping_add(1);
+        node.aversion = next;
         let former = std::mem::replace(&mut node.acl, acl);
         node.former_acls.push((stamp.zxid, former));
         self.judged_late = true;

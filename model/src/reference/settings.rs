@@ -29,14 +29,29 @@ pub struct Settings {
     pub guard_delete_container: bool,
     /// The number of the first sequential child of each node. Apache ZooKeeper begins at 0, always.
     pub first_sequence: i32,
+    /// The version that a node's data or ACL has after its first change. In Apache ZooKeeper that is 1, always.
+    #[serde(skip_serializing_if = "is_one")]
+    pub first_version: i32,
     /// After how many milliseconds the servers may remove a container that never had a child; 0: never
     /// (`znode.container.maxNeverUsedIntervalMs`).
     pub unused_container_ms: u32,
 }
 
+fn is_one(version: &i32) -> bool {
+    *version == 1
+}
+
 impl Settings {
     /// The default of `jute.maxbuffer`.
     pub const MAX_FRAME: usize = 0xf_ffff;
+
+    /// The version that follows this one.
+    pub(crate) fn version_after(&self, version: i32) -> i32 {
+        match version {
+            0 => self.first_version,
+            _ => version.wrapping_add(1),
+        }
+    }
 
     /// As Apache ZooKeeper 3.9.5 behaves, its defects included.
     pub fn zookeeper_3_9_5() -> Settings {
@@ -60,6 +75,7 @@ impl Default for Settings {
             max_frame: Settings::MAX_FRAME,
             guard_delete_container: true,
             first_sequence: 0,
+            first_version: 1,
             unused_container_ms: 0,
         }
     }

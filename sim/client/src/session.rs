@@ -105,6 +105,8 @@ pub struct Session {
     next_server: usize,
     /// Counts connections on which a session was attached, across sessions.
     conn: u32,
+    /// The number of each session's first request.
+    first_xid: i32,
     next_xid: i32,
     /// The session was made by a server without a quorum: no other will know it.
     provisional: bool,
@@ -193,6 +195,7 @@ impl Session {
             replied: Zxid::ZERO,
             next_server: 0,
             conn: 0,
+            first_xid: 1,
             next_xid: 1,
             provisional: false,
             seek: None,
@@ -216,6 +219,15 @@ impl Session {
             frame_bytes_max,
             ..self
         }
+    }
+
+    /// Numbers the requests of each session from there on, as if it had made so many before.
+    ///
+    /// # Panics
+    /// If that is below 1: those numbers have other meanings.
+    pub fn with_first_xid(self, first_xid: i32) -> Session {
+        assert!(first_xid > 0, "requests are numbered from 1");
+        Session { first_xid, ..self }
     }
 
     /// Leaves a session whose close was lost to its timeout, as ZooKeeper's clients do: it is not connected again, and not kept alive.
@@ -295,7 +307,7 @@ impl Session {
         self.timeout_ms = self.config.timeout_ms;
         self.seen = Zxid::ZERO;
         self.replied = Zxid::ZERO;
-        self.next_xid = 1;
+        self.next_xid = self.first_xid;
         self.provisional = false;
         self.closing = false;
         self.watches.clear();

@@ -187,6 +187,8 @@ pub struct Rules {
     /// The number of the first sequential child of each node. ZooKeeper has no such setting: it takes two milliards of children
     /// there until the numbers run over.
     pub first_sequence: i32,
+    /// The version that a node's data or ACL has after its first change; likewise.
+    pub first_version: i32,
     /// How many connections a server takes; one more is closed without a word. 0: any number (`maxClientCnxns`, which counts
     /// for each address: 60 there, and here each client is a machine of its own).
     pub connections_max: u32,
@@ -208,6 +210,7 @@ impl Default for Rules {
             guard_delete_container: true,
             frame_bytes_max: FRAME_BYTES_MAX,
             first_sequence: 0,
+            first_version: 1,
             connections_max: 0,
             outstanding_max: 1_000,
             unused_container_ms: 0,

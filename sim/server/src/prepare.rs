@@ -354,7 +354,7 @@ impl Preparing<'_> {
         let parent = self.node(parent_path).ok_or(ErrorCode::NoNode)?;
         acl::check(&parent.acl, Perms::DELETE, self.ids)?;
         let node = self.node(path).ok_or(ErrorCode::NoNode)?;
-        next_version(node.version, version)?;
+        next_version(self.rules, node.version, version)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
         }
@@ -406,8 +406,8 @@ impl Preparing<'_> {
         };
         self.check_quota(path, more)?;
         let version = match self.db.tree.bugs.checks_version_on_write() {
-            true => next_version(node.version, version)?,
-            false => next_version(node.version, -1)?,
+            true => next_version(self.rules, node.version, version)?,
+            false => next_version(self.rules, node.version, -1)?,
         };
         node.version = version;
         node.data = data.clone();
@@ -451,7 +451,7 @@ impl Preparing<'_> {
         let acl = acl::settle(acl, self.ids)?;
         let mut node = self.node(path).ok_or(ErrorCode::NoNode)?;
         acl::check(&node.acl, Perms::ADMIN, self.ids)?;
-        let version = next_version(node.aversion, version)?;
+        let version = next_version(self.rules, node.aversion, version)?;
         node.aversion = version;
         node.acl = acl.clone();
         self.overlay.put(self.zxid, path.clone(), Some(node));
@@ -466,7 +466,7 @@ impl Preparing<'_> {
         validate(path).map_err(|_| ErrorCode::BadArguments)?;
         let node = self.node(path).ok_or(ErrorCode::NoNode)?;
         acl::check(&node.acl, Perms::READ, self.ids)?;
-        next_version(node.version, version)?;
+        next_version(self.rules, node.version, version)?;
         Ok(TxnBody::Check { path: path.clone() })
     }
 
@@ -590,11 +590,14 @@ fn split_deletable(path: &str) -> Result<&str, ErrorCode> {
     }
 }
 
-fn next_version(current: i32, expected: i32) -> Result<i32, ErrorCode> {
+fn next_version(rules: &Rules, current: i32, expected: i32) -> Result<i32, ErrorCode> {
     if expected != -1 && expected != current {
         return Err(ErrorCode::BadVersion);
     }
-    Ok(current.wrapping_add(1))
+    Ok(match current {
+        0 => rules.first_version,
+        _ => current.wrapping_add(1),
+    })
 }
 
 /// Zeros before the culprit, its error, and behind it parts that were not tried.

@@ -27,8 +27,8 @@ pub(crate) trait Machine {
 
 /// What is installed on every server.
 pub(crate) trait Software {
-    /// The files of a new ensemble's server.
-    fn files(&self) -> Vec<(zab::FileName, zab::Payload)>;
+    /// The files of a new ensemble's server, which has accepted this epoch.
+    fn files(&self, accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)>;
 
     /// The machine of a process that starts.
     fn start(&self, config: &zabsim_server::Config) -> Box<dyn Machine>;

@@ -7,8 +7,8 @@ use zabsim_server::{Config, Effect, Input, Monitor, Server};
 pub(crate) struct RealSoftware;
 
 impl Software for RealSoftware {
-    fn files(&self) -> Vec<(zab::FileName, zab::Payload)> {
-        zab::format_files()
+    fn files(&self, accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)> {
+        zab::format_files_after(accepted)
     }
 
     fn start(&self, config: &Config) -> Box<dyn Machine> {
@@ -36,7 +36,7 @@ pub(crate) struct StandIns;
 struct StandIn;
 
 impl Software for StandIns {
-    fn files(&self) -> Vec<(zab::FileName, zab::Payload)> {
+    fn files(&self, _accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)> {
         Vec::new()
     }
 

@@ -156,6 +156,8 @@ pub(crate) struct Facts {
     pub(crate) joiners: BTreeSet<ServerId>,
     /// As `Rules::first_configuration`.
     pub(crate) first_configuration: Option<Arc<str>>,
+    /// The epoch that the disks of its members have accepted.
+    pub(crate) accepted: zab::Epoch,
     /// What is injected in the servers: whoever asks what one would make of its disk asks the server that there is.
     pub(crate) injected: zab::InjectedBugs,
     /// The servers' tick.

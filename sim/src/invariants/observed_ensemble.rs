@@ -71,11 +71,11 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    fn new() -> Disk {
+    fn new(accepted: Epoch) -> Disk {
         Disk {
             history: History::default(),
             snapshots: BTreeSet::from([(0, Zxid::ZERO)]),
-            accepted: Some(Epoch(0)),
+            accepted: Some(accepted),
             current: Some(Epoch(0)),
             marked: true,
             pending: VecDeque::new(),
@@ -87,7 +87,7 @@ impl Disk {
         Disk {
             snapshots: BTreeSet::new(),
             marked: false,
-            ..Disk::new()
+            ..Disk::new(Epoch(0))
         }
     }
 
@@ -376,7 +376,11 @@ impl ObservedEnsemble {
                 steps: 0,
                 role: None,
                 term: 0,
-                disk: if joiner { Disk::blank() } else { Disk::new() },
+                disk: if joiner {
+                    Disk::blank()
+                } else {
+                    Disk::new(facts.accepted)
+                },
                 held: Vec::new(),
                 struck: false,
                 rotten: false,

@@ -70,6 +70,7 @@ impl Bed {
             checks: Checks::new(Facts {
                 joiners: [].into(),
                 first_configuration: None,
+                accepted: Epoch(0),
                 injected: zab::InjectedBugs::NONE,
                 tick_us: 1_000_000,
                 quorum,

@@ -63,6 +63,12 @@ pub const SETTINGS: &[Setting] = settings! {
         "nodes in a piece of a snapshot";
     "first_sequence" |plan| Number(&mut plan.ensemble.rules.first_sequence, 0..=i32::MAX as i64),
         "the number of a node's first sequential child; after 2147483647 comes -2147483648";
+    "first_version" |plan| Number(&mut plan.ensemble.rules.first_version, 1..=i32::MAX as i64),
+        "of a node's data or ACL after its first change; it runs over likewise";
+    "first_xid" |plan| Number(&mut plan.ensemble.first_xid, 1..=i32::MAX as i64),
+        "the number of a session's first request; after 2147483647 comes 1";
+    "first_epoch" |plan| Number(&mut plan.ensemble.first_epoch, 1..=4_000_000_000),
+        "of the first leader; from 2147483648 on, a zxid with a sign is below zero";
     "frame_bytes_max" |plan| Number(&mut plan.ensemble.rules.frame_bytes_max, 1_000..=1 << 30),
         "of a request or a reply, as jute.maxbuffer; a longer one costs the connection";
     "connections_max" |plan| Number(&mut plan.ensemble.rules.connections_max, 0..=ANY),
@@ -135,6 +141,10 @@ pub struct Ensemble {
     pub disk_diff_bytes_max: u64,
     /// Transactions that an epoch may have.
     pub counter_max: u32,
+    /// The epoch of the first leader: new disks have accepted the one before it.
+    pub first_epoch: u32,
+    /// The number of the first request in each session of a simulated client.
+    pub first_xid: i32,
     /// Nodes in one piece of a snapshot.
     pub snapshot_chunk_nodes: u32,
     /// How often the leader looks for containers and TTL nodes to remove, in milliseconds.
@@ -173,6 +183,8 @@ impl Ensemble {
             commit_log_count: 500,
             disk_diff_bytes_max: 1 << 20,
             counter_max: u32::MAX,
+            first_epoch: 1,
+            first_xid: 1,
             snapshot_chunk_nodes: 64,
             sweep_interval_ms: 60_000,
             rules: Rules::default(),

@@ -284,7 +284,8 @@ impl World {
             read_only: self.plan.is_read_only(client as u32 + 1),
             bugs: self.plan.bugs,
         })
-        .with_frame_bytes_max(self.plan.ensemble.rules.frame_bytes_max);
+        .with_frame_bytes_max(self.plan.ensemble.rules.frame_bytes_max)
+        .with_first_xid(self.plan.ensemble.first_xid);
         let port = Port::new(guid_seed);
         port.plant(self.plan.bugs);
         port.call_by(&self.calling, client as u32);
@@ -522,6 +523,7 @@ fn new_checks(plan: &Plan) -> Checks {
     Checks::new(Facts {
         joiners: quorum_less(&quorum, plan.ensemble.servers() as u8).collect(),
         first_configuration: plan.ensemble.rules.first_configuration.clone(),
+        accepted: zab::Epoch(plan.ensemble.first_epoch - 1),
         injected: plan.bugs,
         tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
         quorum,
@@ -593,7 +595,7 @@ fn new_server(
         clock: Clock::new(CLOCK_START_US + offset_us, ppm as i32),
         disk: Disk::new(
             match quorum.members().any(|member| member.0 == id.0) {
-                true => software.files(),
+                true => software.files(zab::Epoch(ensemble.first_epoch - 1)),
                 false => Vec::new(),
             },
             Stream::new(seed, streams::DISK, index),

@@ -69,7 +69,7 @@ impl Machine for Echo {
 pub(crate) struct EchoSoftware;
 
 impl Software for EchoSoftware {
-    fn files(&self) -> Vec<(zab::FileName, zab::Payload)> {
+    fn files(&self, _accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)> {
         Vec::new()
     }
 
@@ -334,7 +334,7 @@ impl Machine for Spinner {
 struct SpinningSoftware;
 
 impl Software for SpinningSoftware {
-    fn files(&self) -> Vec<(zab::FileName, zab::Payload)> {
+    fn files(&self, _accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)> {
         Vec::new()
     }
 

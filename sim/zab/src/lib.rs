@@ -113,7 +113,7 @@ pub use api::*;
 pub use marks::MARKS;
 pub use memory::MemoryDisk;
 pub use peer::Peer;
-pub use storage::{Offline, format_files, recover_offline};
+pub use storage::{Offline, format_files, format_files_after, recover_offline};
 pub use zabsim_bugs::{Bug, InjectedBugs, reached_bugs};
 #[doc(hidden)]
 pub use zabsim_bugs::{InjectedBugs as Planted, breakable_rules, reached_bugs as consulted};

@@ -596,13 +596,21 @@ fn snapshots_survive_cuts(bugs: InjectedBugs) -> bool {
 
 /// A new ensemble's disk: the empty database, marked as initialized, that has followed nobody yet.
 pub fn format_files() -> Vec<(FileName, Payload)> {
+    format_files_after(Epoch(0))
+}
+
+/// The same, as if elections up to this epoch had come to nothing.
+pub fn format_files_after(accepted: Epoch) -> Vec<(FileName, Payload)> {
     let epoch_file = |file| (file, format::small_file(file, Epoch(0)));
     let snapshot = FileName::Snapshot {
         generation: 0,
         zxid: Zxid::ZERO,
     };
     vec![
-        epoch_file(FileName::AcceptedEpoch),
+        (
+            FileName::AcceptedEpoch,
+            format::small_file(FileName::AcceptedEpoch, accepted),
+        ),
         epoch_file(FileName::CurrentEpoch),
         epoch_file(FileName::Initialized),
         (snapshot, format::empty_snapshot()),

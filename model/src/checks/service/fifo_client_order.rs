@@ -1,7 +1,8 @@
 //! FIFO client order: the requests of a session take effect in the order in which its client made them.
 //!
 //! Exactly, along the answers of a session as they arrived:
-//! - on one connection they come in the order of the requests' numbers, and those were made in that order;
+//! - on one connection they come in the order of the requests' numbers, and those were made in that order (after the
+//!   highest number comes 1);
 //! - an update's zxid is greater than every header before it; a read's is no smaller than the zxid of any update before it
 //!   (one reads one's own writes).
 //!
@@ -10,7 +11,7 @@
 
 use super::linearizable_writes::said;
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::Zxid;
+use zabsim_types::{Xid, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "fifo-client-order",
@@ -32,7 +33,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             if let Some((_, before)) = last.iter_mut().find(|(client, _)| *client == call.client) {
                 let other = &history.calls[*before as usize];
                 *before = *at;
-                let numbers = (other.conn, other.xid) >= (call.conn, call.xid);
+                let numbers = (other.conn, other.xid) >= (call.conn, call.xid)
+                    && !(other.conn == call.conn && runs_over(other.xid, call.xid));
                 if numbers || other.invoked > call.invoked {
                     let about = [other.done, call.done];
                     finding.fail_about(history.time(call.done), &about, || {
@@ -64,6 +66,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     finding.with_detail(format!("answers in {} sessions", history.sessions.len()))
+}
+
+/// Whether the numbers have begun at 1 again between these two (ZOOKEEPER-3253).
+fn runs_over(before: Xid, after: Xid) -> bool {
+    after.0 > 0 && before.0.saturating_sub(after.0) > i32::MAX / 2
 }
 
 #[cfg(test)]
