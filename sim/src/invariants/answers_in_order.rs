@@ -40,7 +40,9 @@ pub(super) fn on_answer(
             connection.session.is_none() && is_it
         }
         _ if connection.session.is_none() => false,
-        ServerFrame::Reply { xid, .. } => oldest == Some(Open::Request(*xid)),
+        ServerFrame::Reply { xid, .. } => {
+            matches!(oldest, Some(Open::Request(due) | Open::Read(due)) if due == *xid)
+        }
         ServerFrame::WatchesSet { .. } => oldest == Some(Open::SetWatches),
         ServerFrame::Event { .. } | ServerFrame::Pong { .. } => true,
     };
@@ -57,7 +59,9 @@ pub(super) fn on_answer(
                 SessionId::NONE => "a new session".to_owned(),
                 wanted => format!("session {wanted}"),
             },
-            (Some(_), Some(Open::Request(xid))) => format!("the answer to request {}", xid.0),
+            (Some(_), Some(Open::Request(xid) | Open::Read(xid))) => {
+                format!("the answer to request {}", xid.0)
+            }
             (Some(_), Some(Open::SetWatches)) => "the answer to SetWatches".to_owned(),
             (Some(_), None) => "nothing".to_owned(),
         };

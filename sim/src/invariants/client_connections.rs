@@ -1,7 +1,7 @@
 //! Clients' connections as their servers must see them: whose each is, and which of its requests are open. Drawn from the frames
 //! both ways; the checks of what clients are owed read it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use zabsim_server::ConnId;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Xid};
 
@@ -10,6 +10,8 @@ use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Xid};
 pub(super) enum Open {
     /// The answer to this request.
     Request(Xid),
+    /// The same, of one that its server answers alone.
+    Read(Xid),
     /// That its watches are set again.
     SetWatches,
 }
@@ -36,13 +38,19 @@ pub(super) struct Connection {
 #[derive(Default)]
 pub(super) struct ClientConnections {
     connections: BTreeMap<ConnId, Connection>,
-    /// Sessions that were asked for by a connection which ended without an answer. That request may still reach the leader.
-    asked_in_vain: BTreeSet<SessionId>,
+    /// How often each session was asked for by a connection which ended without an answer. Each of those requests may still reach the leader.
+    asked_in_vain: BTreeMap<SessionId, u32>,
 }
 
 impl ClientConnections {
     pub(super) fn get(&self, conn: ConnId) -> Option<&Connection> {
         self.connections.get(&conn)
+    }
+
+    /// Those of a server on which a session goes on.
+    pub(super) fn at(&self, server: ServerId) -> impl Iterator<Item = &Connection> {
+        let all = self.connections.values();
+        all.filter(move |connection| connection.server == server && connection.session.is_some())
     }
 
     /// A client's frame reaches `server`. Gives its connection; none where the server has closed it.
@@ -72,7 +80,12 @@ impl ClientConnections {
         let connection = self.connections.get_mut(&conn)?;
         match frame {
             ClientFrame::Request { xid, op } => {
-                connection.open.push_back(Open::Request(*xid));
+                let needs_others =
+                    op.is_update() || matches!(op, Op::Sync { .. } | Op::Check { .. });
+                connection.open.push_back(match needs_others {
+                    true => Open::Request(*xid),
+                    false => Open::Read(*xid),
+                });
                 connection.may_close |= matches!(op, Op::Check { .. });
             }
             ClientFrame::SetWatches { .. } => connection.open.push_back(Open::SetWatches),
@@ -98,14 +111,22 @@ impl ClientConnections {
         }
     }
 
-    /// The leader has given `session` to another connection. That is a reason to close the client's present one, if an earlier attempt of
-    /// the client can have reached the leader after it.
-    pub(super) fn moved(&mut self, session: SessionId) {
+    /// `server` learns that the leader has given `session` to another connection. That is a reason to close the client's present one, once
+    /// for each earlier attempt of the client that can have reached the leader after it.
+    pub(super) fn moved(&mut self, server: ServerId, session: SessionId) {
         let waits = |other: &Connection| other.wanted == session && other.session.is_none();
-        if self.asked_in_vain.contains(&session) || self.connections.values().any(waits) {
-            for connection in self.connections.values_mut() {
-                connection.may_close |= connection.session == Some(session);
-            }
+        let is_attempted = self.connections.values().any(waits);
+        let present = self.connections.values_mut().find(|connection| {
+            connection.server == server
+                && connection.session == Some(session)
+                && !connection.may_close
+        });
+        let Some(present) = present else { return };
+        if is_attempted {
+            present.may_close = true;
+        } else if let Some(attempts @ 1..) = self.asked_in_vain.get_mut(&session) {
+            *attempts -= 1;
+            present.may_close = true;
         }
     }
 
@@ -113,7 +134,7 @@ impl ClientConnections {
     pub(super) fn over(&mut self, conn: ConnId) -> Option<Connection> {
         let connection = self.connections.remove(&conn)?;
         if connection.session.is_none() {
-            self.asked_in_vain.insert(connection.wanted);
+            *self.asked_in_vain.entry(connection.wanted).or_default() += 1;
         }
         Some(connection)
     }

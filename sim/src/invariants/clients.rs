@@ -1,8 +1,8 @@
 //! What passes between a server and its clients, for the checks of what clients are owed.
 
-use super::{Checks, answers_in_order, calm};
+use super::{Checks, answers_in_order, calm, prompt_reads};
 use zab::Message;
-use zabsim_server::ConnId;
+use zabsim_server::{ConnId, Timer};
 use zabsim_types::{ClientFrame, ProcessId, ServerFrame, ServerId, SessionId};
 
 /// One thing between a server and its clients, or about them.
@@ -18,6 +18,8 @@ pub(crate) enum AtClients<'a> {
     Gone(ConnId),
     /// A message about clients reaches the server from another one.
     Told(&'a Message),
+    /// A timer of the server fires.
+    Wakes(Timer),
     /// An operator ends a session.
     Ends(SessionId),
     /// A client gives up its connection to the server over a frame that it got, and why.
@@ -31,6 +33,12 @@ impl Checks {
         let server = self.ensemble.server_mut(server);
         server.clock = clock;
         server.steps += 1;
+    }
+
+    /// `server` asks for a turn of the stage that applies and answers (`true`), or has it.
+    #[inline]
+    pub(crate) fn awaits_turn(&mut self, server: ServerId, awaits: bool) {
+        self.ensemble.server_mut(server).awaits_turn = awaits;
     }
 
     pub(super) fn at_clients(&mut self, server: ServerId, what: &AtClients<'_>) {
@@ -52,6 +60,9 @@ impl Checks {
             }
             AtClients::Closes(conn, quiet) => {
                 timeout.on_closing(m, d, &self.connections, server, conn);
+                if self.connections.get(conn).is_none() {
+                    self.readers_served.on_turned_away(m, d, server);
+                }
                 if let Some(connection) = self.connections.over(conn)
                     && let Some(session) = connection.session
                 {
@@ -62,6 +73,14 @@ impl Checks {
             AtClients::Gone(conn) => drop(self.connections.over(conn)),
             AtClients::Told(Message::App(payload)) => timeout.on_told(m, server, payload),
             AtClients::Told(_) => {}
+            AtClients::Wakes(timer) => {
+                prompt_reads::on_timer(m, d, &self.connections, server);
+                match timer {
+                    Timer::Sessions => timeout.on_sweep(m, d, &self.connections, server),
+                    Timer::ReadOnly => self.readers_served.on_grace_over(m, d, server),
+                    Timer::Zab(_) => {}
+                }
+            }
             AtClients::Ends(session) => timeout.excuse(session),
             AtClients::GivenUp(client, why) => {
                 answers_in_order::on_given_up(d, server, client, why);

@@ -9,6 +9,7 @@
 //!   change of snapshots, whose operations are then done up to any one of them;
 //! * every record is, byte for byte, the one that was appended;
 //! * the log leads on from every snapshot that is kept, the oldest too: it is there for when the newer ones are bad;
+//! * snapshot and log name the last configuration of their history by themselves: the file that has it, too, is written later;
 //! * no snapshot lies beyond the tail (a truncation beneath a snapshot, ZOOKEEPER-4837; a snapshot of what was never
 //!   committed, ZOOKEEPER-1558);
 //! * a server that looks for a leader has applied exactly its durable log, and none ever applies more, but for what is in a
@@ -272,8 +273,16 @@ impl DiskOnlyRecovery {
     }
 }
 
-/// The tree that a restart would make of these files is the one that everybody has at its last transaction.
+/// The tree and the members that a restart would make of these files are those that everybody has at its last transaction.
 fn same_tree(m: &mut ObservedEnsemble, d: &mut CheckLog, id: ServerId, offline: &zab::Offline) {
+    if let (Some(last), _) = m.transactions.configs_at(offline.last) {
+        let (named, last) = (offline.last_reconfiguration(), last.version());
+        d.require(ID, named >= last, || {
+            format!(
+                "{id}'s snapshot and log name the configuration {named}; their history has {last}"
+            )
+        });
+    }
     let txns = offline.txns.iter().map(|txn| (txn.zxid, txn.payload()));
     let config = m.first_configuration();
     match zabsim_server::digest_of(m.injected, config, &offline.chunks, txns) {

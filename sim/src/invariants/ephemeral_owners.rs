@@ -32,6 +32,11 @@ impl EphemeralOwners {
         Some(decoded)
     }
 
+    /// All ephemerals, each with its owner.
+    pub(super) fn all(&self) -> impl Iterator<Item = (&ZPath, &SessionId)> {
+        self.owners.iter()
+    }
+
     fn take(&mut self, d: &mut CheckLog, zxid: zab::Zxid, session: SessionId, body: &TxnBody) {
         match body {
             TxnBody::CreateSession { .. } => {

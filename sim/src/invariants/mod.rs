@@ -20,7 +20,7 @@
 //! [`Checks::observe`] for every effect *before* it is carried out, in order; [`Observed::DiskDone`] and
 //! [`Observed::DiskFailed`] before the server is told; [`Observed::Crashed`], then [`Checks::at_crash`] with the files that a
 //! restart will find, again if they change while the server is down (a wipe); [`Observed::Damaged`] before any of them shows
-//! the damage; [`Checks::at_role_change`] after observing a role; [`Checks::at_end`] once.
+//! the damage; [`Checks::at_role_change`] after observing a role; [`Checks::at_end`] once, and then [`Checks::at_listing`] for each server that runs.
 //!
 //! # Which documented bugs they catch
 //!
@@ -78,11 +78,14 @@ mod initial_history_integrity;
 mod integrity;
 mod known_transactions;
 mod leadership;
+mod listings;
 mod local_primary_order;
 mod no_illegal_event;
 mod observed_ensemble;
 mod prefix_consistency;
 mod primary_integrity;
+mod prompt_reads;
+mod readers_served;
 mod same_zxid_same_bytes;
 mod same_zxid_same_digest;
 mod session_timeout;
@@ -103,6 +106,7 @@ use observed_ensemble::{Landed, ObservedEnsemble};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use zab::{DiskOp, FileName, Message, Payload, Phase, Zxid};
+use zabsim_server::Monitor;
 use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Violation};
 use zabsim_types::{ServerId, Time};
@@ -145,6 +149,9 @@ checks! {
     AnswersInOrder = answers_in_order,
     SessionTimeout = session_timeout,
     Calm = calm,
+    PromptReads = prompt_reads,
+    ReadersServed = readers_served,
+    Listings = listings,
 }
 
 /// What the checks know of the ensemble beforehand.
@@ -183,6 +190,8 @@ pub(crate) enum Observed<'a> {
     Sent {
         /// To whom.
         to: ServerId,
+        /// By which link.
+        link: zab::LinkId,
         /// It.
         message: &'a Message,
     },
@@ -216,9 +225,11 @@ pub(crate) struct Checks {
     ephemeral_owners: ephemeral_owners::EphemeralOwners,
     /// What that check has decoded and nobody has asked for yet.
     decoded: Vec<(Arc<zab::Txn>, zabsim_server::Txn)>,
+    listings: listings::Listings,
     disk_only_recovery: disk_only_recovery::DiskOnlyRecovery,
     connections: client_connections::ClientConnections,
     session_timeout: session_timeout::SessionTimeout,
+    readers_served: readers_served::ReadersServed,
     /// Transactions of the append being looked at.
     records: Vec<Record>,
 }
@@ -235,10 +246,12 @@ impl Checks {
             primary_integrity: Default::default(),
             initial_history_integrity: Default::default(),
             ephemeral_owners: Default::default(),
+            listings: listings::Listings::new(),
             decoded: Vec::new(),
             disk_only_recovery: Default::default(),
             connections: Default::default(),
             session_timeout: session_timeout::SessionTimeout::new(facts.tick_us),
+            readers_served: Default::default(),
             records: Vec::new(),
         }
     }
@@ -263,7 +276,7 @@ impl Checks {
     pub(crate) fn observe(&mut self, at: Time, server: ServerId, observed: &Observed<'_>) {
         self.check_log.at(at);
         match *observed {
-            Observed::Sent { to, message } => self.sent(server, to, message),
+            Observed::Sent { to, link, message } => self.sent(server, to, link, message),
             Observed::Disk(op) => self.disk(server, op),
             Observed::DiskDone(ticket) => self.disk_done(server, ticket),
             Observed::Zab(note) => self.zab_note(server, note),
@@ -278,6 +291,7 @@ impl Checks {
                 self.ensemble.crashed(server);
                 self.connections.crashed(server);
                 self.session_timeout.on_crash(server);
+                self.readers_served.on_crash(server);
             }
             Observed::Paused(paused) => self.ensemble.server_mut(server).paused = paused,
             Observed::Restless(what, quiet) => {
@@ -342,6 +356,20 @@ impl Checks {
         }
     }
 
+    /// The run is over, and `server` can be asked what it has.
+    pub(crate) fn at_listing(&mut self, server: ServerId, list: impl FnOnce() -> Monitor) {
+        let seen = self.ensemble.server(server);
+        if seen.paused || seen.applied != self.ensemble.transactions.last_committed() {
+            return;
+        }
+        let listed = list();
+        // Without a digest its tree is between two states.
+        if listed.digest.is_some() {
+            let books = (&self.ephemeral_owners, &self.connections);
+            (self.listings).at_end(&mut self.check_log, books, server, &listed);
+        }
+    }
+
     /// Whether anything was violated: asked after every effect.
     #[inline]
     pub(crate) fn is_violated(&self) -> bool {
@@ -362,8 +390,10 @@ impl Checks {
 /// Messages and disk operations.
 impl Checks {
     #[inline]
-    fn sent(&mut self, from: ServerId, to: ServerId, message: &Message) {
+    fn sent(&mut self, from: ServerId, to: ServerId, link: zab::LinkId, message: &Message) {
         let (m, d) = (&mut self.ensemble, &mut self.check_log);
+        no_illegal_event::on_link(m, d, from, to, link, message);
+        m.server_mut(from).uses(to, link);
         m.sent(from, to, message);
         durability_before_ack::on_sent(m, d, from, to, message);
         match message {
@@ -459,6 +489,7 @@ impl Checks {
     fn role(&mut self, server: ServerId, role: &zab::Role) {
         let before = self.ensemble.role(server, role);
         self.session_timeout.on_role(&self.ensemble, server, role);
+        self.readers_served.on_role(server, role);
         let serves = role.phase == Phase::Broadcast;
         if !serves || before.is_some_and(|before| before.phase == Phase::Broadcast) {
             return;
@@ -510,8 +541,11 @@ impl Checks {
                 let (m, d) = (&self.ensemble, &mut self.check_log);
                 self.session_timeout.on_expiring(m, d, server, *session);
             }
-            Note::SessionMoved { session } => self.connections.moved(*session),
-            Note::Mark(mark) => self.session_timeout.on_mark(&self.ensemble, server, mark),
+            Note::SessionMoved { session } => self.connections.moved(server, *session),
+            Note::Mark(mark) => {
+                self.session_timeout.on_mark(&self.ensemble, server, mark);
+                self.readers_served.on_mark(&self.ensemble, server, mark);
+            }
             _ => {}
         }
     }
@@ -658,7 +692,10 @@ impl Checks {
         self.initial_history_integrity.on_commit(d, leader, zxid);
         if let Some(txn) = m.transactions.commit(zxid) {
             let decoded = self.ephemeral_owners.on_commit(d, &txn);
-            self.decoded.extend(decoded.map(|decoded| (txn, decoded)));
+            if let Some(decoded) = decoded {
+                self.listings.on_commit(&decoded.body);
+                self.decoded.push((txn, decoded));
+            }
         }
     }
 
@@ -671,6 +708,7 @@ impl Checks {
         }
         let s = m.server_mut(server);
         let before = std::mem::replace(&mut s.applied, zxid);
+        s.knows_committed |= committed;
         let known = zxid <= s.committed;
         if committed && known {
             s.delivered = s.delivered.max(zxid);

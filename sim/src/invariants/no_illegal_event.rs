@@ -7,7 +7,8 @@
 //! makes a server refuse to start or to vote, not talk nonsense. Election notifications are datagrams and never illegal.
 //!
 //! So both ends are looked at: what the receiver reports, and whether the sender's own role and phase allow what it sends, to
-//! whom it sends it. A learner acknowledges NEWLEADER only where one was sent, and proposals only after that.
+//! whom it sends it. A learner acknowledges NEWLEADER only where one was sent, and proposals only after that. Nobody goes back to a link
+//! that it has left for another one: the order of a link holds between two servers only while they have one.
 //!
 //! Likewise a server may stop itself (`Fatal`) only where a disk operation failed, or bits of its disk are flipped, or reads
 //! lie; a blank disk is no reason. After a failed operation it does nothing more to its disk, and says nothing more.
@@ -18,7 +19,7 @@
 use super::CheckId::NoIllegalEvent as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::{ObservedEnsemble, Server};
-use zab::{DiskOp, Message, PeerState, Phase, Role};
+use zab::{DiskOp, LinkId, Message, PeerState, Phase, Role};
 use zabsim_types::ServerId;
 
 pub(super) const NAME: &str = "no-illegal-event";
@@ -36,6 +37,24 @@ pub(super) fn on_illegal(
     d.breach(ID, || {
         format!("{server} got {message} in phase {phase:?}: {why}")
     });
+}
+
+/// `from` sends `message` by this link.
+#[inline]
+pub(super) fn on_link(
+    m: &ObservedEnsemble,
+    d: &mut CheckLog,
+    from: ServerId,
+    to: ServerId,
+    link: LinkId,
+    message: &Message,
+) {
+    if m.server(from).former_link(to) == Some(link) {
+        d.breach(ID, || {
+            let name = message.name();
+            format!("{from} sends {name} to {to} by a link that another one has replaced")
+        });
+    }
 }
 
 /// `from` sends `message`.

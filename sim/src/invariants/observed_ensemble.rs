@@ -12,7 +12,8 @@ use crate::faults::damage_budget::Damage;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::{
-    Configuration, DiskOp, Epoch, FileName, Message, Payload, PeerState, Phase, Role, Ticket, Zxid,
+    Configuration, DiskOp, Epoch, FileName, LinkId, Message, Payload, PeerState, Phase, Role,
+    Ticket, Zxid,
 };
 use zabsim_types::ServerId;
 
@@ -278,6 +279,8 @@ pub(super) struct Server {
     pub(super) committed: Zxid,
     /// The last transaction in its tree.
     pub(super) applied: Zxid,
+    /// It has applied a transaction as committed since its start.
+    pub(super) knows_committed: bool,
     /// The highest transaction that its tree ever held as committed, over all its lives.
     pub(super) delivered: Zxid,
     /// It acknowledged NEWLEADER of this epoch in this term.
@@ -290,6 +293,10 @@ pub(super) struct Server {
     pub(super) ends_at_crash: (Zxid, Zxid),
     /// What it sent as leader, by learner. Outlives its term and its life: the learner may not have learned of their end.
     streams: Vec<Stream>,
+    /// By the server at their other end: the link that it has sent by last, and the one before that.
+    links: Vec<[Option<LinkId>; 2]>,
+    /// It has asked for a turn of the stage that applies and answers, and not had it yet.
+    pub(super) awaits_turn: bool,
 }
 
 impl Server {
@@ -324,6 +331,25 @@ impl Server {
         &mut self.streams[at]
     }
 
+    /// The link to `to` that it has left for another one.
+    #[inline]
+    pub(super) fn former_link(&self, to: ServerId) -> Option<LinkId> {
+        self.links.get(to.0 as usize)?[1]
+    }
+
+    /// It sends something to `to` by this link.
+    #[inline]
+    pub(super) fn uses(&mut self, to: ServerId, link: LinkId) {
+        let at = to.0 as usize;
+        if at >= self.links.len() {
+            self.links.resize(at + 1, [None; 2]);
+        }
+        let [last, _] = self.links[at];
+        if last != Some(link) {
+            self.links[at] = [Some(link), last];
+        }
+    }
+
     /// Whatever a process forgets when it ends.
     fn forget(&mut self) {
         self.role = None;
@@ -333,6 +359,8 @@ impl Server {
         self.applied = Zxid::ZERO;
         self.acked_epoch = None;
         self.disk_failed = false;
+        self.awaits_turn = false;
+        self.knows_committed = false;
         self.snap_in_memory = None;
         self.term += 1;
     }
@@ -394,6 +422,9 @@ impl ObservedEnsemble {
                 snap_in_memory: None,
                 ends_at_crash: (Zxid::ZERO, Zxid::ZERO),
                 streams: Vec::new(),
+                links: Vec::new(),
+                awaits_turn: false,
+                knows_committed: false,
             });
         }
         ObservedEnsemble {

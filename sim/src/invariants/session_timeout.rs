@@ -7,7 +7,7 @@
 //! - a learner tells its leader of the clients that it hears: none that it has kept to itself for a tick is among those whose
 //!   session ends. (It owes that every half tick, while it is not paused.)
 //! - a session that one server alone knows lives by the same rule there, but not by what learners tell: its client is
-//!   refused wherever else it asks.
+//!   refused wherever else it asks. Two ticks after its timeout it is over, and its connection is closed: no transaction shows its end.
 //!
 //! What is no sign of life: frames of a connection from which the server has stopped reading, that are too long, or behind a proof
 //! of identity that was refused. Sessions to which that has happened are not judged, nor are those whose end somebody asked for.
@@ -19,7 +19,7 @@ use super::CheckId::SessionTimeout as ID;
 use super::check_log::CheckLog;
 use super::client_connections::{ClientConnections, Connection};
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zab::{PeerState, Phase, Role, Time, Txn};
 use zabsim_server::{ConnId, SessionStep};
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, SessionId};
@@ -33,8 +33,17 @@ pub(super) const ABOUT: &str =
 struct Granted {
     /// The shortest of all times.
     timeout_ms: u32,
+    /// The longest.
+    longest_ms: u32,
     /// Its end was asked for or has come, or its client was not heard though it spoke.
     is_excused: bool,
+}
+
+/// Who knows a session.
+#[derive(Clone, Copy)]
+enum Scope {
+    Local,
+    Global,
 }
 
 /// What a server has heard of a session's client.
@@ -60,11 +69,15 @@ struct Office {
     reads: SessionId,
     /// The step in which it has ended a session that it alone knows: a connection that it closes then is of that.
     ends_local: Option<u64>,
+    /// When it looked for sessions whose time is over, last.
+    swept: Time,
 }
 
 pub(super) struct SessionTimeout {
     tick_us: u64,
     sessions: BTreeMap<SessionId, Granted>,
+    /// The sessions that a leader has proposed to make.
+    global: BTreeSet<SessionId>,
     /// By server.
     offices: BTreeMap<ServerId, Office>,
 }
@@ -74,6 +87,7 @@ impl SessionTimeout {
         SessionTimeout {
             tick_us,
             sessions: BTreeMap::new(),
+            global: BTreeSet::new(),
             offices: BTreeMap::new(),
         }
     }
@@ -93,6 +107,7 @@ impl SessionTimeout {
             expiring: Vec::new(),
             reads: SessionId::NONE,
             ends_local: None,
+            swept: Time::default(),
         });
     }
 
@@ -150,9 +165,11 @@ impl SessionTimeout {
         }
         let granted = self.sessions.entry(reply.session).or_insert(Granted {
             timeout_ms: reply.timeout_ms,
+            longest_ms: reply.timeout_ms,
             is_excused: false,
         });
         granted.timeout_ms = granted.timeout_ms.min(reply.timeout_ms);
+        granted.longest_ms = granted.longest_ms.max(reply.timeout_ms);
         // It was heard when it asked for that, as far as this server decides on its life.
         if let Some(office) = self.offices.get_mut(&server) {
             let heard = office.heard.entry(reply.session).or_default();
@@ -220,11 +237,37 @@ impl SessionTimeout {
         let ends_local =
             (self.offices.get(&server)).is_some_and(|office| office.ends_local == step);
         if ends_local && let Some(session) = connections.get(conn).and_then(|conn| conn.session) {
-            if let Some(office) = self.offices.get_mut(&server) {
-                office.heard.entry(session).or_default().told = Time::default();
-            }
-            self.judge(m, d, server, session);
+            self.judge(m, d, server, session, Scope::Local);
             self.excuse(session);
+        }
+    }
+
+    /// `server` looks for sessions whose time is over. Those that it alone knows, and should have found the last time, are gone.
+    pub(super) fn on_sweep(
+        &mut self,
+        m: &ObservedEnsemble,
+        d: &mut CheckLog,
+        connections: &ClientConnections,
+        server: ServerId,
+    ) {
+        let Some(office) = self.offices.get_mut(&server) else {
+            return;
+        };
+        let swept = std::mem::replace(&mut office.swept, m.server(server).clock);
+        // A request that is open may be making its session a global one.
+        let idle = connections.at(server).filter(|one| one.open.is_empty());
+        for session in idle.filter_map(|connection| connection.session) {
+            if !self.global.contains(&session)
+                && let Some(granted) = self.sessions.get(&session)
+                && let Some(heard) = office.heard.get(&session)
+            {
+                let silent_us = swept.0.saturating_sub(heard.last.0);
+                let most_us = u64::from(granted.longest_ms) * 1_000 + 2 * self.tick_us;
+                d.require(ID, silent_us <= most_us || granted.is_excused, || {
+                    let (silent_ms, timeout_ms) = (silent_us / 1_000, granted.longest_ms);
+                    format!("{server} keeps the connection of its local session {session} after {silent_ms} ms of silence; its timeout is {timeout_ms} ms")
+                });
+            }
         }
     }
 
@@ -241,7 +284,7 @@ impl SessionTimeout {
         leader: ServerId,
         session: SessionId,
     ) {
-        self.judge(m, d, leader, session);
+        self.judge(m, d, leader, session, Scope::Global);
         if let Some(office) = self.offices.get_mut(&leader) {
             office.expiring.push(session);
         }
@@ -259,6 +302,7 @@ impl SessionTimeout {
         match zabsim_server::session_step(txn.payload()) {
             None => {}
             Some((session, SessionStep::Begins)) => {
+                self.global.insert(session);
                 // What was heard of it before was for the server that alone knew it.
                 for office in self.offices.values_mut() {
                     if let Some(heard) = office.heard.get_mut(&session) {
@@ -276,7 +320,7 @@ impl SessionTimeout {
                     at.map(|at| office.expiring.swap_remove(at)).is_some()
                 });
                 if !is_judged {
-                    self.judge(m, d, leader, session);
+                    self.judge(m, d, leader, session, Scope::Global);
                 }
                 self.excuse(session);
             }
@@ -284,7 +328,14 @@ impl SessionTimeout {
     }
 
     /// `server` ends a session now.
-    fn judge(&self, m: &ObservedEnsemble, d: &mut CheckLog, server: ServerId, session: SessionId) {
+    fn judge(
+        &self,
+        m: &ObservedEnsemble,
+        d: &mut CheckLog,
+        server: ServerId,
+        session: SessionId,
+        scope: Scope,
+    ) {
         let (Some(office), Some(granted)) =
             (self.offices.get(&server), self.sessions.get(&session))
         else {
@@ -294,7 +345,10 @@ impl SessionTimeout {
             return;
         }
         let heard = office.heard.get(&session).copied().unwrap_or_default();
-        let heard = heard.last.max(heard.told);
+        let heard = match scope {
+            Scope::Local => heard.last,
+            Scope::Global => heard.last.max(heard.told),
+        };
         let last = heard.max(office.began);
         let passed_us = m.server(server).clock.0.saturating_sub(last.0);
         let timeout_ms = granted.timeout_ms;

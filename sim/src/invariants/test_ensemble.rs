@@ -95,8 +95,8 @@ impl Bed {
     }
 
     pub(super) fn send(&mut self, id: ServerId, to: ServerId, message: Message) {
-        let message = &message;
-        self.see(id, Observed::Sent { to, message });
+        let (link, message) = (zab::LinkId(0), &message);
+        self.see(id, Observed::Sent { to, link, message });
     }
 
     pub(super) fn role(

@@ -9,12 +9,13 @@ mod epochs;
 mod events;
 mod integrity;
 mod leadership;
+mod listings;
 mod order;
 mod sequence;
 mod synchronization;
 
 use super::test_ensemble::{Bed, LOG, S1, S2, S3, anything, encoded, first, z};
-use super::{Observed, Restless, STEP_CHECKS};
+use super::{AtClients, Observed, Restless, STEP_CHECKS};
 use crate::faults::damage_budget::Damage;
 use std::sync::Arc;
 use zab::{DiskOp, Epoch, FileName, Message, Note, PeerState, Phase, Txn, Zxid};
@@ -39,6 +40,7 @@ fn an_honest_run_satisfies_every_check() {
     bed.log(S3, S2, &txn);
     bed.commit(S3, S2, z(2, 1));
     clients::attach(&mut bed, S3, 7);
+    bed.see(S3, Observed::Client(&clients::WAKES));
     bed.checks.steps(S3, zab::Time(1_000_000));
     let bytes = encoded(7, TxnBody::CloseSession { ephemerals: vec![] });
     let txn = Arc::new(Txn::new(z(2, 2), bed.tail(S3), &bytes));
@@ -49,7 +51,9 @@ fn an_honest_run_satisfies_every_check() {
     bed.boot(S1);
     bed.join(S3, S1, 2);
     bed.see(S2, Observed::Restless(Restless::LeavesRole, false));
+    clients::leave_alone(&mut bed);
     bed.end();
+    bed.checks.at_listing(S3, || listings::listing(&[]));
     bed.holds();
     let idle: Vec<_> = (bed.checks.reports().into_iter())
         .filter(|r| r.examined == 0)

@@ -317,7 +317,7 @@ impl World {
         self.given_up.is_empty()
     }
 
-    /// The step checks' last look, at all disks.
+    /// The step checks' last look, at all disks and trees.
     pub(crate) fn check_at_end(&mut self) {
         if self.foreign.is_some() {
             return;
@@ -327,6 +327,11 @@ impl World {
             .iter_mut()
             .map(|server| (server.id, server.disk.durable()));
         self.checks.at_end(self.now, disks);
+        for server in &self.servers {
+            if let Some(machine) = &server.machine {
+                self.checks.at_listing(server.id, || machine.monitor());
+            }
+        }
     }
 
     /// Lets go of the servers' disks and trees, and of what the step checks know of them. What is left to be judged is what the clients

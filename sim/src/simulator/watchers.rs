@@ -8,7 +8,7 @@ use crate::faults::{
     EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
 };
 use crate::invariants::{AtClients, Checks, Files, Observed, Restless};
-use zabsim_server::{Effect, Input};
+use zabsim_server::{Effect, Input, Stage};
 use zabsim_types::{ServerId, Time};
 
 impl World {
@@ -119,8 +119,8 @@ impl World {
         match effect {
             Effect::Zab(zab::Effect::Send { link, message }) => {
                 let to = self.net.other_end(link.0 as u32, server as Node);
-                let to = ServerId(to as u8 + 1);
-                self.observed(server, &Observed::Sent { to, message });
+                let (to, link) = (ServerId(to as u8 + 1), *link);
+                self.observed(server, &Observed::Sent { to, link, message });
             }
             Effect::Zab(zab::Effect::Disk(op)) => self.observed(server, &Observed::Disk(op)),
             Effect::Zab(zab::Effect::Note(note)) => {
@@ -148,6 +148,9 @@ impl World {
                 self.observed(server, &Observed::Role(role));
                 self.look_at_disk(server, Checks::at_role_change);
             }
+            Effect::Schedule(Stage::Apply) => {
+                self.checks.awaits_turn(self.servers[server].id, true)
+            }
             Effect::Note(note) => self.observed(server, &Observed::Service(note)),
             Effect::Frame { conn, frame } => {
                 self.observed(server, &Observed::Client(&AtClients::Answers(*conn, frame)));
@@ -169,6 +172,10 @@ impl World {
         let what = match input {
             Input::ClientFrame { conn, frame } => AtClients::Asks(*conn, frame),
             Input::ClientClosed { conn } => AtClients::Gone(*conn),
+            Input::Timer(timer) => AtClients::Wakes(*timer),
+            Input::Run(Stage::Apply) => {
+                return self.checks.awaits_turn(self.servers[server].id, false);
+            }
             Input::ExpireSession { session } => AtClients::Ends(*session),
             // The rest of a link that the server has left is read by nobody.
             Input::Zab(zab::Input::Message { link, message })

@@ -1,13 +1,13 @@
 //! What servers owe their clients: answers in order, and the whole of a session's timeout.
 
 use super::*;
-use crate::invariants::AtClients;
-use zabsim_server::ConnId;
+use zabsim_server::{ConnId, Timer};
 use zabsim_types::{
     ClientFrame, ConnectReply, ConnectRequest, Op, ProcessId, Reply, ServerFrame, ServerId, Xid,
 };
 
-const CONN: ConnId = ConnId(1);
+pub(super) const CONN: ConnId = ConnId(1);
+pub(super) const WAKES: AtClients<'static> = AtClients::Wakes(Timer::Sessions);
 
 fn at_clients(bed: &mut Bed, server: ServerId, what: AtClients<'_>) {
     bed.see(server, Observed::Client(&what));
@@ -152,4 +152,92 @@ fn what_needs_a_reason_has_one() {
     bed.holds();
     bed.see(S1, Observed::Restless(Restless::ClosesLink(S2), true));
     bed.breaks("calm", "s1 closes its link to s2, though all is quiet");
+}
+
+#[test]
+fn a_server_that_owes_a_read_does_not_rest() {
+    let mut bed = Bed::serving();
+    attach(&mut bed, S2, 7);
+    let (xid, op) = (Xid(1), Op::CloseSession);
+    let write = ClientFrame::Request { xid, op };
+    at_clients(&mut bed, S2, AtClients::Asks(CONN, &write));
+    ask(&mut bed, S2, 2);
+    at_clients(&mut bed, S2, WAKES);
+    answer(&mut bed, S2, 1);
+    bed.checks.awaits_turn(S2, true);
+    at_clients(&mut bed, S2, WAKES);
+    bed.checks.awaits_turn(S2, false);
+    at_clients(&mut bed, S3, WAKES);
+    bed.holds();
+    at_clients(&mut bed, S2, WAKES);
+    bed.breaks("prompt-reads", "s2 leaves request 2 unanswered");
+}
+
+/// The request of a connection that has ended may reach the leader late, but only once.
+#[test]
+fn an_attempt_in_vain_excuses_one_move_of_its_session() {
+    let session = SessionId(7);
+    let mut bed = Bed::serving();
+    let attempt = ClientFrame::Connect(ConnectRequest {
+        last_zxid_seen: zabsim_types::Zxid::ZERO,
+        timeout_ms: 1_000,
+        session,
+        password: [0; 16],
+        read_only: false,
+    });
+    at_clients(&mut bed, S3, AtClients::Asks(ConnId(9), &attempt));
+    at_clients(&mut bed, S3, AtClients::Gone(ConnId(9)));
+    let moves = |bed: &mut Bed| {
+        attach(bed, S2, 7);
+        let note = zabsim_server::Note::SessionMoved { session };
+        bed.see(S2, Observed::Service(&note));
+        at_clients(bed, S2, AtClients::Closes(CONN, true));
+    };
+    moves(&mut bed);
+    bed.holds();
+    moves(&mut bed);
+    bed.breaks("calm", "s2 closes the connection of a client");
+}
+
+#[test]
+fn a_local_session_outlives_its_timeout() {
+    let mut bed = Bed::serving();
+    attach(&mut bed, S2, 7);
+    for ms in [3_000, 3_500] {
+        clock(&mut bed, S2, ms);
+        at_clients(&mut bed, S2, WAKES);
+    }
+    bed.holds();
+    at_clients(&mut bed, S2, WAKES);
+    bed.breaks(
+        "session-timeout",
+        "s2 keeps the connection of its local session 0x7 after 3500 ms",
+    );
+}
+
+/// s2 has lost its leader, and has waited for another one long enough.
+pub(super) fn leave_alone(bed: &mut Bed) {
+    bed.look(S2);
+    at_clients(bed, S2, AtClients::Wakes(Timer::ReadOnly));
+}
+
+#[test]
+fn a_server_without_a_leader_turns_readers_away() {
+    let mut bed = Bed::serving();
+    leave_alone(&mut bed);
+    let full = zabsim_server::Note::Mark("too-many-connections");
+    bed.see(S2, Observed::Service(&full));
+    at_clients(&mut bed, S2, AtClients::Closes(CONN, false));
+    bed.holds();
+    clock(&mut bed, S2, 1);
+    at_clients(&mut bed, S2, AtClients::Closes(CONN, false));
+    bed.breaks("readers-served", "s2 turns a client away unheard");
+}
+
+#[test]
+fn a_server_that_has_just_started_owes_readers_nothing() {
+    let mut bed = Bed::new();
+    leave_alone(&mut bed);
+    at_clients(&mut bed, S2, AtClients::Closes(CONN, false));
+    bed.holds();
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn write(bed: &mut Bed, zxid: Zxid, session: i64, body: TxnBody) {
+pub(super) fn write(bed: &mut Bed, zxid: Zxid, session: i64, body: TxnBody) {
     let txn = Arc::new(Txn::new(zxid, bed.tail(S1), &encoded(session, body)));
     bed.propose(S1, &txn);
     bed.sync(S1);
@@ -10,7 +10,7 @@ fn write(bed: &mut Bed, zxid: Zxid, session: i64, body: TxnBody) {
     bed.commit(S1, S2, zxid);
 }
 
-fn create(path: &str, session: i64) -> TxnBody {
+pub(super) fn create(path: &str, session: i64) -> TxnBody {
     TxnBody::Create {
         path: path.into(),
         data: None,

@@ -136,3 +136,21 @@ fn an_acknowledgement_of_a_newleader_that_was_not_sent() {
         "s2 acknowledges NEWLEADER(1), which s1 has not sent",
     );
 }
+
+#[test]
+fn a_leader_goes_back_to_a_link_that_was_replaced() {
+    let mut bed = Bed::serving();
+    let ping = |bed: &mut Bed, to, link| {
+        let (link, message) = (zab::LinkId(link), &Message::UpToDate);
+        bed.see(S1, Observed::Sent { to, link, message });
+    };
+    ping(&mut bed, S2, 5);
+    ping(&mut bed, S2, 6);
+    ping(&mut bed, S2, 6);
+    bed.holds();
+    ping(&mut bed, S2, 5);
+    bed.breaks(
+        "no-illegal-event",
+        "by a link that another one has replaced",
+    );
+}

@@ -580,6 +580,14 @@ impl Offline {
     pub fn membership(&self, first: &Membership) -> Membership {
         self.configs.membership(first)
     }
+
+    /// The version of the last configuration in the snapshot and the log, committed or not. Zero: they have none.
+    pub fn last_reconfiguration(&self) -> Zxid {
+        let of_snapshot = self.configs.snapshot.iter();
+        let all = of_snapshot.flat_map(Membership::configurations);
+        let versions = all.chain(&self.configs.logged).map(|one| one.version());
+        versions.max().unwrap_or(Zxid::ZERO)
+    }
 }
 
 /// What a restart on these files would find, by the code that a restart runs; an error is the reason for which it would

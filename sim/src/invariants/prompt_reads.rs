@@ -1,0 +1,39 @@
+//! **Prompt reads**: a read that waits for nothing is answered without any further input. Where the oldest open request of a connection is
+//! one that its server answers alone, that server has asked for a turn of the stage that answers.
+//!
+//! A server that forgets a request answers it all the same when the client's next ping comes, seconds later, and no history is wrong for
+//! that. So it is looked at whenever a timer of the server fires, which is every half tick. No time is measured: a slow stage is no
+//! violation.
+//!
+//! Source: ZooKeeper's `CommitProcessor.wakeup`, which each request that is queued must call.
+
+use super::CheckId::PromptReads as ID;
+use super::check_log::CheckLog;
+use super::client_connections::{ClientConnections, Open};
+use super::observed_ensemble::ObservedEnsemble;
+use zabsim_types::ServerId;
+
+pub(super) const NAME: &str = "prompt-reads";
+pub(super) const ABOUT: &str = "no server rests while it owes an answer that it can give alone.";
+
+/// A timer of `server` fires; all that it did before has been seen.
+pub(super) fn on_timer(
+    m: &ObservedEnsemble,
+    d: &mut CheckLog,
+    connections: &ClientConnections,
+    server: ServerId,
+) {
+    if m.server(server).awaits_turn {
+        return;
+    }
+    for connection in connections.at(server) {
+        let owed = match connection.open.front() {
+            Some(Open::Read(xid)) => Some(xid),
+            _ => None,
+        };
+        d.require(ID, owed.is_none(), || {
+            let xid = owed.map_or(0, |xid| xid.0);
+            format!("{server} leaves request {xid} unanswered, a read that waits for nothing, and has nothing under way that would answer it")
+        });
+    }
+}
