@@ -13,8 +13,8 @@ use zabsim::{RANDOM_PREFIX, Stream};
 
 include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
-/// Of 1,000 seeds in which everything is drawn, those that begin with a situation.
-const PER_MILLE: u32 = 520;
+/// Of 1,000 seeds in which everything is drawn, those that begin with a situation: 20 for each, and 40 for one that is there for a mark.
+const PER_MILLE: u32 = 660;
 /// How many things are changed in one: seldom so many that it is another one.
 const CHANGES: [u64; 5] = [0, 0, 0, 1, 2];
 /// Of 1,000 situations, those that random faults strike besides.
@@ -77,9 +77,9 @@ mod tests {
     use std::collections::BTreeMap;
     use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind};
 
-    /// Each in about one run of 50, and half of the runs without any.
+    /// Each in about one run of 50, and a third of the runs without any.
     #[test]
-    fn each_situation_comes_by_and_half_of_the_seeds_have_none() {
+    fn each_situation_comes_by_and_a_third_of_the_seeds_have_none() {
         let swarm = library::find(library::GENERATOR).expect("the library has it");
         let drawn = (0..2_000).filter_map(|seed| draw(&swarm, seed));
         let mut found: BTreeMap<String, u32> = BTreeMap::new();
@@ -93,7 +93,7 @@ mod tests {
                 "{about}: {found:?}"
             );
         }
-        assert!(found.values().sum::<u32>() < 1_150, "{found:?}");
+        assert!(found.values().sum::<u32>() < 1_440, "{found:?}");
     }
 
     #[test]
