@@ -1,6 +1,6 @@
 //! A hunt: how many seeds of a scenario an injected bug takes until a check finds it; where it can, that is the ordinary generator.
 //!
-//! The seeds from 1 on are cut into nine ranges that follow one another, and each is searched up to its first catch. Caught is
+//! The seeds from a first one on are cut into nine ranges that follow one another, and each is searched up to its first catch. Caught is
 //! what five ranges catch, and the *median* is the number of seeds that the fifth fastest of them took: with ranges that caught
 //! nothing counted as infinite, it is the median over all nine. The ranges are searched side by side, seed by seed, so that a
 //! hunt may end with the fifth catch: nothing that comes after it changes the median.
@@ -36,6 +36,8 @@ const CATCHES: [&str; 3] = ["fail", "stuck", "crashed"];
 pub(crate) struct Hunt {
     /// The scenario, with the bug injected.
     pub(crate) subject: CampaignScenario,
+    /// The first seed of the first range.
+    pub(crate) from: u64,
     /// Seeds of each range.
     pub(crate) seeds: u64,
     /// It ends when so many ranges caught it: [`MAJORITY`] for a median, or 1.
@@ -75,7 +77,7 @@ impl Hunt {
     /// The range and the seed of a run, by its number: the first seed of each range, then the second of each, and so on.
     fn place(&self, number: u64) -> Option<(u64, u64)> {
         let (range, offset) = (number % RANGES, number / RANGES);
-        (offset < self.seeds).then(|| (range, range * self.seeds + offset + 1))
+        (offset < self.seeds).then(|| (range, self.from + range * self.seeds + offset))
     }
 
     /// Hunts; `tell` hears now and then how many seeds of each range are done, and how many ranges have caught it. The catches
@@ -143,7 +145,8 @@ impl State {
         if !CATCHES.contains(&line.verdict.as_str()) {
             return;
         }
-        let (range, offset) = ((line.seed - 1) / hunt.seeds, (line.seed - 1) % hunt.seeds);
+        let place = line.seed - hunt.from;
+        let (range, offset) = (place / hunt.seeds, place % hunt.seeds);
         let catch = Catch {
             seed: line.seed,
             after: offset + 1,
@@ -179,6 +182,7 @@ mod tests {
                 name: "swarm".to_string(),
                 toml: String::new(),
             },
+            from: 1,
             seeds,
             enough: MAJORITY,
             jobs: 1,
@@ -250,6 +254,21 @@ mod tests {
         let (catches, runs) = hunted(10, 1, &[1, 11, 21, 31]);
         assert_eq!(catches.len(), 4);
         assert_eq!(runs, 4 + 5 * 10);
+    }
+
+    #[test]
+    fn ranges_begin_where_they_are_told_to() {
+        let hunt = Hunt {
+            from: 501,
+            ..hunt(10)
+        };
+        let mut state = State {
+            next: 0,
+            caught: BTreeMap::new(),
+        };
+        assert_eq!([state.next(&hunt), state.next(&hunt)], [501, 511].map(Some));
+        state.take(&hunt, &line(513, "fail"));
+        assert_eq!(state.caught[&1].after, 3);
     }
 
     #[test]

@@ -19,6 +19,9 @@ pub(super) struct Arguments {
     /// The most seeds for each, in nine ranges of the same length
     #[arg(long, value_name = "N", default_value_t = 20_000, value_parser = clap::value_parser!(u64).range(RANGES..=1 << 40))]
     seeds: u64,
+    /// The first seed: other ranges show whether a result is luck. Their results need a file of their own, `--out`
+    #[arg(long, value_name = "SEED", requires = "out", value_parser = clap::value_parser!(u64).range(1..=1 << 60))]
+    from: Option<u64>,
     /// Runs side by side; the results do not depend on it [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     jobs: Option<u16>,
@@ -155,6 +158,7 @@ fn hunt_one(
             name: homes::name(bug).to_string(),
             toml: with_bugs(&home, InjectedBugs::of(&[bug])).to_toml(),
         },
+        from: arguments.from.unwrap_or(1),
         seeds,
         enough: if arguments.first { 1 } else { MAJORITY },
         jobs: arguments.jobs.map_or_else(cores, usize::from),
