@@ -3,6 +3,7 @@
 mod adopt;
 mod check;
 mod hunt;
+mod mutants;
 
 use super::Output;
 use crate::bug_catalog::results::{FILE, Results};
@@ -37,6 +38,8 @@ enum Command {
     Adopt(adopt::Arguments),
     /// Run the scripts: each must fail with its bug, by the check in the results, and pass without it
     Check(check::Arguments),
+    /// Make small mechanical changes in the servers' code, hunt each, and list those that survive. Needs a clone of zabsim, and cargo
+    Mutants(mutants::Arguments),
 }
 
 pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
@@ -44,6 +47,7 @@ pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         Some(Command::Hunt(arguments)) => hunt::hunt(arguments, output),
         Some(Command::Adopt(arguments)) => adopt::adopt(arguments, output),
         Some(Command::Check(arguments)) => check::check(arguments, output),
+        Some(Command::Mutants(arguments)) => mutants::mutants(arguments),
         None => show(arguments, output),
     }
 }

@@ -101,9 +101,11 @@ impl History {
         }
     }
 
-    /// What is logged, and not known to be committed, is not applied.
-    pub(crate) fn forget_rest(&mut self) {
-        self.pending.truncate(self.marked);
+    /// Before an election. Under an injected bug, what is logged and not known to be committed is not applied.
+    pub(crate) fn before_vote(&mut self) {
+        if !self.bugs.votes_by_log() {
+            self.pending.truncate(self.marked);
+        }
     }
 
     /// Hands everything that is left to the application: its fate is open.

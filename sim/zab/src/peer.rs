@@ -449,9 +449,7 @@ impl Peer {
             core.load(out);
             return;
         }
-        if !core.config.bugs.votes_by_log() {
-            core.history.forget_rest();
-        }
+        core.history.before_vote();
         if core.history.tail() > core.history.delivered() {
             mark("drain-replayed-tail", out);
             core.history.deliver_rest(out);

@@ -22,23 +22,25 @@ const CRATES: [(&str, &str); 2] = [
     ("sim/server/src", "::zab::mutant"),
 ];
 
-/// Says whether a change is switched on, and leaves word when it is reached.
+/// A disk for tests and examples: no server uses it.
+const NO_PART: &str = "sim/zab/src/memory.rs";
+
+/// Says whether a change is switched on. Where none is, it leaves a file of that number in a folder, to say that a run came by.
 const SWITCH: &str = r#"
 /// Whether the mechanical change of that number is switched on.
 pub fn mutant(number: u32) -> bool {
     use std::sync::{LazyLock, Once};
     static ACTIVE: LazyLock<Option<u32>> =
         LazyLock::new(|| std::env::var("ZABSIM_MUTANT").ok()?.parse().ok());
-    static REACHED: Once = Once::new();
-    let is_active = *ACTIVE == Some(number);
-    if is_active {
-        REACHED.call_once(|| {
-            if let Ok(file) = std::env::var("ZABSIM_MUTANT_REACHED") {
-                let _ = std::fs::write(file, "");
+    static REACHED: [Once; NUMBERS] = [const { Once::new() }; NUMBERS];
+    if *ACTIVE == Some(0) {
+        REACHED[number as usize].call_once(|| {
+            if let Ok(folder) = std::env::var("ZABSIM_MUTANTS_REACHED") {
+                let _ = std::fs::write(format!("{folder}/{number}"), "");
             }
         });
     }
-    is_active
+    *ACTIVE == Some(number)
 }
 "#;
 
@@ -84,6 +86,9 @@ pub fn draw(root: &Path, seed: u64, count: usize) -> Result<Vec<Mutant>, String>
         for file in rust_files(&root.join(folder)) {
             let text = fs::read_to_string(&file).map_err(|error| error.to_string())?;
             let name = file.strip_prefix(root).expect("below it").to_path_buf();
+            if name == Path::new(NO_PART) {
+                continue;
+            }
             let found = sites::find(&text);
             let mut found = found.map_err(|error| format!("{}: {error}", name.display()))?;
             found.sort_by_key(|site| {
@@ -145,7 +150,9 @@ pub fn apply(from: &Path, to: &Path, mutants: &[Mutant]) -> Result<(), String> {
         let original = fs::read_to_string(from.join(file)).map_err(|error| error.to_string())?;
         fs::write(to.join(file), original + text).map_err(|error| error.to_string())
     };
-    add("sim/bugs/src/lib.rs", SWITCH)?;
+    let numbers = mutants.last().map_or(0, |last| last.number) + 1;
+    let switch = SWITCH.replace("NUMBERS", &numbers.to_string());
+    add("sim/bugs/src/lib.rs", &switch)?;
     add(
         "sim/zab/src/lib.rs",
         "\n#[doc(hidden)]\npub use zabsim_bugs::mutant;\n",

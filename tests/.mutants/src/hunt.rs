@@ -4,7 +4,7 @@ use crate::copy::Mutant;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// What became of a change.
@@ -19,78 +19,109 @@ pub enum Outcome {
     Survived,
 }
 
-/// The trace hash of each seed, and the first failure.
-type Runs = (BTreeMap<String, String>, Option<(u64, String)>);
-
-/// Makes the runs with one change, or with none.
-pub fn campaign(
-    zabsim: &Path,
-    out: &Path,
-    number: u32,
-    seeds: u64,
-) -> Result<(Runs, bool), String> {
-    let place = out.join(number.to_string());
-    let reached = out.join(format!("{number}.reached"));
-    let _ = fs::remove_dir_all(&place);
-    let _ = fs::remove_file(&reached);
-    let status = Command::new(zabsim)
-        .args(["campaign", "swarm", "--fail-fast", "--no-shrink"])
-        .args(["--watchdog", "30s", "--seeds", &format!("1..{seeds}")])
-        .arg("--out")
-        .arg(&place)
-        .env("ZABSIM_MUTANT", number.to_string())
-        .env("ZABSIM_MUTANT_REACHED", &reached)
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status()
-        .map_err(|error| format!("cannot run {}: {error}", zabsim.display()))?;
-    let journal = fs::read_to_string(place.join("campaign.jsonl")).map_err(|error| {
-        format!("the campaign ended with {status} and left no journal: {error}")
-    })?;
-    Ok((read(&journal), reached.exists()))
+/// What a campaign came to.
+struct Runs {
+    /// The trace hash of each seed.
+    hashes: BTreeMap<u64, String>,
+    /// The first seed that failed, and by what.
+    failure: Option<(u64, String)>,
 }
 
-fn read(journal: &str) -> Runs {
+/// A build with changes in it, and its runs without any.
+pub struct Hunt {
+    zabsim: PathBuf,
+    out: PathBuf,
+    seeds: u64,
+    sound: BTreeMap<u64, String>,
+}
+
+impl Hunt {
+    /// Makes the runs without a change, which must pass. They leave word of the changes that they come by.
+    pub fn begin(zabsim: PathBuf, out: PathBuf, seeds: u64) -> Result<Hunt, String> {
+        let _ = fs::remove_dir_all(&out);
+        let mut hunt = Hunt {
+            zabsim,
+            out,
+            seeds,
+            sound: BTreeMap::new(),
+        };
+        let made = fs::create_dir_all(hunt.reached());
+        made.map_err(|error| format!("{}: {error}", hunt.out.display()))?;
+        let runs = hunt.campaign(0)?;
+        if let Some((seed, by)) = runs.failure {
+            return Err(format!("without a change, seed {seed} fails by {by}"));
+        }
+        hunt.sound = runs.hashes;
+        Ok(hunt)
+    }
+
+    /// What becomes of one of them.
+    pub fn of(&self, mutant: &Mutant) -> Result<Outcome, String> {
+        // Up to its place a run with it is the run without it.
+        if !self.reached().join(mutant.number.to_string()).exists() {
+            return Ok(Outcome::NeverReached);
+        }
+        let runs = self.campaign(mutant.number)?;
+        Ok(match runs.failure {
+            Some((seeds, by)) => Outcome::Caught { seeds, by },
+            None if runs.hashes == self.sound => Outcome::Harmless,
+            None => Outcome::Survived,
+        })
+    }
+
+    fn reached(&self) -> PathBuf {
+        self.out.join("reached")
+    }
+
+    /// Makes the runs with one change; with none, where its number is 0.
+    fn campaign(&self, number: u32) -> Result<Runs, String> {
+        let place = self.out.join(number.to_string());
+        let status = Command::new(&self.zabsim)
+            .args(["campaign", "swarm", "--fail-fast", "--no-shrink"])
+            .args(["--watchdog", "30s", "--seeds"])
+            .arg(format!("1..{}", self.seeds))
+            .arg("--out")
+            .arg(&place)
+            .env("ZABSIM_MUTANT", number.to_string())
+            .env("ZABSIM_MUTANTS_REACHED", self.reached())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .status()
+            .map_err(|error| format!("cannot run {}: {error}", self.zabsim.display()))?;
+        let runs = read(&place.join("campaign.jsonl"))
+            .map_err(|error| format!("the campaign ended with {status}: {error}"))?;
+        let made = runs.hashes.len() as u64;
+        match runs.failure.is_some() || made == self.seeds {
+            true => Ok(runs),
+            false => Err(format!(
+                "the campaign in {} ended with {status} after {made} of {} runs",
+                place.display(),
+                self.seeds
+            )),
+        }
+    }
+}
+
+fn read(journal: &Path) -> Result<Runs, String> {
+    let text = fs::read_to_string(journal);
+    let text = text.map_err(|error| format!("{}: {error}", journal.display()))?;
     let (mut hashes, mut failure) = (BTreeMap::new(), None);
-    for line in journal.lines() {
+    for line in text.lines() {
         let Ok(line) = serde_json::from_str::<Value>(line) else {
             continue;
         };
         let run = &line["run"];
-        let Some(seed) = run["seed"].as_str() else {
+        let seed = run["seed"]
+            .as_str()
+            .and_then(|seed| seed.strip_prefix("0x"));
+        let Some(seed) = seed.and_then(|seed| u64::from_str_radix(seed, 16).ok()) else {
             continue;
         };
-        hashes.insert(seed.to_string(), run["hash"].to_string());
-        if run["verdict"] != "pass" {
-            let number = seed.trim_start_matches("0x");
-            let number = u64::from_str_radix(number, 16).unwrap_or_default();
+        hashes.insert(seed, run["hash"].to_string());
+        if run["verdict"] != "pass" && failure.as_ref().is_none_or(|(first, _)| seed < *first) {
             let check = run["failure"]["check"].as_str().unwrap_or("a lost worker");
-            if failure.as_ref().is_none_or(|(first, _)| number < *first) {
-                failure = Some((number, check.to_string()));
-            }
+            failure = Some((seed, check.to_string()));
         }
     }
-    (hashes, failure)
-}
-
-/// What became of one of them, beside the runs without any.
-pub fn hunt(
-    zabsim: &Path,
-    out: &Path,
-    mutant: &Mutant,
-    seeds: u64,
-    sound: &Runs,
-) -> Result<Outcome, String> {
-    let ((hashes, failure), is_reached) = campaign(zabsim, out, mutant.number, seeds)?;
-    if let Some((seeds, by)) = failure {
-        return Ok(Outcome::Caught { seeds, by });
-    }
-    let same = hashes
-        .iter()
-        .all(|(seed, hash)| sound.0.get(seed) == Some(hash));
-    Ok(match (is_reached, same) {
-        (false, _) => Outcome::NeverReached,
-        (true, true) => Outcome::Harmless,
-        (true, false) => Outcome::Survived,
-    })
+    Ok(Runs { hashes, failure })
 }

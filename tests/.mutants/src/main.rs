@@ -5,7 +5,7 @@ mod hunt;
 mod sites;
 
 use clap::Parser;
-use hunt::Outcome;
+use hunt::{Hunt, Outcome};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
@@ -49,7 +49,9 @@ fn run(arguments: &Arguments) -> Result<(), String> {
         place.join("runs"),
     );
     copy::copy(&root, &sources)?;
-    let mut mutants = copy::draw(&root, arguments.seed, arguments.changes)?;
+    // Some to spare, for those that do not compile.
+    let drawn = arguments.changes + arguments.changes / 4;
+    let mut mutants = copy::draw(&root, arguments.seed, drawn)?;
     loop {
         copy::copy(&root, &sources)?;
         copy::apply(&root, &sources, &mutants)?;
@@ -58,19 +60,14 @@ fn run(arguments: &Arguments) -> Result<(), String> {
         }
     }
     let zabsim = build(&sources, &target, &arguments.profile)?;
-    std::fs::create_dir_all(&out).map_err(|error| error.to_string())?;
-
-    let ((hashes, failure), _) = hunt::campaign(&zabsim, &out, 0, arguments.seeds)?;
-    if let Some((seed, by)) = failure {
-        return Err(format!("without a change, seed {seed} fails by {by}"));
-    }
-    let sound = (hashes, None);
+    mutants.truncate(arguments.changes);
+    let hunt = Hunt::begin(zabsim, out, arguments.seeds)?;
     let (mut caught, mut harmless, mut missed) = (0, 0, 0);
     let wanted = |mutant: &&copy::Mutant| {
         arguments.only.is_empty() || arguments.only.contains(&mutant.number)
     };
     for mutant in mutants.iter().filter(wanted) {
-        let outcome = hunt::hunt(&zabsim, &out, mutant, arguments.seeds, &sound)?;
+        let outcome = hunt.of(mutant)?;
         let became = match &outcome {
             Outcome::Caught { seeds, by } => format!("caught by {by}, seed {seeds}"),
             Outcome::Harmless => "harmless: every run is the same".into(),
@@ -89,13 +86,18 @@ fn run(arguments: &Arguments) -> Result<(), String> {
             mutant.number, site.line
         );
     }
-    println!("{caught} caught, {missed} missed, {harmless} harmless");
+    let score = 100 * caught / (caught + missed).max(1);
+    println!(
+        "{caught} caught, {missed} missed, {harmless} harmless: {score} % of those that matter"
+    );
     Ok(())
 }
 
 fn build(sources: &Path, target: &Path, profile: &str) -> Result<PathBuf, String> {
     let built = Command::new("cargo")
         .args(["build", "--bin", "zabsim", "--profile", profile])
+        // Its warnings are about the changes.
+        .args(["--message-format", "short"])
         .current_dir(sources)
         .env("CARGO_TARGET_DIR", target)
         .status()

@@ -1,7 +1,8 @@
 //! Places in a source file where a small mechanical change is possible: a comparison that takes in its border or leaves it out, `&&` for `||`,
 //! a step left out, a number one less.
 //!
-//! What is tests, text for people, or already a switch of the bug catalog is left alone.
+//! What is tests, text for people, or already a switch of the bug catalog is left alone. So are notes and marks: they are for the simulator,
+//! and reach no client, no server and no disk.
 
 use proc_macro2::Span;
 use std::ops::Range;
@@ -58,6 +59,9 @@ pub fn find(text: &str) -> Result<Vec<Site>, syn::Error> {
 /// Traits whose code is for people.
 const FOR_PEOPLE: [&str; 3] = ["Debug", "Display", "Error"];
 
+/// How statements begin that only note something.
+const NOTES: [&str; 3] = ["mark(", "out.note(", "out.push(Effect::Note("];
+
 struct Finder<'a> {
     text: &'a str,
     sites: Vec<Site>,
@@ -72,6 +76,12 @@ impl Finder<'_> {
     fn is_switch(&self, span: Span) -> bool {
         let source = self.source(span);
         source.contains("bugs.") || source.contains("Bugs::")
+    }
+
+    /// Whether this statement does nothing but tell the simulator something.
+    fn is_note(&self, span: Span) -> bool {
+        let source: String = self.source(span).split_whitespace().collect();
+        NOTES.iter().any(|start| source.starts_with(start))
     }
 
     fn add(&mut self, span: Span, change: Change) {
@@ -178,7 +188,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
                 Some(_)
             )
         );
-        if may_go {
+        if may_go && !self.is_note(statement.span()) {
             self.add(statement.span(), Change::LeaveOut);
         }
         visit::visit_stmt(self, statement);

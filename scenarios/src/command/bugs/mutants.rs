@@ -1,0 +1,48 @@
+//! `zabsim bugs mutants`: what the hunt does not see. The work is that of `tests/.mutants`, which needs the sources and a compiler.
+
+use std::path::Path;
+use std::process::Command;
+
+const MANIFEST: &str = "tests/.mutants/Cargo.toml";
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// What the changes are drawn with
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+    /// How many changes
+    #[arg(long, value_name = "N", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    changes: u32,
+    /// The most runs of `swarm` for each
+    #[arg(long, value_name = "N", default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: u64,
+    /// Hunt only these, by their numbers
+    #[arg(long, value_name = "N,…", value_delimiter = ',')]
+    only: Vec<u32>,
+    /// Cargo's profile for the changed program: `dev` is built in a third of the time, and its runs take half as long again
+    #[arg(long, value_name = "NAME", default_value = "release")]
+    profile: String,
+}
+
+pub(super) fn mutants(arguments: &Arguments) -> Result<u8, String> {
+    if !Path::new(MANIFEST).exists() {
+        return Err(format!(
+            "there is no {MANIFEST} here: this command changes zabsim's sources, so call it at the top of a clone of them"
+        ));
+    }
+    let mut cargo = Command::new("cargo");
+    cargo
+        .args(["run", "--quiet", "--manifest-path", MANIFEST, "--"])
+        .arg(format!("--seed={}", arguments.seed))
+        .arg(format!("--changes={}", arguments.changes))
+        .arg(format!("--seeds={}", arguments.seeds))
+        .arg(format!("--profile={}", arguments.profile))
+        .args(arguments.only.iter().map(|only| format!("--only={only}")));
+    match cargo.status() {
+        Ok(status) if status.success() => Ok(0),
+        Ok(status) => Err(format!("the hunt of the changes ended with {status}")),
+        Err(error) => Err(format!(
+            "cannot run cargo: {error}; install a Rust toolchain"
+        )),
+    }
+}
