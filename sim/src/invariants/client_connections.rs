@@ -32,6 +32,8 @@ pub(super) struct Connection {
     pub(super) may_close: bool,
     /// What is to be answered, oldest first.
     pub(super) open: VecDeque<Open>,
+    /// Pings that are not answered yet.
+    pub(super) pings: usize,
 }
 
 /// Those that are open at their server's end.
@@ -74,6 +76,7 @@ impl ClientConnections {
                 only_reads: false,
                 may_close: false,
                 open: VecDeque::new(),
+                pings: 0,
             });
             return None;
         }
@@ -89,7 +92,8 @@ impl ClientConnections {
                 connection.may_close |= matches!(op, Op::Check { .. });
             }
             ClientFrame::SetWatches { .. } => connection.open.push_back(Open::SetWatches),
-            ClientFrame::Ping | ClientFrame::Connect(_) => {}
+            ClientFrame::Ping => connection.pings += 1,
+            ClientFrame::Connect(_) => {}
         }
         Some(connection)
     }
@@ -107,7 +111,8 @@ impl ClientConnections {
             ServerFrame::Reply { .. } | ServerFrame::WatchesSet { .. } => {
                 connection.open.pop_front();
             }
-            ServerFrame::Event { .. } | ServerFrame::Pong { .. } => {}
+            ServerFrame::Pong { .. } => connection.pings = connection.pings.saturating_sub(1),
+            ServerFrame::Event { .. } => {}
         }
     }
 

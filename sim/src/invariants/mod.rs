@@ -167,6 +167,8 @@ pub(crate) struct Facts {
     pub(crate) accepted: zab::Epoch,
     /// What is injected in the servers: whoever asks what one would make of its disk asks the server that there is.
     pub(crate) injected: zab::InjectedBugs,
+    /// As `Rules::outstanding_max`.
+    pub(crate) outstanding_max: u32,
     /// The servers' tick.
     pub(crate) tick_us: u64,
 }
@@ -545,6 +547,10 @@ impl Checks {
             Note::Mark(mark) => {
                 self.session_timeout.on_mark(&self.ensemble, server, mark);
                 self.readers_served.on_mark(&self.ensemble, server, mark);
+                if *mark == "reading-stopped" {
+                    let (m, d) = (&self.ensemble, &mut self.check_log);
+                    prompt_reads::on_reading_stopped(m, d, &self.connections, server);
+                }
             }
             _ => {}
         }

@@ -382,6 +382,8 @@ pub(super) struct ObservedEnsemble {
     /// What the configuration's node holds at first, where the ensemble may be reconfigured.
     first_configuration: Option<Arc<str>>,
     pub(super) injected: zab::InjectedBugs,
+    /// So many requests may wait at a server, and it reads on.
+    pub(super) outstanding_max: usize,
     /// By id; index 0 is nobody.
     servers: Vec<Option<Server>>,
     pub(super) transactions: KnownTransactions,
@@ -430,6 +432,7 @@ impl ObservedEnsemble {
         ObservedEnsemble {
             first_configuration: facts.first_configuration.clone(),
             injected: facts.injected,
+            outstanding_max: facts.outstanding_max as usize,
             first: Configuration::new(Zxid::ZERO, facts.quorum.clone()),
             servers,
             transactions: KnownTransactions::default(),

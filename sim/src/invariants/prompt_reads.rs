@@ -5,7 +5,10 @@
 //! that. So it is looked at whenever a timer of the server fires, which is every half tick. No time is measured: a slow stage is no
 //! violation.
 //!
-//! Source: ZooKeeper's `CommitProcessor.wakeup`, which each request that is queued must call.
+//! Nor does a server stop reading from a connection before more requests wait at it than `outstanding_max`. Other checks excuse the
+//! sessions that it happens to, so that it must not be a way around them.
+//!
+//! Source: ZooKeeper's `CommitProcessor.wakeup`, which each request that is queued must call; `ZooKeeperServer.shouldThrottle`.
 
 use super::CheckId::PromptReads as ID;
 use super::check_log::CheckLog;
@@ -36,4 +39,21 @@ pub(super) fn on_timer(
             format!("{server} leaves request {xid} unanswered, a read that waits for nothing, and has nothing under way that would answer it")
         });
     }
+}
+
+/// `server` leaves the frame unread that has just come.
+pub(super) fn on_reading_stopped(
+    m: &ObservedEnsemble,
+    d: &mut CheckLog,
+    connections: &ClientConnections,
+    server: ServerId,
+) {
+    let unanswered = connections.at(server).map(|one| one.open.len() + one.pings);
+    let (waiting, most) = (
+        unanswered.sum::<usize>().saturating_sub(1),
+        m.outstanding_max,
+    );
+    d.require(ID, waiting > most, || {
+        format!("{server} stops reading from a client while {waiting} requests wait at it; it takes {most}, and one more")
+    });
 }

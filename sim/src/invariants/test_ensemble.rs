@@ -72,6 +72,7 @@ impl Bed {
                 first_configuration: None,
                 accepted: Epoch(0),
                 injected: zab::InjectedBugs::NONE,
+                outstanding_max: 2,
                 tick_us: 1_000_000,
                 quorum,
             }),

@@ -525,6 +525,7 @@ fn new_checks(plan: &Plan) -> Checks {
         first_configuration: plan.ensemble.rules.first_configuration.clone(),
         accepted: zab::Epoch(plan.ensemble.first_epoch - 1),
         injected: plan.bugs,
+        outstanding_max: plan.ensemble.rules.outstanding_max,
         tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
         quorum,
     })

@@ -241,3 +241,18 @@ fn a_server_that_has_just_started_owes_readers_nothing() {
     at_clients(&mut bed, S2, AtClients::Closes(CONN, false));
     bed.holds();
 }
+
+#[test]
+fn a_server_stops_reading_below_its_limit() {
+    let stopped = zabsim_server::Note::Mark("reading-stopped");
+    let mut bed = Bed::serving();
+    attach(&mut bed, S2, 7);
+    at_clients(&mut bed, S2, AtClients::Asks(CONN, &ClientFrame::Ping));
+    (1..=3).for_each(|xid| ask(&mut bed, S2, xid));
+    bed.see(S2, Observed::Service(&stopped));
+    bed.holds();
+    (1..=2).for_each(|xid| answer(&mut bed, S2, xid));
+    ask(&mut bed, S2, 4);
+    bed.see(S2, Observed::Service(&stopped));
+    bed.breaks("prompt-reads", "s2 stops reading from a client while 2");
+}
