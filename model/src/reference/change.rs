@@ -393,11 +393,14 @@ impl Model {
         matches_version(node.aversion, version)?;
         let next = self.settings().version_after(node.aversion);
         let node = self.nodes.get_mut(path).expect("it was looked up");
-        node.aversion = next;
+        let aversion = std::mem::replace(&mut node.aversion, next);
         let former = std::mem::replace(&mut node.acl, acl);
         node.former_acls.push((stamp.zxid, former));
         self.judged_late = true;
-        self.undo.push(Undo::SetAcl { path: path.clone() });
+        self.undo.push(Undo::SetAcl {
+            path: path.clone(),
+            aversion,
+        });
         let stat = node.stat();
         Ok(Reply::AclSet { stat })
     }
@@ -588,11 +591,11 @@ impl Model {
                     node.mzxid = mzxid;
                     node.mtime = mtime;
                 }
-                Undo::SetAcl { path } => {
+                Undo::SetAcl { path, aversion } => {
                     let node = self.nodes.get_mut(&path).expect("it was set");
                     let (_, former) = node.former_acls.pop().expect("it had one before");
                     node.acl = former;
-                    node.aversion = node.aversion.wrapping_sub(1);
+                    node.aversion = aversion;
                 }
                 Undo::Counts { path, data } => {
                     let node = self.nodes.get_mut(&path).expect("it was counted in");

@@ -99,6 +99,7 @@ pub(super) enum Undo {
     },
     SetAcl {
         path: ZPath,
+        aversion: i32,
     },
     Counts {
         path: ZPath,

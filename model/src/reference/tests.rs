@@ -125,6 +125,30 @@ fn sequence_numbers_overflow_into_the_negative() {
 }
 
 #[test]
+fn the_first_version_is_a_setting_and_is_taken_back() {
+    let mut service = server(Settings {
+        first_version: 1_000,
+        ..Settings::default()
+    });
+    ask(&mut service, &create("/a")).expect("creates");
+    service.model_mut().keep_journal();
+    let before = service.model_mut().mark();
+    let set_acl = Op::SetAcl {
+        path: "/a".into(),
+        acl: Acl::OPEN,
+        version: 0,
+    };
+    for op in [set("/a", "y", 0), set_acl] {
+        ask(&mut service, &op).expect("fits");
+    }
+    let changed = stat(&mut service, "/a");
+    assert_eq!((changed.version, changed.aversion), (1_000, 1_000));
+    service.model_mut().back_to(before);
+    let node = &service.model_mut().nodes["/a"];
+    assert_eq!((node.version, node.aversion), (0, 0));
+}
+
+#[test]
 fn the_first_number_of_a_sequence_is_a_setting() {
     let mut service = server(Settings {
         first_sequence: i32::MAX,
