@@ -64,8 +64,14 @@ impl ClientConnections {
         frame: &ClientFrame,
     ) -> Option<&Connection> {
         if let ClientFrame::Connect(request) = frame {
+            // Of two that ask for one session at once, either may be the last to reach the leader.
+            let mut has_rival = false;
             for older in self.connections.values_mut() {
-                older.may_close |= older.session == Some(request.session);
+                let is_rival = older.session.is_none()
+                    && older.wanted == request.session
+                    && request.session != SessionId::NONE;
+                older.may_close |= is_rival || older.session == Some(request.session);
+                has_rival |= is_rival;
             }
             // A second one is no beginning: the server closes the connection over it.
             self.connections.entry(conn).or_insert_with(|| Connection {
@@ -74,7 +80,7 @@ impl ClientConnections {
                 wanted: request.session,
                 session: None,
                 only_reads: false,
-                may_close: false,
+                may_close: has_rival,
                 open: VecDeque::new(),
                 pings: 0,
             });

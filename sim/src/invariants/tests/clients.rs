@@ -256,3 +256,34 @@ fn a_server_stops_reading_below_its_limit() {
     bed.see(S2, Observed::Service(&stopped));
     bed.breaks("prompt-reads", "s2 stops reading from a client while 2");
 }
+
+#[test]
+fn of_two_connections_that_ask_for_one_session_at_once_either_may_lose_it() {
+    let session = SessionId(7);
+    let attempt = ClientFrame::Connect(ConnectRequest {
+        last_zxid_seen: zabsim_types::Zxid::ZERO,
+        timeout_ms: 1_000,
+        session,
+        password: [0; 16],
+        read_only: false,
+    });
+    let both = [(S2, ConnId(1)), (S3, ConnId(2))];
+    for (loses_at, loser) in both {
+        let mut bed = Bed::serving();
+        for (server, conn) in both {
+            at_clients(&mut bed, server, AtClients::Asks(conn, &attempt));
+        }
+        for (server, conn) in both {
+            let connected = ServerFrame::Connected(ConnectReply {
+                timeout_ms: 1_000,
+                session,
+                password: [0; 16],
+                server,
+                read_only: false,
+            });
+            at_clients(&mut bed, server, AtClients::Answers(conn, &connected));
+        }
+        at_clients(&mut bed, loses_at, AtClients::Closes(loser, true));
+        bed.holds();
+    }
+}
