@@ -14,7 +14,7 @@ use zabsim::{RANDOM_PREFIX, Stream};
 include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
 /// Of 1,000 seeds in which everything is drawn, those that begin with a situation: 20 for each, and 40 for one that is there for a mark.
-const PER_MILLE: u32 = 660;
+const PER_MILLE: u32 = 680;
 /// How many things are changed in one: seldom so many that it is another one.
 const CHANGES: [u64; 5] = [0, 0, 0, 1, 2];
 /// Of 1,000 situations, those that random faults strike besides.
@@ -93,7 +93,7 @@ mod tests {
                 "{about}: {found:?}"
             );
         }
-        assert!(found.values().sum::<u32>() < 1_440, "{found:?}");
+        assert!(found.values().sum::<u32>() < 1_480, "{found:?}");
     }
 
     #[test]
