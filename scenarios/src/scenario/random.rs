@@ -197,7 +197,7 @@ impl Asked {
                 true => "participant",
                 false => "observer",
             };
-            format!("server.{server}=s{server}:2888:3888:{role}")
+            format!("server.{server}=s{server}:2888:3888:{role};2181")
         };
         let stream = &mut self.stream;
         let any = |stream: &mut Stream| 1 + stream.below(u64::from(all)) as u32;
