@@ -9,6 +9,9 @@ async function unpacked(id) {
   return JSON.parse(await new Response(stream).text());
 }
 
+/** What the epochs in zxids are short of, so that a number can hold them. */
+let skippedEpochs = 0;
+
 /** Numbers from their differences. */
 function summed(differences) {
   const list = new Float64Array(differences.length);
@@ -73,6 +76,7 @@ class Run {
     this.programs = picture.programs.map(([name, clients]) => ({ name, clients }));
     this.lanes = this.servers + this.clients + this.programs.length;
     this.words = picture.words;
+    skippedEpochs = picture.skipped_epochs;
 
     const steps = picture.steps;
     this.steps = { at: summed(steps.at), lane: steps.lane, kind: steps.kind, about: steps.about, cause: steps.cause };

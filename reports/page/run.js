@@ -136,7 +136,7 @@ async function open() {
     hit = -1;
     if (query) {
       const number = /^[⟨(]?(\d+)\s*,\s*(\d+)[⟩)]?$/.exec(query);
-      const wanted = number ? Number(number[1]) * 2 ** 32 + Number(number[2]) : /^0x[0-9a-f]{6,12}$/.test(query) ? Number(query) : NaN;
+      const wanted = number ? (Number(number[1]) - skippedEpochs) * 2 ** 32 + Number(number[2]) : /^0x[0-9a-f]{6,12}$/.test(query) ? Number(query) : NaN;
       // What names a zxid in passing is not what was searched for.
       const fits = run.words.map((word) => !number && word.toLowerCase().includes(query));
       const { messages, operations } = run;

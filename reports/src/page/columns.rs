@@ -13,7 +13,9 @@ use zabsim_types::{ServerId, Time, Zxid, text};
 
 /// The picture's lists, and the words in them.
 pub(super) fn of(picture: &Recording) -> Value {
+    let numbering = Numbering::of(&picture.states);
     let mut book = Book {
+        numbering,
         servers: u32::from(picture.servers),
         clients: picture.clients,
         ..Book::default()
@@ -55,7 +57,7 @@ pub(super) fn of(picture: &Recording) -> Value {
             client,
             hold.object,
             hold.is_term,
-            number(hold.token),
+            numbering.number(hold.token),
             hold.lost
         ])
     });
@@ -79,6 +81,7 @@ pub(super) fn of(picture: &Recording) -> Value {
     });
     json!({
         "end": picture.end,
+        "skipped_epochs": numbering.skipped_epochs,
         "servers": picture.servers,
         "clients": picture.clients,
         "programs": programs.collect::<Vec<_>>(),
@@ -86,7 +89,7 @@ pub(super) fn of(picture: &Recording) -> Value {
         "messages": messages,
         "disk": disk,
         "operations": operations,
-        "states": states(&picture.states),
+        "states": states(&picture.states, numbering),
         "roles": roles,
         "lives": lives.collect::<Vec<_>>(),
         "faults": faults.collect::<Vec<_>>(),
@@ -96,7 +99,7 @@ pub(super) fn of(picture: &Recording) -> Value {
         "contradiction": picture.contradiction.as_deref().map(plainly),
         "evidence": evidence.collect::<Vec<_>>(),
         "writes": writes,
-        "znodes": picture.znodes.iter().map(of_znode).collect::<Vec<_>>(),
+        "znodes": picture.znodes.iter().map(|znode| of_znode(znode, numbering)).collect::<Vec<_>>(),
         "words": book.words,
     })
 }
@@ -104,6 +107,7 @@ pub(super) fn of(picture: &Recording) -> Value {
 /// Words and lanes by their numbers.
 #[derive(Default)]
 struct Book {
+    numbering: Numbering,
     servers: u32,
     clients: u32,
     words: Vec<String>,
@@ -132,12 +136,31 @@ impl Book {
     }
 }
 
-/// A zxid as a number that a browser can hold: it counts exactly to 2⁵³, which is two million epochs. −1: none.
-fn number(zxid: Zxid) -> i64 {
-    if zxid == Zxid::NO_STATE {
-        return -1;
+/// Zxids as numbers that a browser can hold. It counts exactly to 2⁵³, which is two million epochs: where a run begins at a high
+/// epoch, those before it are left out.
+#[derive(Clone, Copy, Default)]
+struct Numbering {
+    skipped_epochs: u32,
+}
+
+impl Numbering {
+    fn of(states: &[StateChange]) -> Numbering {
+        let epochs = states.iter().map(|change| change.state.accepted_epoch);
+        let first = epochs.filter(|epoch| *epoch > 0).min();
+        Numbering {
+            skipped_epochs: first
+                .filter(|first| *first > 1 << 20)
+                .map_or(0, |first| first - 1),
+        }
     }
-    zxid.0 as i64
+
+    /// −1: none.
+    fn number(self, zxid: Zxid) -> i64 {
+        if zxid == Zxid::NO_STATE {
+            return -1;
+        }
+        zxid.0.saturating_sub(u64::from(self.skipped_epochs) << 32) as i64
+    }
 }
 
 /// A list of numbers, each as its difference from the one before.
@@ -209,7 +232,7 @@ fn messages(messages: &[Message], book: &mut Book) -> Value {
         from.push(book.lane(message.from));
         to.push(book.lane(message.to));
         kinds.push(book.word(&message.kind));
-        zxids.push(message.zxid.map_or(0, number));
+        zxids.push(message.zxid.map_or(0, |zxid| book.numbering.number(zxid)));
         texts.push(book.word(&message.text));
     }
     json!({
@@ -258,7 +281,7 @@ fn operations(operations: &[Operation], book: &mut Book) -> Value {
         paths.push(book.word(operation.path.as_deref().unwrap_or_default()));
         sessions.push(book.word(&operation.session.to_string()));
         updates.push(u8::from(operation.kind.is_update()));
-        zxids.push(operation.zxid.map_or(0, number));
+        zxids.push(operation.zxid.map_or(0, |zxid| book.numbering.number(zxid)));
         asked.push(operation.asked.map_or(-1, i64::from));
         ended.push(operation.ended.map_or(-1, i64::from));
     }
@@ -269,7 +292,7 @@ fn operations(operations: &[Operation], book: &mut Book) -> Value {
 }
 
 /// Of each value the difference from what the same server had before.
-fn states(states: &[StateChange]) -> Value {
+fn states(states: &[StateChange], numbering: Numbering) -> Value {
     let mut before: BTreeMap<ServerId, ServerState> = BTreeMap::new();
     let (mut at, mut servers) = (Differences::default(), Vec::new());
     let mut columns: [Vec<i64>; 6] = Default::default();
@@ -277,7 +300,10 @@ fn states(states: &[StateChange]) -> Value {
         at.push_time(change.at);
         servers.push(change.server.0);
         let before = before.insert(change.server, change.state);
-        let (now, before) = (values(&change.state), values(&before.unwrap_or_default()));
+        let (now, before) = (
+            values(&change.state, numbering),
+            values(&before.unwrap_or_default(), numbering),
+        );
         for (column, (now, before)) in columns.iter_mut().zip(now.iter().zip(before)) {
             column.push(now - before);
         }
@@ -285,27 +311,27 @@ fn states(states: &[StateChange]) -> Value {
     json!({ "at": at.list, "server": servers, "values": columns })
 }
 
-fn values(state: &ServerState) -> [i64; 6] {
+fn values(state: &ServerState, numbering: Numbering) -> [i64; 6] {
     [
-        number(state.logged),
-        number(state.synced),
-        number(state.committed),
-        number(state.applied),
+        numbering.number(state.logged),
+        numbering.number(state.synced),
+        numbering.number(state.committed),
+        numbering.number(state.applied),
         i64::from(state.accepted_epoch),
         i64::from(state.current_epoch),
     ]
 }
 
 /// Its path, its owner, the transaction that removed it, and by turns a transaction and what the node held from then on.
-fn of_znode(znode: &Znode) -> Value {
+fn of_znode(znode: &Znode, numbering: Numbering) -> Value {
     let mut columns = vec![
         json!(&*znode.path),
         json!(znode.owner.map(|session| session.to_string())),
-        json!(znode.deleted.map(number)),
+        json!(znode.deleted.map(|zxid| numbering.number(zxid))),
     ];
     for (zxid, data) in &znode.values {
         let data = text::short(text::data(data), DATA_MAX);
-        columns.extend([json!(number(*zxid)), json!(data)]);
+        columns.extend([json!(numbering.number(*zxid)), json!(data)]);
     }
     Value::Array(columns)
 }

@@ -1,5 +1,6 @@
 -- What a file of `zabsim report --format sqlite` holds. Times ending in _us and _ms are virtual, counted from the start of the run,
--- but for wall_ms. A zxid is a number: its epoch is zxid >> 32, its counter zxid & 0xffffffff.
+-- but for wall_ms. A zxid is a number: its epoch is zxid >> 32, its counter zxid & 0xffffffff. As on the wire it has a sign:
+-- from the epoch 2147483648 on it is below zero.
 
 PRAGMA user_version = 1;
 

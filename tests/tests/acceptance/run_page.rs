@@ -81,6 +81,22 @@ fn the_run_of_a_test_has_a_page() {
     assert_no_errors(&mut browser, "a test");
 }
 
+/// A browser's numbers are exact up to two million epochs.
+#[test]
+fn the_zxids_of_high_epochs_are_shown_as_they_are() {
+    let situations = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/situations");
+    let scenario = situations.join("numbers-run-over.toml");
+    let page = page_of(scenario.to_str().expect("a name in Unicode"), None);
+    let Some(mut browser) = Browser::start("the_zxids_of_high_epochs_are_shown_as_they_are") else {
+        return;
+    };
+    open(&mut browser, &page);
+    let shown = browser.text("#servers");
+    let (_, counter) = shown.split_once("2147483646,").expect(&shown);
+    assert!(!counter.starts_with('0'), "{shown}");
+    assert_no_errors(&mut browser, "high epochs");
+}
+
 #[test]
 fn a_failure_of_each_class_opens_where_it_shows() {
     let Some(mut browser) = Browser::start("a_failure_of_each_class_opens_where_it_shows") else {
