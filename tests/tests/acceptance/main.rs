@@ -10,6 +10,7 @@ mod determinism;
 mod layout;
 mod lease;
 mod library;
+mod limits;
 mod mix;
 mod outputs;
 mod pages;
