@@ -123,19 +123,16 @@ impl ClientConnections {
     }
 
     /// `server` learns that the leader has given `session` to another connection. That is a reason to close the client's present one, once
-    /// for each earlier attempt of the client that can have reached the leader after it.
+    /// for each earlier attempt of the client that can have reached the leader after it. (One that still waits has excused it when it was made.)
     pub(super) fn moved(&mut self, server: ServerId, session: SessionId) {
-        let waits = |other: &Connection| other.wanted == session && other.session.is_none();
-        let is_attempted = self.connections.values().any(waits);
         let present = self.connections.values_mut().find(|connection| {
             connection.server == server
                 && connection.session == Some(session)
                 && !connection.may_close
         });
-        let Some(present) = present else { return };
-        if is_attempted {
-            present.may_close = true;
-        } else if let Some(attempts @ 1..) = self.asked_in_vain.get_mut(&session) {
+        if let Some(present) = present
+            && let Some(attempts @ 1..) = self.asked_in_vain.get_mut(&session)
+        {
             *attempts -= 1;
             present.may_close = true;
         }

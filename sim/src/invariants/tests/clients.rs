@@ -17,23 +17,31 @@ fn clock(bed: &mut Bed, server: ServerId, ms: u64) {
     bed.checks.steps(server, zab::Time(ms * 1_000));
 }
 
-/// A session of one second goes on at a server.
-pub(super) fn attach(bed: &mut Bed, server: ServerId, session: i64) {
-    let connect = ClientFrame::Connect(ConnectRequest {
+fn asks_for(session: SessionId) -> ClientFrame {
+    ClientFrame::Connect(ConnectRequest {
         last_zxid_seen: zabsim_types::Zxid::ZERO,
         timeout_ms: 1_000,
-        session: SessionId::NONE,
+        session,
         password: [0; 16],
         read_only: false,
-    });
-    at_clients(bed, server, AtClients::Asks(CONN, &connect));
-    let connected = ServerFrame::Connected(ConnectReply {
+    })
+}
+
+fn grants(server: ServerId, session: SessionId) -> ServerFrame {
+    ServerFrame::Connected(ConnectReply {
         timeout_ms: 1_000,
-        session: SessionId(session),
+        session,
         password: [0; 16],
         server,
         read_only: false,
-    });
+    })
+}
+
+/// A session of one second goes on at a server.
+pub(super) fn attach(bed: &mut Bed, server: ServerId, session: i64) {
+    let connect = asks_for(SessionId::NONE);
+    at_clients(bed, server, AtClients::Asks(CONN, &connect));
+    let connected = grants(server, SessionId(session));
     at_clients(bed, server, AtClients::Answers(CONN, &connected));
 }
 
@@ -178,13 +186,7 @@ fn a_server_that_owes_a_read_does_not_rest() {
 fn an_attempt_in_vain_excuses_one_move_of_its_session() {
     let session = SessionId(7);
     let mut bed = Bed::serving();
-    let attempt = ClientFrame::Connect(ConnectRequest {
-        last_zxid_seen: zabsim_types::Zxid::ZERO,
-        timeout_ms: 1_000,
-        session,
-        password: [0; 16],
-        read_only: false,
-    });
+    let attempt = asks_for(session);
     at_clients(&mut bed, S3, AtClients::Asks(ConnId(9), &attempt));
     at_clients(&mut bed, S3, AtClients::Gone(ConnId(9)));
     let moves = |bed: &mut Bed| {
@@ -260,13 +262,7 @@ fn a_server_stops_reading_below_its_limit() {
 #[test]
 fn of_two_connections_that_ask_for_one_session_at_once_either_may_lose_it() {
     let session = SessionId(7);
-    let attempt = ClientFrame::Connect(ConnectRequest {
-        last_zxid_seen: zabsim_types::Zxid::ZERO,
-        timeout_ms: 1_000,
-        session,
-        password: [0; 16],
-        read_only: false,
-    });
+    let attempt = asks_for(session);
     let both = [(S2, ConnId(1)), (S3, ConnId(2))];
     for (loses_at, loser) in both {
         let mut bed = Bed::serving();
@@ -274,13 +270,7 @@ fn of_two_connections_that_ask_for_one_session_at_once_either_may_lose_it() {
             at_clients(&mut bed, server, AtClients::Asks(conn, &attempt));
         }
         for (server, conn) in both {
-            let connected = ServerFrame::Connected(ConnectReply {
-                timeout_ms: 1_000,
-                session,
-                password: [0; 16],
-                server,
-                read_only: false,
-            });
+            let connected = grants(server, session);
             at_clients(&mut bed, server, AtClients::Answers(conn, &connected));
         }
         at_clients(&mut bed, loses_at, AtClients::Closes(loser, true));
