@@ -19,7 +19,7 @@ pub(super) struct Arguments {
     /// Hunt only these, by their numbers
     #[arg(long, value_name = "N,…", value_delimiter = ',')]
     only: Vec<u32>,
-    /// Cargo's profile for the changed program: `dev` is built in a third of the time, and its runs take half as long again
+    /// Cargo's profile for the changed program: `dev` is built sooner, and its runs take longer
     #[arg(long, value_name = "NAME", default_value = "release")]
     profile: String,
 }
