@@ -119,6 +119,11 @@ impl Queue {
         });
     }
 
+    /// All that are to come, in no order.
+    pub(crate) fn events(&self) -> impl Iterator<Item = &Event> {
+        self.heap.iter().map(|due| &due.event)
+    }
+
     /// When the next event is due.
     pub(crate) fn next_at(&self) -> Option<Time> {
         self.heap.peek().map(|due| due.at)

@@ -1,5 +1,5 @@
-//! **Calm**: where nothing happens, nothing happens for no reason. No server leaves its role, no leader drops a learner, and no server
-//! closes the connection of a client.
+//! **Calm**: where nothing happens, nothing happens for no reason. No server leaves its role, no leader drops a learner, no server
+//! closes the connection of a client, and no change of members is put off.
 //!
 //! A service that breaks down and recovers every few seconds keeps all its other promises. So each of these events is held against
 //! what was before it, back to where a server notices that another one is silent: a fault or its end, a process that died or started,
@@ -9,15 +9,19 @@
 //! A client's connection may be closed where its session has ended or goes on at another one (even at an earlier attempt, whose request came late), where its client could not prove who it
 //! is, has asked for too much at once, or for something that no server knows; and where the client has left it already.
 //!
+//! The model takes a server's word that other members lack a quorum, or that another change is under way: no tree tells. Here the first
+//! needs a voter that does not follow, or weights; the second has no reason where no change was proposed.
+//!
 //! Source: what a service is for; ZOOKEEPER-4306, by which an ensemble falls as a whole without a fault.
 
 use super::CheckId::Calm as ID;
 use super::check_log::CheckLog;
-use zabsim_types::ServerId;
+use super::observed_ensemble::ObservedEnsemble;
+use zab::PeerState;
+use zabsim_types::{ClientFrame, ErrorCode, Op, ServerId};
 
 pub(super) const NAME: &str = "calm";
-pub(super) const ABOUT: &str =
-    "where nothing has happened, no server leaves its role or closes a connection.";
+pub(super) const ABOUT: &str = "where nothing has happened, no server leaves its role, closes a connection or puts off a change of members.";
 
 /// What needs a reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -28,6 +32,37 @@ pub(crate) enum Restless {
     ClosesLink(ServerId),
     /// A server closes a client's connection.
     ClosesClient,
+    /// A server refuses to change the members, for a reason that passes.
+    RefusesMembers(ErrorCode),
+}
+
+/// Whether a request asks for members that may lack a quorum while all servers serve.
+pub(super) fn may_lack_quorum(m: &ObservedEnsemble, frame: &ClientFrame) -> bool {
+    let ClientFrame::Request {
+        op: Op::Reconfig {
+            joining,
+            new_members,
+            ..
+        },
+        ..
+    } = frame
+    else {
+        return false;
+    };
+    let counts = |id: &str| {
+        let server = m.servers().find(|server| id.parse() == Ok(server.id.0));
+        let state = server.and_then(|server| server.role).map(|role| role.state);
+        matches!(state, Some(PeerState::Leading | PeerState::Following))
+    };
+    let texts = [joining, new_members].into_iter().flatten();
+    let mut lines = texts.flat_map(|text| text.split([',', '\n']));
+    lines.any(|line| {
+        let member = line.strip_prefix("server.");
+        match member.and_then(|member| member.split_once('=')) {
+            Some((id, address)) => !address.contains(":observer") && !counts(id),
+            None => !line.starts_with("group."),
+        }
+    })
 }
 
 /// `server` does something that needs a reason; `quiet`: there is none outside of it.
@@ -37,6 +72,7 @@ pub(super) fn on_restless(d: &mut CheckLog, server: ServerId, what: Restless, qu
             Restless::LeavesRole => "gives up its role".to_owned(),
             Restless::ClosesLink(other) => format!("closes its link to {other}"),
             Restless::ClosesClient => "closes the connection of a client".to_owned(),
+            Restless::RefusesMembers(code) => format!("refuses to change the members with {code:?}"),
         };
         format!("{server} {what}, though all is quiet: nothing has happened for longer than it takes to notice")
     });

@@ -30,6 +30,8 @@ pub(super) struct Connection {
     pub(super) only_reads: bool,
     /// The client has asked for something that no server knows, or goes on at another connection: this one ends.
     pub(super) may_close: bool,
+    /// The client has asked for members that need not have a quorum, however well all is.
+    pub(super) may_lack_quorum: bool,
     /// What is to be answered, oldest first.
     pub(super) open: VecDeque<Open>,
     /// Pings that are not answered yet.
@@ -62,7 +64,7 @@ impl ClientConnections {
         clock: zab::Time,
         conn: ConnId,
         frame: &ClientFrame,
-    ) -> Option<&Connection> {
+    ) -> Option<&mut Connection> {
         if let ClientFrame::Connect(request) = frame {
             // Of two that ask for one session at once, either may be the last to reach the leader.
             let mut has_rival = false;
@@ -81,6 +83,7 @@ impl ClientConnections {
                 session: None,
                 only_reads: false,
                 may_close: has_rival,
+                may_lack_quorum: false,
                 open: VecDeque::new(),
                 pings: 0,
             });

@@ -1,9 +1,9 @@
 //! What passes between a server and its clients, for the checks of what clients are owed.
 
-use super::{Checks, answers_in_order, calm, prompt_reads};
+use super::{Checks, answers_in_order, calm, nothing_forgotten, prompt_reads};
 use zab::Message;
 use zabsim_server::{ConnId, Timer};
-use zabsim_types::{ClientFrame, ProcessId, ServerFrame, ServerId, SessionId};
+use zabsim_types::{ClientFrame, ErrorCode, ProcessId, ServerFrame, ServerId, SessionId};
 
 /// One thing between a server and its clients, or about them.
 #[derive(Clone, Copy, Debug)]
@@ -14,6 +14,10 @@ pub(crate) enum AtClients<'a> {
     Answers(ConnId, &'a ServerFrame),
     /// The server closes a connection; `true`: for no reason outside of it.
     Closes(ConnId, bool),
+    /// The server refuses to change the members now; `true`: for no reason outside of it.
+    RefusesMembers(ConnId, ErrorCode, bool),
+    /// The server has a connection, and nothing is under way in the whole ensemble.
+    Idles(ConnId),
     /// The server learns that a connection is gone.
     Gone(ConnId),
     /// A message about clients reaches the server from another one.
@@ -48,6 +52,7 @@ impl Checks {
             AtClients::Asks(conn, frame) => {
                 let clock = m.server(server).clock;
                 if let Some(connection) = self.connections.asked(server, clock, conn, frame) {
+                    connection.may_lack_quorum |= calm::may_lack_quorum(m, frame);
                     timeout.on_frame(m, server, connection, frame);
                 }
             }
@@ -68,6 +73,17 @@ impl Checks {
                 {
                     let quiet = quiet && !connection.may_close && !timeout.is_excused(session);
                     calm::on_restless(d, server, calm::Restless::ClosesClient, quiet);
+                }
+            }
+            AtClients::RefusesMembers(conn, code, quiet) => {
+                let has_reason = code == ErrorCode::NewConfigNoQuorum
+                    && (self.connections.get(conn)).is_none_or(|asker| asker.may_lack_quorum);
+                let what = calm::Restless::RefusesMembers(code);
+                calm::on_restless(d, server, what, quiet && !has_reason);
+            }
+            AtClients::Idles(conn) => {
+                if let Some(connection) = self.connections.get(conn) {
+                    nothing_forgotten::on_idle(d, server, connection);
                 }
             }
             AtClients::Gone(conn) => drop(self.connections.over(conn)),

@@ -81,6 +81,7 @@ mod leadership;
 mod listings;
 mod local_primary_order;
 mod no_illegal_event;
+mod nothing_forgotten;
 mod observed_ensemble;
 mod prefix_consistency;
 mod primary_integrity;
@@ -152,6 +153,7 @@ checks! {
     PromptReads = prompt_reads,
     ReadersServed = readers_served,
     Listings = listings,
+    NothingForgotten = nothing_forgotten,
 }
 
 /// What the checks know of the ensemble beforehand.

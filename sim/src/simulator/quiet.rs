@@ -1,7 +1,11 @@
-//! Whether it is quiet: then a server that leaves its role, or closes a connection, has no reason for that.
+//! Whether it is quiet: then a server that leaves its role, or closes a connection, has no reason for that. And whether the
+//! ensemble is idle: then nothing comes of waiting for an answer.
 
 use super::World;
-use zab::StepDownReason;
+use crate::environment::event_queue::Event;
+use crate::environment::network::Node;
+use crate::environment::server_process::ServerProcess;
+use zab::{PeerState, StepDownReason};
 use zabsim_types::Time;
 
 impl World {
@@ -30,6 +34,28 @@ impl World {
         self.now > quiet_from
             && !self.is_fault_active()
             && self.servers.iter().all(|server| server.serves())
+    }
+
+    /// Whether all servers serve under one leader, and only a timer or a client can make any of them do anything.
+    pub(super) fn is_idle(&self) -> bool {
+        let is_work = |event: &Event| matches!(event, Event::Stage { .. } | Event::Disk { .. });
+        let rests = |server: &ServerProcess| {
+            server.serves()
+                && server.paused == 0
+                && server.inbox.is_empty()
+                && self
+                    .net
+                    .is_still_between_servers(Node::from(server.id.0 - 1))
+        };
+        let leads = |server: &&ServerProcess| server.role.state == PeerState::Leading;
+        // A configuration can be proposed whose voter is just becoming an observer by the one before: that waits for the leader's timeout.
+        let lacks_voter = |server: &ServerProcess| {
+            server.role.state == PeerState::Observing && self.voters.contains(&server.id)
+        };
+        self.servers.iter().all(rests)
+            && !self.servers.iter().any(lacks_voter)
+            && self.servers.iter().filter(leads).count() == 1
+            && !self.queue.events().any(is_work)
     }
 }
 

@@ -8,8 +8,9 @@ use crate::faults::{
     EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
 };
 use crate::invariants::{AtClients, Checks, Files, Observed, Restless};
-use zabsim_server::{Effect, Input, Stage};
-use zabsim_types::{ServerId, Time};
+use zabsim_server::{ConnId, Effect, Input, Stage};
+use zabsim_types::ErrorCode::{NewConfigNoQuorum, ReconfigInProgress};
+use zabsim_types::{ServerFrame, ServerId, Time};
 
 impl World {
     // ---- the nemesis ----
@@ -153,6 +154,14 @@ impl World {
             }
             Effect::Note(note) => self.observed(server, &Observed::Service(note)),
             Effect::Frame { conn, frame } => {
+                if let ServerFrame::Reply {
+                    result: Err(code @ (NewConfigNoQuorum | ReconfigInProgress)),
+                    ..
+                } = **frame
+                {
+                    let what = AtClients::RefusesMembers(*conn, code, self.is_quiet());
+                    self.observed(server, &Observed::Client(&what));
+                }
                 self.observed(server, &Observed::Client(&AtClients::Answers(*conn, frame)));
             }
             Effect::CloseClient { conn } => {
@@ -172,7 +181,10 @@ impl World {
         let what = match input {
             Input::ClientFrame { conn, frame } => AtClients::Asks(*conn, frame),
             Input::ClientClosed { conn } => AtClients::Gone(*conn),
-            Input::Timer(timer) => AtClients::Wakes(*timer),
+            Input::Timer(timer) => {
+                self.check_idle(server);
+                AtClients::Wakes(*timer)
+            }
             Input::Run(Stage::Apply) => {
                 return self.checks.awaits_turn(self.servers[server].id, false);
             }
@@ -187,6 +199,15 @@ impl World {
             _ => return,
         };
         self.observed(server, &Observed::Client(&what));
+    }
+
+    fn check_idle(&mut self, server: usize) {
+        if self.is_recorded && self.is_idle() {
+            for link in self.net.live_at(server as Node).to_vec() {
+                let what = AtClients::Idles(ConnId(u64::from(link)));
+                self.observed(server, &Observed::Client(&what));
+            }
+        }
     }
 
     /// A client has given up its connection over a frame, and why.

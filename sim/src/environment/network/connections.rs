@@ -450,6 +450,22 @@ impl Net {
         next.map(|(due, _)| *due).min()
     }
 
+    /// The connections that are not closed at a process's end.
+    pub(crate) fn live_at(&self, node: Node) -> &[u32] {
+        &self.connections.live[node as usize]
+    }
+
+    /// Whether each connection that a server has to another is whole at both ends, and nothing is on it.
+    pub(crate) fn is_still_between_servers(&self, server: Node) -> bool {
+        let links = self.live_at(server).iter();
+        let links = links.map(|link| &self.connections.links[*link as usize]);
+        links.filter(|link| link.kind == LinkKind::Zab).all(|link| {
+            !link.mute
+                && link.ends.iter().all(|end| end.state == EndState::Open)
+                && link.directions.iter().all(|way| way.items.is_empty())
+        })
+    }
+
     /// Whether `node` still believes that the connection is up.
     pub(crate) fn is_open(&self, link: u32, node: Node) -> bool {
         let state = &self.connections.links[link as usize];

@@ -277,3 +277,58 @@ fn of_two_connections_that_ask_for_one_session_at_once_either_may_lose_it() {
         bed.holds();
     }
 }
+
+#[test]
+fn an_idle_ensemble_owes_nothing() {
+    let (xid, op) = (Xid(1), Op::CloseSession);
+    for (asked, owed) in [
+        (ClientFrame::Request { xid, op }, "s2 leaves request 1"),
+        (ClientFrame::Ping, "s2 leaves a ping"),
+    ] {
+        let mut bed = Bed::serving();
+        attach(&mut bed, S2, 7);
+        at_clients(&mut bed, S2, AtClients::Idles(CONN));
+        at_clients(&mut bed, S2, AtClients::Asks(CONN, &asked));
+        bed.holds();
+        at_clients(&mut bed, S2, AtClients::Idles(CONN));
+        bed.breaks("nothing-forgotten", owed);
+    }
+}
+
+#[test]
+fn an_idle_ensemble_has_let_in_who_asked() {
+    let mut bed = Bed::serving();
+    at_clients(&mut bed, S2, AtClients::Asks(CONN, &asks_for(SessionId(7))));
+    at_clients(&mut bed, S2, AtClients::Idles(CONN));
+    bed.breaks("nothing-forgotten", "s2 leaves the request for a session");
+}
+
+#[test]
+fn a_change_of_members_is_put_off_for_a_reason() {
+    use zabsim_types::ErrorCode::{NewConfigNoQuorum, ReconfigInProgress};
+    for (members, code, quiet, has_reason) in [
+        ("server.1=a,server.2=b", NewConfigNoQuorum, true, false),
+        ("server.1=a,server.2=b", NewConfigNoQuorum, false, true),
+        ("server.1=a,server.9=b", NewConfigNoQuorum, true, true),
+        ("server.9=b:observer", NewConfigNoQuorum, true, false),
+        ("server.1=a,group.1=1", NewConfigNoQuorum, true, false),
+        ("server.1=a,weight.1=0", NewConfigNoQuorum, true, true),
+        ("server.1=a,server.9=b", ReconfigInProgress, true, false),
+    ] {
+        let mut bed = Bed::serving();
+        attach(&mut bed, S2, 7);
+        let op = Op::Reconfig {
+            joining: None,
+            leaving: None,
+            new_members: Some(members.into()),
+            from_config: -1,
+        };
+        let request = ClientFrame::Request { xid: Xid(1), op };
+        at_clients(&mut bed, S2, AtClients::Asks(CONN, &request));
+        at_clients(&mut bed, S2, AtClients::RefusesMembers(CONN, code, quiet));
+        match has_reason {
+            true => bed.holds(),
+            false => bed.breaks("calm", "s2 refuses to change the members"),
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! **Nothing forgotten**: an ensemble that is idle owes nothing. Where all servers serve under one leader, and no message between them, no
+//! work of a disk and no turn of a stage is under way, each request that has reached a server is answered.
+//!
+//! A request that was dropped on its way through the ensemble is made up for by the next one, or its client gives up and asks elsewhere: no
+//! history is wrong for that, and the end of the run is fine. So it is looked at whenever a timer of a server fires. No time is measured, and
+//! faults need no excuse: what is slow or held back is under way. (The world knows that: `simulator/quiet.rs`.)
+//!
+//! Source: what a service is for. `prompt-reads` asks the same of a busy server, for the answers that it gives alone.
+
+use super::CheckId::NothingForgotten as ID;
+use super::check_log::CheckLog;
+use super::client_connections::{Connection, Open};
+use zabsim_types::ServerId;
+
+pub(super) const NAME: &str = "nothing-forgotten";
+pub(super) const ABOUT: &str = "an ensemble that is idle has answered all that it was asked.";
+
+/// The ensemble is idle, and `server` has this connection.
+pub(super) fn on_idle(d: &mut CheckLog, server: ServerId, connection: &Connection) {
+    let owed = match connection.open.front() {
+        _ if connection.session.is_none() => Some("the request for a session".to_owned()),
+        Some(Open::Request(xid) | Open::Read(xid)) => Some(format!("request {}", xid.0)),
+        Some(Open::SetWatches) => Some("the request to set watches again".to_owned()),
+        None if connection.pings > 0 => Some("a ping".to_owned()),
+        None => None,
+    };
+    d.require(ID, owed.is_none(), || {
+        let owed = owed.unwrap_or_default();
+        format!("{server} leaves {owed} unanswered, though nothing is under way in the whole ensemble that would answer it")
+    });
+}
