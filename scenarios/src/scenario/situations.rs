@@ -13,8 +13,8 @@ use zabsim::{RANDOM_PREFIX, Stream};
 
 include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
-/// Of 1,000 seeds in which everything is drawn, those that begin with a situation: 20 for each, and 40 for one that is there for a mark.
-const PER_MILLE: u32 = 680;
+/// Of 1,000 seeds in which everything is drawn, those that begin with one situation; twice as many if it is there for a mark.
+const EACH_PER_MILLE: u32 = 20;
 /// How many things are changed in one: seldom so many that it is another one.
 const CHANGES: [u64; 5] = [0, 0, 0, 1, 2];
 /// Of 1,000 situations, those that random faults strike besides.
@@ -48,16 +48,16 @@ static AS_DRAWN: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     all
 });
 
-/// The scenario of a seed that begins with a situation; `None` for most seeds.
+/// The scenario of a seed that begins with a situation; `None` for the others.
 pub(super) fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
-    let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);
-    if !stream.per_mille(PER_MILLE) {
-        return None;
-    }
     let all: Vec<&Scenario> = AS_DRAWN.iter().collect();
     // Not every run of a situation comes to the rare mark that it is for: those that have one come twice as often.
     let for_a_mark = all.iter().filter(|one| !one.expect.reach.is_empty());
     let all_and_more: Vec<&Scenario> = all.iter().chain(for_a_mark).copied().collect();
+    let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);
+    if !stream.per_mille(EACH_PER_MILLE * all_and_more.len() as u32) {
+        return None;
+    }
     let situation = *stream.pick(&all_and_more);
     let from = variation::begin(situation, scenario);
     let changes = *stream.pick(&CHANGES);
@@ -77,9 +77,9 @@ mod tests {
     use std::collections::BTreeMap;
     use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind};
 
-    /// Each in about one run of 50, and a third of the runs without any.
+    /// Each in about one run of 50, and a quarter of the runs without any.
     #[test]
-    fn each_situation_comes_by_and_a_third_of_the_seeds_have_none() {
+    fn each_situation_comes_by_and_a_quarter_of_the_seeds_have_none() {
         let swarm = library::find(library::GENERATOR).expect("the library has it");
         let drawn = (0..2_000).filter_map(|seed| draw(&swarm, seed));
         let mut found: BTreeMap<String, u32> = BTreeMap::new();
@@ -93,7 +93,7 @@ mod tests {
                 "{about}: {found:?}"
             );
         }
-        assert!(found.values().sum::<u32>() < 1_480, "{found:?}");
+        assert!(found.values().sum::<u32>() < 1_500, "{found:?}");
     }
 
     #[test]
