@@ -41,7 +41,7 @@ pub(super) fn on_answer(
         }
         _ if connection.session.is_none() => false,
         ServerFrame::Reply { xid, .. } => {
-            matches!(oldest, Some(Open::Request(due) | Open::Read(due)) if due == *xid)
+            matches!(oldest, Some(Open::Request(due) | Open::Sync(due) | Open::Read(due)) if due == *xid)
         }
         ServerFrame::WatchesSet { .. } => oldest == Some(Open::SetWatches),
         ServerFrame::Event { .. } | ServerFrame::Pong { .. } => true,
@@ -59,7 +59,7 @@ pub(super) fn on_answer(
                 SessionId::NONE => "a new session".to_owned(),
                 wanted => format!("session {wanted}"),
             },
-            (Some(_), Some(Open::Request(xid) | Open::Read(xid))) => {
+            (Some(_), Some(Open::Request(xid) | Open::Sync(xid) | Open::Read(xid))) => {
                 format!("the answer to request {}", xid.0)
             }
             (Some(_), Some(Open::SetWatches)) => "the answer to SetWatches".to_owned(),

@@ -9,8 +9,8 @@
 //! A client's connection may be closed where its session has ended or goes on at another one (even at an earlier attempt, whose request came late), where its client could not prove who it
 //! is, has asked for too much at once, or for something that no server knows; and where the client has left it already.
 //!
-//! The model takes a server's word that other members lack a quorum, or that another change is under way: no tree tells. Here the first
-//! needs a voter that does not follow, or weights; the second has no reason where no change was proposed.
+//! The model takes a server's word that other members lack a quorum: no tree tells. Here that has no reason if all voters of now and of then
+//! follow, all was quiet and idle when the change was asked for, and nothing has happened since.
 //!
 //! Source: what a service is for; ZOOKEEPER-4306, by which an ensemble falls as a whole without a fault.
 
@@ -18,7 +18,7 @@ use super::CheckId::Calm as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::ObservedEnsemble;
 use zab::PeerState;
-use zabsim_types::{ClientFrame, ErrorCode, Op, ServerId};
+use zabsim_types::{Op, ServerId};
 
 pub(super) const NAME: &str = "calm";
 pub(super) const ABOUT: &str = "where nothing has happened, no server leaves its role, closes a connection or puts off a change of members.";
@@ -32,37 +32,35 @@ pub(crate) enum Restless {
     ClosesLink(ServerId),
     /// A server closes a client's connection.
     ClosesClient,
-    /// A server refuses to change the members, for a reason that passes.
-    RefusesMembers(ErrorCode),
+    /// A server refuses to change the members, for want of a quorum.
+    RefusesMembers,
 }
 
-/// Whether a request asks for members that may lack a quorum while all servers serve.
-pub(super) fn may_lack_quorum(m: &ObservedEnsemble, frame: &ClientFrame) -> bool {
-    let ClientFrame::Request {
-        op: Op::Reconfig {
-            joining,
-            new_members,
-            ..
-        },
+/// Whether a request is for other members, and all voters that it names follow. What is written in any unusual way does not count.
+pub(super) fn asks_for_followers(m: &ObservedEnsemble, op: &Op) -> bool {
+    let Op::Reconfig {
+        joining,
+        new_members,
         ..
-    } = frame
+    } = op
     else {
         return false;
     };
-    let counts = |id: &str| {
+    let follows = |id: &str| {
         let server = m.servers().find(|server| id.parse() == Ok(server.id.0));
         let state = server.and_then(|server| server.role).map(|role| role.state);
         matches!(state, Some(PeerState::Leading | PeerState::Following))
     };
-    let texts = [joining, new_members].into_iter().flatten();
-    let mut lines = texts.flat_map(|text| text.split([',', '\n']));
-    lines.any(|line| {
+    let is_harmless = |line: &str| {
         let member = line.strip_prefix("server.");
         match member.and_then(|member| member.split_once('=')) {
-            Some((id, address)) => !address.contains(":observer") && !counts(id),
-            None => !line.starts_with("group."),
+            Some((id, address)) => follows(id) || address.contains(":observer"),
+            None => line.starts_with("group."),
         }
-    })
+    };
+    let texts = [joining, new_members].into_iter().flatten();
+    let mut lines = texts.flat_map(|text| text.split(','));
+    lines.all(|line| line.bytes().all(|byte| byte.is_ascii_graphic()) && is_harmless(line))
 }
 
 /// `server` does something that needs a reason; `quiet`: there is none outside of it.
@@ -72,7 +70,7 @@ pub(super) fn on_restless(d: &mut CheckLog, server: ServerId, what: Restless, qu
             Restless::LeavesRole => "gives up its role".to_owned(),
             Restless::ClosesLink(other) => format!("closes its link to {other}"),
             Restless::ClosesClient => "closes the connection of a client".to_owned(),
-            Restless::RefusesMembers(code) => format!("refuses to change the members with {code:?}"),
+            Restless::RefusesMembers => "refuses other members for want of a quorum".to_owned(),
         };
         format!("{server} {what}, though all is quiet: nothing has happened for longer than it takes to notice")
     });

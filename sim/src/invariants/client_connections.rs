@@ -3,13 +3,15 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use zabsim_server::ConnId;
-use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Xid};
+use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Time, Xid};
 
 /// What a client waits for on a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Open {
     /// The answer to this request.
     Request(Xid),
+    /// The same, of a `sync`.
+    Sync(Xid),
     /// The same, of one that its server answers alone.
     Read(Xid),
     /// That its watches are set again.
@@ -30,8 +32,8 @@ pub(super) struct Connection {
     pub(super) only_reads: bool,
     /// The client has asked for something that no server knows, or goes on at another connection: this one ends.
     pub(super) may_close: bool,
-    /// The client has asked for members that need not have a quorum, however well all is.
-    pub(super) may_lack_quorum: bool,
+    /// A request for members that had a quorum when it came, and since when it had been quiet then.
+    pub(super) has_quorum: Option<(Xid, Time)>,
     /// What is to be answered, oldest first.
     pub(super) open: VecDeque<Open>,
     /// Pings that are not answered yet.
@@ -51,6 +53,10 @@ impl ClientConnections {
         self.connections.get(&conn)
     }
 
+    pub(super) fn get_mut(&mut self, conn: ConnId) -> Option<&mut Connection> {
+        self.connections.get_mut(&conn)
+    }
+
     /// Those of a server on which a session goes on.
     pub(super) fn at(&self, server: ServerId) -> impl Iterator<Item = &Connection> {
         let all = self.connections.values();
@@ -64,7 +70,7 @@ impl ClientConnections {
         clock: zab::Time,
         conn: ConnId,
         frame: &ClientFrame,
-    ) -> Option<&mut Connection> {
+    ) -> Option<&Connection> {
         if let ClientFrame::Connect(request) = frame {
             // Of two that ask for one session at once, either may be the last to reach the leader.
             let mut has_rival = false;
@@ -83,7 +89,7 @@ impl ClientConnections {
                 session: None,
                 only_reads: false,
                 may_close: has_rival,
-                may_lack_quorum: false,
+                has_quorum: None,
                 open: VecDeque::new(),
                 pings: 0,
             });
@@ -92,11 +98,11 @@ impl ClientConnections {
         let connection = self.connections.get_mut(&conn)?;
         match frame {
             ClientFrame::Request { xid, op } => {
-                let needs_others =
-                    op.is_update() || matches!(op, Op::Sync { .. } | Op::Check { .. });
-                connection.open.push_back(match needs_others {
-                    true => Open::Request(*xid),
-                    false => Open::Read(*xid),
+                connection.open.push_back(match op {
+                    Op::Sync { .. } => Open::Sync(*xid),
+                    Op::Check { .. } => Open::Request(*xid),
+                    _ if op.is_update() => Open::Request(*xid),
+                    _ => Open::Read(*xid),
                 });
                 connection.may_close |= matches!(op, Op::Check { .. });
             }

@@ -3,7 +3,7 @@
 use super::{Checks, answers_in_order, calm, nothing_forgotten, prompt_reads};
 use zab::Message;
 use zabsim_server::{ConnId, Timer};
-use zabsim_types::{ClientFrame, ErrorCode, ProcessId, ServerFrame, ServerId, SessionId};
+use zabsim_types::{ClientFrame, Op, ProcessId, ServerFrame, ServerId, SessionId, Time, Xid};
 
 /// One thing between a server and its clients, or about them.
 #[derive(Clone, Copy, Debug)]
@@ -14,10 +14,12 @@ pub(crate) enum AtClients<'a> {
     Answers(ConnId, &'a ServerFrame),
     /// The server closes a connection; `true`: for no reason outside of it.
     Closes(ConnId, bool),
-    /// The server refuses to change the members now; `true`: for no reason outside of it.
-    RefusesMembers(ConnId, ErrorCode, bool),
-    /// The server has a connection, and nothing is under way in the whole ensemble.
-    Idles(ConnId),
+    /// A request has reached the server while the ensemble was idle, and quiet since then.
+    AskedInQuiet(ConnId, Xid, &'a Op, Time),
+    /// The server answers that other members lack a quorum; and when something happened last.
+    RefusesMembers(ConnId, Xid, Time),
+    /// The server has a connection, and the ensemble is idle; `true`: and quiet.
+    Idles(ConnId, bool),
     /// The server learns that a connection is gone.
     Gone(ConnId),
     /// A message about clients reaches the server from another one.
@@ -52,7 +54,6 @@ impl Checks {
             AtClients::Asks(conn, frame) => {
                 let clock = m.server(server).clock;
                 if let Some(connection) = self.connections.asked(server, clock, conn, frame) {
-                    connection.may_lack_quorum |= calm::may_lack_quorum(m, frame);
                     timeout.on_frame(m, server, connection, frame);
                 }
             }
@@ -75,15 +76,21 @@ impl Checks {
                     calm::on_restless(d, server, calm::Restless::ClosesClient, quiet);
                 }
             }
-            AtClients::RefusesMembers(conn, code, quiet) => {
-                let has_reason = code == ErrorCode::NewConfigNoQuorum
-                    && (self.connections.get(conn)).is_none_or(|asker| asker.may_lack_quorum);
-                let what = calm::Restless::RefusesMembers(code);
-                calm::on_restless(d, server, what, quiet && !has_reason);
+            AtClients::AskedInQuiet(conn, xid, op, since) => {
+                if let Some(connection) = self.connections.get_mut(conn)
+                    && calm::asks_for_followers(m, op)
+                {
+                    connection.has_quorum = Some((xid, since));
+                }
             }
-            AtClients::Idles(conn) => {
+            AtClients::RefusesMembers(conn, xid, since) => {
+                let asker = self.connections.get(conn);
+                let quiet = asker.is_some_and(|asker| asker.has_quorum == Some((xid, since)));
+                calm::on_restless(d, server, calm::Restless::RefusesMembers, quiet);
+            }
+            AtClients::Idles(conn, quiet) => {
                 if let Some(connection) = self.connections.get(conn) {
-                    nothing_forgotten::on_idle(d, server, connection);
+                    nothing_forgotten::on_idle(d, server, connection, quiet);
                 }
             }
             AtClients::Gone(conn) => drop(self.connections.over(conn)),

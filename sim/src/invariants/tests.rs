@@ -41,7 +41,10 @@ fn an_honest_run_satisfies_every_check() {
     bed.commit(S3, S2, z(2, 1));
     clients::attach(&mut bed, S3, 7);
     bed.see(S3, Observed::Client(&clients::WAKES));
-    bed.see(S3, Observed::Client(&AtClients::Idles(clients::CONN)));
+    bed.see(
+        S3,
+        Observed::Client(&AtClients::Idles(clients::CONN, false)),
+    );
     bed.checks.steps(S3, zab::Time(1_000_000));
     let bytes = encoded(7, TxnBody::CloseSession { ephemerals: vec![] });
     let txn = Arc::new(Txn::new(z(2, 2), bed.tail(S3), &bytes));

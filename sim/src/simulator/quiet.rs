@@ -6,7 +6,7 @@ use crate::environment::event_queue::Event;
 use crate::environment::network::Node;
 use crate::environment::server_process::ServerProcess;
 use zab::{PeerState, StepDownReason};
-use zabsim_types::Time;
+use zabsim_types::{ServerId, Time};
 
 impl World {
     /// Something happens that more may follow from: a fault or its end, a process that dies, starts or stops for a while, another role
@@ -36,7 +36,7 @@ impl World {
             && self.servers.iter().all(|server| server.serves())
     }
 
-    /// Whether all servers serve under one leader, and only a timer or a client can make any of them do anything.
+    /// Whether all servers serve under one leader, it and each other voter as a voter, and only a timer or a client can make any of them do anything.
     pub(super) fn is_idle(&self) -> bool {
         let is_work = |event: &Event| matches!(event, Event::Stage { .. } | Event::Disk { .. });
         let rests = |server: &ServerProcess| {
@@ -48,13 +48,14 @@ impl World {
                     .is_still_between_servers(Node::from(server.id.0 - 1))
         };
         let leads = |server: &&ServerProcess| server.role.state == PeerState::Leading;
-        // A configuration can be proposed whose voter is just becoming an observer by the one before: that waits for the leader's timeout.
-        let lacks_voter = |server: &ServerProcess| {
-            server.role.state == PeerState::Observing && self.voters.contains(&server.id)
+        let votes = |id: &ServerId| {
+            let server = self.servers.get(usize::from(id.0) - 1);
+            server.is_some_and(|server| server.role.state != PeerState::Observing)
         };
+        let mut leaders = self.servers.iter().filter(leads);
         self.servers.iter().all(rests)
-            && !self.servers.iter().any(lacks_voter)
-            && self.servers.iter().filter(leads).count() == 1
+            && self.voters.iter().all(votes)
+            && matches!((leaders.next(), leaders.next()), (Some(one), None) if self.voters.contains(&one.id))
             && !self.queue.events().any(is_work)
     }
 }

@@ -9,8 +9,7 @@ use crate::faults::{
 };
 use crate::invariants::{AtClients, Checks, Files, Observed, Restless};
 use zabsim_server::{ConnId, Effect, Input, Stage};
-use zabsim_types::ErrorCode::{NewConfigNoQuorum, ReconfigInProgress};
-use zabsim_types::{ServerFrame, ServerId, Time};
+use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Time};
 
 impl World {
     // ---- the nemesis ----
@@ -155,11 +154,12 @@ impl World {
             Effect::Note(note) => self.observed(server, &Observed::Service(note)),
             Effect::Frame { conn, frame } => {
                 if let ServerFrame::Reply {
-                    result: Err(code @ (NewConfigNoQuorum | ReconfigInProgress)),
+                    xid,
+                    result: Err(ErrorCode::NewConfigNoQuorum),
                     ..
                 } = **frame
                 {
-                    let what = AtClients::RefusesMembers(*conn, code, self.is_quiet());
+                    let what = AtClients::RefusesMembers(*conn, xid, self.disturbed_at);
                     self.observed(server, &Observed::Client(&what));
                 }
                 self.observed(server, &Observed::Client(&AtClients::Answers(*conn, frame)));
@@ -179,7 +179,19 @@ impl World {
     pub(super) fn check_input(&mut self, server: usize, clock: zab::Time, input: &Input) {
         self.checks.steps(self.servers[server].id, clock);
         let what = match input {
-            Input::ClientFrame { conn, frame } => AtClients::Asks(*conn, frame),
+            Input::ClientFrame { conn, frame } => {
+                if let ClientFrame::Request {
+                    xid,
+                    op: op @ Op::Reconfig { .. },
+                } = &**frame
+                    && self.is_quiet()
+                    && self.is_idle()
+                {
+                    let what = AtClients::AskedInQuiet(*conn, *xid, op, self.disturbed_at);
+                    self.observed(server, &Observed::Client(&what));
+                }
+                AtClients::Asks(*conn, frame)
+            }
             Input::ClientClosed { conn } => AtClients::Gone(*conn),
             Input::Timer(timer) => {
                 self.check_idle(server);
@@ -203,8 +215,9 @@ impl World {
 
     fn check_idle(&mut self, server: usize) {
         if self.is_recorded && self.is_idle() {
+            let quiet = self.is_quiet();
             for link in self.net.live_at(server as Node).to_vec() {
-                let what = AtClients::Idles(ConnId(u64::from(link)));
+                let what = AtClients::Idles(ConnId(u64::from(link)), quiet);
                 self.observed(server, &Observed::Client(&what));
             }
         }

@@ -287,10 +287,10 @@ fn an_idle_ensemble_owes_nothing() {
     ] {
         let mut bed = Bed::serving();
         attach(&mut bed, S2, 7);
-        at_clients(&mut bed, S2, AtClients::Idles(CONN));
+        at_clients(&mut bed, S2, AtClients::Idles(CONN, false));
         at_clients(&mut bed, S2, AtClients::Asks(CONN, &asked));
         bed.holds();
-        at_clients(&mut bed, S2, AtClients::Idles(CONN));
+        at_clients(&mut bed, S2, AtClients::Idles(CONN, false));
         bed.breaks("nothing-forgotten", owed);
     }
 }
@@ -299,21 +299,38 @@ fn an_idle_ensemble_owes_nothing() {
 fn an_idle_ensemble_has_let_in_who_asked() {
     let mut bed = Bed::serving();
     at_clients(&mut bed, S2, AtClients::Asks(CONN, &asks_for(SessionId(7))));
-    at_clients(&mut bed, S2, AtClients::Idles(CONN));
+    at_clients(&mut bed, S2, AtClients::Idles(CONN, false));
     bed.breaks("nothing-forgotten", "s2 leaves the request for a session");
 }
 
 #[test]
-fn a_change_of_members_is_put_off_for_a_reason() {
-    use zabsim_types::ErrorCode::{NewConfigNoQuorum, ReconfigInProgress};
-    for (members, code, quiet, has_reason) in [
-        ("server.1=a,server.2=b", NewConfigNoQuorum, true, false),
-        ("server.1=a,server.2=b", NewConfigNoQuorum, false, true),
-        ("server.1=a,server.9=b", NewConfigNoQuorum, true, true),
-        ("server.9=b:observer", NewConfigNoQuorum, true, false),
-        ("server.1=a,group.1=1", NewConfigNoQuorum, true, false),
-        ("server.1=a,weight.1=0", NewConfigNoQuorum, true, true),
-        ("server.1=a,server.9=b", ReconfigInProgress, true, false),
+fn a_sync_may_wait_for_a_ping_until_all_is_quiet() {
+    let mut bed = Bed::serving();
+    attach(&mut bed, S2, 7);
+    let (path, mode) = ("/".into(), zabsim_types::SyncMode::Quorum);
+    let (xid, op) = (Xid(1), Op::Sync { path, mode });
+    at_clients(
+        &mut bed,
+        S2,
+        AtClients::Asks(CONN, &ClientFrame::Request { xid, op }),
+    );
+    at_clients(&mut bed, S2, AtClients::Idles(CONN, false));
+    bed.holds();
+    at_clients(&mut bed, S2, AtClients::Idles(CONN, true));
+    bed.breaks("nothing-forgotten", "s2 leaves request 1");
+}
+
+#[test]
+fn members_that_all_follow_have_a_quorum() {
+    let (since, later) = (zabsim_types::Time(5), zabsim_types::Time(6));
+    for (members, disturbed_at, has_reason) in [
+        ("server.1=a,server.2=b", since, false),
+        ("server.1=a,server.2=b", later, true),
+        ("server.1=a,server.9=b", since, true),
+        ("server.1=a\rserver.9=b", since, true),
+        ("server.9=b:observer", since, false),
+        ("server.1=a,group.1=1", since, false),
+        ("server.1=a,weight.1=0", since, true),
     ] {
         let mut bed = Bed::serving();
         attach(&mut bed, S2, 7);
@@ -323,12 +340,21 @@ fn a_change_of_members_is_put_off_for_a_reason() {
             new_members: Some(members.into()),
             from_config: -1,
         };
-        let request = ClientFrame::Request { xid: Xid(1), op };
-        at_clients(&mut bed, S2, AtClients::Asks(CONN, &request));
-        at_clients(&mut bed, S2, AtClients::RefusesMembers(CONN, code, quiet));
+        at_clients(
+            &mut bed,
+            S2,
+            AtClients::AskedInQuiet(CONN, Xid(1), &op, since),
+        );
+        at_clients(&mut bed, S2, AtClients::RefusesMembers(CONN, Xid(2), since));
+        bed.holds();
+        at_clients(
+            &mut bed,
+            S2,
+            AtClients::RefusesMembers(CONN, Xid(1), disturbed_at),
+        );
         match has_reason {
             true => bed.holds(),
-            false => bed.breaks("calm", "s2 refuses to change the members"),
+            false => bed.breaks("calm", "s2 refuses other members"),
         }
     }
 }
