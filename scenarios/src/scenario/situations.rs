@@ -13,8 +13,10 @@ use zabsim::{RANDOM_PREFIX, Stream};
 
 include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
-/// Of 1,000 seeds in which everything is drawn, those that begin with one situation; twice as many if it is there for a mark.
-const EACH_PER_MILLE: u32 = 20;
+/// Of 1,000 seeds in which everything is drawn, those that begin with one situation: more than one in 50, for a change may undo it.
+const EACH_PER_MILLE: u32 = 24;
+/// The same for one that is there for a rare mark, which not each of its runs comes to.
+const FOR_A_MARK_PER_MILLE: u32 = 36;
 /// How many things are changed in one: seldom so many that it is another one.
 const CHANGES: [u64; 5] = [0, 0, 0, 1, 2];
 /// Of 1,000 situations, those that random faults strike besides.
@@ -48,17 +50,22 @@ static AS_DRAWN: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     all
 });
 
+fn share(situation: &Scenario) -> u32 {
+    match situation.expect.reach.is_empty() {
+        true => EACH_PER_MILLE,
+        false => FOR_A_MARK_PER_MILLE,
+    }
+}
+
 /// The scenario of a seed that begins with a situation; `None` for the others.
 pub(super) fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
     let all: Vec<&Scenario> = AS_DRAWN.iter().collect();
-    // Not every run of a situation comes to the rare mark that it is for: those that have one come twice as often.
-    let for_a_mark = all.iter().filter(|one| !one.expect.reach.is_empty());
-    let all_and_more: Vec<&Scenario> = all.iter().chain(for_a_mark).copied().collect();
     let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);
-    if !stream.per_mille(EACH_PER_MILLE * all_and_more.len() as u32) {
-        return None;
-    }
-    let situation = *stream.pick(&all_and_more);
+    let (place, mut end) = (stream.below(1_000) as u32, 0);
+    let situation = all.iter().find(|one| {
+        end += share(one);
+        place < end
+    })?;
     let from = variation::begin(situation, scenario);
     let changes = *stream.pick(&CHANGES);
     let varied = variation::change(from, &all, changes, &mut stream);
@@ -72,28 +79,32 @@ pub(super) fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::run_scenario;
+    use crate::run::{Finished, run_scenario};
     use crate::scenario::library;
-    use std::collections::BTreeMap;
-    use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind};
+    use std::collections::{BTreeMap, BTreeSet};
+    use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId};
 
-    /// Each in about one run of 50, and a quarter of the runs without any.
+    /// What nobody has thought of is in the other seeds alone.
     #[test]
-    fn each_situation_comes_by_and_a_quarter_of_the_seeds_have_none() {
+    fn a_fifth_of_the_seeds_have_no_situation() {
+        assert!(all().iter().map(share).sum::<u32>() <= 800);
+    }
+
+    #[test]
+    fn each_situation_comes_by_as_often_as_its_share_says() {
         let swarm = library::find(library::GENERATOR).expect("the library has it");
-        let drawn = (0..2_000).filter_map(|seed| draw(&swarm, seed));
         let mut found: BTreeMap<String, u32> = BTreeMap::new();
-        for scenario in drawn {
+        for scenario in (0..10_000).filter_map(|seed| draw(&swarm, seed)) {
             *found.entry(scenario.plan.about).or_default() += 1;
         }
-        let abouts = all().iter().map(|situation| &situation.plan.about);
-        for about in abouts {
+        for situation in all() {
+            let (drawn, due) = (found[&situation.plan.about], 10 * share(situation));
             assert!(
-                found.get(about).is_some_and(|n| *n >= 26),
-                "{about}: {found:?}"
+                drawn.abs_diff(due) < due / 5,
+                "{}: {drawn}",
+                situation.plan.name
             );
         }
-        assert!(found.values().sum::<u32>() < 1_500, "{found:?}");
     }
 
     #[test]
@@ -105,13 +116,100 @@ mod tests {
             zabsim::validate(&situation.plan).unwrap_or_else(|why| panic!("{name}: {why}"));
         }
     }
+
+    /// Of the first seeds that begin with a situation, changed as they draw it, so many are in its state that this is one run of 50.
+    fn assert_comes_about(name: &str, is_so: impl Fn(&Finished) -> bool) {
+        let swarm = library::find(library::GENERATOR).expect("the library has it");
+        let situation = all().iter().find(|one| one.plan.name == name).expect(name);
+        let begins_so = |seed: &u64| {
+            draw(&swarm, *seed).is_some_and(|drawn| drawn.plan.about == situation.plan.about)
+        };
+        let seeds = (1..).filter(begins_so).take(share(situation) as usize);
+        let per_mille = seeds
+            .filter(|seed| is_so(&run_scenario(&swarm, library::GENERATOR, *seed, false)))
+            .count();
+        assert!(per_mille >= 20, "{name}: {per_mille} runs of 1,000");
+    }
+
+    fn is_refused(run: &Finished, code: ErrorCode) -> bool {
+        let mut kinds = run.history.iter().map(|event| &event.kind);
+        kinds.any(|kind| matches!(kind, HistoryKind::Fail { error, .. } if *error == code))
+    }
+
+    fn has_struck(run: &Finished, kind: &str) -> bool {
+        run.report.faults.iter().any(|fault| fault.kind == kind)
+    }
+
+    /// The most requests of a kind that wait for their answers at once, of the clients that `group` takes together.
+    fn most_at_once(
+        run: &Finished,
+        is_of_kind: fn(&Op) -> bool,
+        group: fn(ProcessId) -> u32,
+    ) -> usize {
+        let (mut open, mut most) = (BTreeMap::<u32, BTreeSet<CallId>>::new(), 0);
+        for event in &run.history {
+            let open = open.entry(group(event.process)).or_default();
+            match &event.kind {
+                HistoryKind::Invoke { id, request } if is_of_kind(request) => {
+                    open.insert(*id);
+                }
+                HistoryKind::Ok { id, .. }
+                | HistoryKind::Fail { id, .. }
+                | HistoryKind::Info { id, .. } => {
+                    open.remove(id);
+                }
+                _ => {}
+            }
+            most = most.max(open.len());
+        }
+        most
+    }
+
     /// A limit whose name the service does not know would limit nothing. There are never as many nodes as the other limit allows.
     #[test]
     fn the_limit_of_bytes_is_met() {
-        let name = "limits-of-bytes";
-        let situation = all().iter().find(|one| one.plan.name == name);
-        let history = run_scenario(situation.expect(name), name, 1, false).history;
-        let is_refused = |event: &HistoryEvent| matches!(&event.kind, HistoryKind::Fail { error, .. } if *error == ErrorCode::QuotaExceeded);
-        assert!(history.iter().any(is_refused));
+        assert_comes_about("limits-of-bytes", |run| {
+            is_refused(run, ErrorCode::QuotaExceeded)
+        });
+    }
+
+    #[test]
+    fn ten_writes_are_under_way_at_once() {
+        assert_comes_about("busy-clients", |run| {
+            most_at_once(run, Op::is_update, |_| 0) >= 10
+        });
+    }
+
+    #[test]
+    fn a_client_sends_a_sync_behind_another() {
+        let is_sync = |op: &Op| matches!(op, Op::Sync { .. });
+        assert_comes_about("requests-under-way", |run| {
+            most_at_once(run, is_sync, |client| client.0) >= 2
+        });
+    }
+
+    #[test]
+    fn directories_are_removed_while_they_are_filled() {
+        assert_comes_about("directories-go", |run| {
+            is_refused(run, ErrorCode::NotEmpty) && is_refused(run, ErrorCode::NoNode)
+        });
+    }
+
+    #[test]
+    fn clients_fall_silent_behind_a_synchronization() {
+        assert_comes_about("silence", |run| has_struck(run, "client-pause"));
+    }
+
+    #[test]
+    fn versions_run_over() {
+        let has_run_over = |event: &HistoryEvent| matches!(&event.kind, HistoryKind::Ok { result, .. } if result.stat().is_some_and(|stat| stat.version < -1));
+        assert_comes_about("numbers-run-over", |run| {
+            run.history.iter().any(has_run_over)
+        });
+    }
+
+    #[test]
+    fn a_disk_fails_once() {
+        assert_comes_about("disks-fail-once", |run| has_struck(run, "disk-error-once"));
     }
 }
