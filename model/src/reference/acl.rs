@@ -87,6 +87,22 @@ pub(super) fn fixed_up(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
     Ok(Acl::new(fixed))
 }
 
+/// Whether two lists are the same but for the order of what one entry `auth` can have become: ZooKeeper keeps a connection's identities in
+/// a hash table.
+pub(super) fn is_same(one: &Acl, other: &Acl) -> bool {
+    let in_order = |acl: &Acl| {
+        let mut entries = acl.entries().to_vec();
+        let is_proven = |entry: &AclEntry| &*entry.id.scheme == "digest";
+        let of_one =
+            |a: &AclEntry, b: &AclEntry| a.perms == b.perms && is_proven(a) && is_proven(b);
+        for identities in entries.chunk_by_mut(of_one) {
+            identities.sort_by(|a, b| a.id.id.cmp(&b.id.id));
+        }
+        entries
+    };
+    one == other || in_order(one) == in_order(other)
+}
+
 fn is_valid(id: &Id) -> bool {
     match &*id.scheme {
         "world" => is_anyone(id),
@@ -249,6 +265,30 @@ mod tests {
         assert!(!invalid("auth", "", &[me()]));
         assert!(!invalid("ip", "10.0.0.0/8", &[]));
         assert_eq!(fixed_up(&Acl::new(vec![]), &[]), Err(ErrorCode::InvalidACL));
+    }
+
+    #[test]
+    fn only_the_identities_that_auth_stood_for_come_in_any_order() {
+        let entry = |perms, scheme, id| AclEntry {
+            perms,
+            id: Id::new(scheme, id),
+        };
+        let first = entry(Perms::ALL, "digest", "a:x");
+        for (second, is_free) in [
+            (entry(Perms::ALL, "digest", "b:x"), true),
+            (entry(Perms::READ, "digest", "b:x"), false),
+            (entry(Perms::ALL, "world", "anyone"), false),
+        ] {
+            let one = Acl::new(vec![first.clone(), second.clone()]);
+            assert_eq!(
+                is_same(&one, &Acl::new(vec![second, first.clone()])),
+                is_free
+            );
+            assert!(!is_same(
+                &one,
+                &Acl::new(vec![first.clone(), first.clone()])
+            ));
+        }
     }
 
     #[test]

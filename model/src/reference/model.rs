@@ -428,6 +428,13 @@ impl Model {
                 .readable(path, rights)
                 .is_ok_and(|node| node.data == *data && node.stat() == *stat),
             _ => match (self.read_as(op, session, rights), observed) {
+                (
+                    Ok(Reply::Acl {
+                        acl: due,
+                        stat: of_due,
+                    }),
+                    Ok(Reply::Acl { acl: given, stat }),
+                ) => acl::is_same(&due, given) && of_due == *stat,
                 (Ok(expected), Ok(observed)) => expected == *observed,
                 (Err(expected), Err(observed)) => expected == observed,
                 _ => false,
