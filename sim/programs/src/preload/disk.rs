@@ -109,6 +109,9 @@ impl Turn {
     }
 
     fn open_file(mut self, path: usize, flags: usize, through: &dyn Fn() -> Answer) -> Answer {
+        if let Some(special) = self.open_special(user::text(path)?, flags) {
+            return special;
+        }
         if flags & (MAKE | CUT) == 0 {
             return through();
         }

@@ -95,3 +95,17 @@ fn a_sync_takes_the_worlds_time() {
     };
     assert_eq!(name, "a");
 }
+
+#[test]
+fn with_a_disk_it_knows_as_little_of_the_real_machine_as_without() {
+    let read = || {
+        let folder = tempfile::tempdir().expect("a folder");
+        changes(
+            folder.path(),
+            "head -c 16 /dev/urandom >seen; head -n 1 /etc/resolv.conf >>seen",
+        );
+        std::fs::read(folder.path().join("seen")).expect("it is written")
+    };
+    assert!(read().ends_with(b"options timeout:1 attempts:1\n"));
+    assert_eq!(read(), read());
+}
