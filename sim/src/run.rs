@@ -218,6 +218,14 @@ pub(crate) fn finish(world: &mut World) -> Ending {
     if !world.healed {
         world.heal();
     }
+    match settle(world) {
+        Ending::Finished { .. } if world.start_last_reads() => settle(world),
+        ending => ending,
+    }
+}
+
+/// Waits for the clients of a healed world, and then for its servers.
+fn settle(world: &mut World) -> Ending {
     let tick_us = u64::from(world.plan.ensemble.tick_ms) * 1_000;
     let deadline = world
         .now

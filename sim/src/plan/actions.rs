@@ -70,8 +70,8 @@ table! {
             r#"do = { pause = "leader" }"#;
     ]
     /// Kills processes, which come back with their disks at another address, as pods do. The old address refuses connections.
-    /// Only users' programs know addresses: for all others it is a crash.
-    32 NewAddress "new_address" (LASTS.simulated_only()) {
+    /// Only users' programs and real servers know addresses: for all others it is a crash.
+    32 NewAddress "new_address" (LASTS) {
         /// The servers.
         target: Target = Required "new_address" Servers,
     } [
@@ -325,7 +325,7 @@ table! {
             r#"do = { client_stall = [1] }"#;
     ]
     /// Ends the sessions of clients, as if their time were over. Each client learns it by the end of its connection.
-    33 ClientExpire "client_expire" (ONCE.simulated_only()) {
+    33 ClientExpire "client_expire" (ONCE) {
         /// The clients by number, from 1; none (`"any"`): one, drawn.
         clients: Vec<u32> = Required "client_expire" Clients(Unnamed::One),
     } [

@@ -2,7 +2,9 @@
 
 use super::ProgramSpec;
 use super::claims::ClaimReader;
-use crate::environment::real_processes::{Folder, PORT, command, filled_in, server_address, set};
+use crate::environment::real_processes::{
+    Folder, PORT, command, filled_in, next_address, server_address, set,
+};
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use std::env;
@@ -43,11 +45,10 @@ impl Start {
         known.find_map(|(id, (_, at))| (*at == address).then_some(ServerId(id as u8)))
     }
 
-    /// Gives a server its next address: after 10.0.0.3 comes 10.1.0.3.
+    /// Gives a server its next address.
     pub(super) fn move_server(&mut self, server: ServerId) {
         let (_, address) = &mut self.launch.names[usize::from(server.0) - 1];
-        let [net, moves, group, id] = address.octets();
-        *address = Ipv4Addr::new(net, moves % u8::MAX + 1, group, id);
+        *address = next_address(*address);
     }
 }
 

@@ -143,10 +143,10 @@ fn lines(plan: &Plan, foreign: &ForeignServer, server: usize) -> BTreeMap<String
 
 fn members(ensemble: &Ensemble, say: &mut impl FnMut(&str, String) -> Option<String>) {
     for server in 0..ensemble.servers() as usize {
-        let (id, address) = (server + 1, address(server));
+        let id = server + 1;
         let is_voter = server < usize::from(ensemble.voters);
         let role = if is_voter { "participant" } else { "observer" };
-        let value = format!("{address}:{QUORUM_PORT}:{ELECTION_PORT}:{role}");
+        let value = format!("s{id}:{QUORUM_PORT}:{ELECTION_PORT}:{role}");
         say(&format!("server.{id}"), value);
     }
     for (place, group) in ensemble.groups.iter().enumerate() {
@@ -196,6 +196,8 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
         "-XX:-UsePerfData",
         "-Xmx256m",
         "-Djava.net.preferIPv4Stack=true",
+        // By default Java takes 30 s to see that a server has moved, which is longer than a healed ensemble is waited for.
+        "-Dsun.net.inetaddr.ttl=1",
         "-Dlogback.configurationFile=logback.xml",
         "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
     ];
@@ -298,8 +300,8 @@ mod tests {
         for line in [
             "tickTime=500",
             "syncLimit=9",
-            "server.1=10.0.0.1:2888:3888:participant",
-            "server.4=10.0.0.4:2888:3888:observer",
+            "server.1=s1:2888:3888:participant",
+            "server.4=s4:2888:3888:observer",
             "peerType=observer",
         ] {
             assert!(text.lines().any(|found| found == line), "{line}: {text}");

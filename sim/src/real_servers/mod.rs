@@ -8,6 +8,7 @@
 mod classes;
 mod configuration;
 mod disk;
+mod last_reads;
 mod log;
 mod process;
 
@@ -15,6 +16,7 @@ pub(crate) use classes::RunOnce;
 pub use configuration::find_servers;
 pub(crate) use configuration::{QUORUM_PORT, folders, launches};
 pub(crate) use disk::Disk;
+pub(crate) use last_reads::last_reads;
 pub(crate) use log::ForeignLog;
 pub(crate) use process::{Doing, End, Process, Speaks, server};
 

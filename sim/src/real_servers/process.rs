@@ -2,9 +2,10 @@
 
 use super::disk::Disk;
 use crate::environment::external::ProgramEnd;
-use crate::environment::real_processes::{due, in_words, nanoseconds, time};
+use crate::environment::real_processes::{due, in_words, nanoseconds, next_address, time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::net::Ipv4Addr;
 use zabsim_programs::{Error, Input, Launch, Output, Program};
 use zabsim_types::{Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
@@ -180,6 +181,28 @@ impl Process {
     /// What it said last, if that may say why it ends.
     pub(crate) fn last_words(&self) -> String {
         self.words.last()
+    }
+
+    // ---- addresses ----
+
+    pub(crate) fn address(&self) -> Ipv4Addr {
+        self.launch.address
+    }
+
+    /// The place of the server that has this address now: the names that it can look up are theirs, in their order.
+    pub(crate) fn server_at(&self, address: Ipv4Addr) -> Option<usize> {
+        self.launch.names.iter().position(|(_, at)| *at == address)
+    }
+
+    /// The server in that place gets its next address.
+    pub(crate) fn server_moves(&mut self, server: usize, is_itself: bool) {
+        let (_, address) = &mut self.launch.names[server];
+        *address = next_address(*address);
+        if is_itself {
+            self.launch.address = *address;
+        }
+        let names = self.launch.names.clone();
+        self.notes(Input::Names { names });
     }
 
     // ---- connections ----

@@ -544,7 +544,9 @@ impl World {
 
     /// A second connection listens to nothing; once it is up, it takes the session over.
     fn arrive_at_ghost(&mut self, client: usize, arrival: Arrival) {
-        if let (Item::Accepted, true) = (arrival.item, self.clients[client].alive) {
+        if self.session_closers.contains_key(&arrival.link) {
+            self.arrive_at_session_closer(arrival);
+        } else if let (Item::Accepted, true) = (arrival.item, self.clients[client].alive) {
             self.attach_ghost(client, arrival.link);
         }
     }

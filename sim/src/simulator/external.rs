@@ -257,12 +257,14 @@ impl World {
     pub(super) fn expire_external(&mut self, session: SessionId) -> Option<String> {
         let leader = self.established_leader()?;
         self.surprises_all();
-        let home = self
-            .clients
-            .iter()
-            .find(|client| client.session_id() == session);
-        let home = home.and_then(|client| client.attached_to());
+        let mut clients = self.clients.iter();
+        let client = clients.position(|client| client.session_id() == session);
+        let home = client.and_then(|client| self.clients[client].attached_to());
         let home = home.filter(|home| self.plan.ensemble.local_sessions && *home != leader);
+        if self.foreign.is_some() {
+            self.close_session_of(client?, home.unwrap_or(leader));
+            return Some(format!("ends session {session}"));
+        }
         for server in std::iter::once(leader).chain(home) {
             let input = zabsim_server::Input::ExpireSession { session };
             self.server_input(usize::from(server.0) - 1, input);

@@ -8,14 +8,15 @@ use super::clients::put_in_order;
 use crate::environment::event_queue::Event;
 use crate::environment::external::{CALENDAR_US, ProgramEvent};
 use crate::environment::network::{Arrival, Item, LinkKind, Node};
-use crate::environment::real_processes::{Folder, PORT, server_address, server_at};
-use crate::environment::server_process::ServerProcess;
+use crate::environment::real_processes::{Folder, PORT};
+use crate::environment::server_process::{NO_ROLE, ServerProcess};
 use crate::faults::EventKind;
 use crate::plan::Unsynced;
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use crate::real_servers::{
-    Disk, Doing, End, Foreign, Process, QUORUM_PORT, RunOnce, Speaks, folders, launches, server,
+    Disk, Doing, End, Foreign, Process, QUORUM_PORT, RunOnce, Speaks, folders, last_reads,
+    launches, server,
 };
 use crate::record::trace::{Entry, Place, program_words};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -23,6 +24,7 @@ use zab::{Epoch, FileName};
 use zabsim_programs::{Input, Output, WINDOW};
 use zabsim_server::{ConnId, Effect, Input as ServerInput};
 use zabsim_types::recording::ServerState;
+use zabsim_types::run::Topic;
 use zabsim_types::{ServerFrame, Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumPacket, QuorumPacketKind as Kind, QuorumStream};
 
@@ -74,10 +76,41 @@ impl World {
         &mut foreign.processes[server]
     }
 
+    /// Starts a client for each real server that serves, which reads all that it holds. Whether there are such servers.
+    pub(crate) fn start_last_reads(&mut self) -> bool {
+        if self.foreign.is_none() {
+            return false;
+        }
+        let serving = self.servers.iter().filter(|server| !server.stays_broken);
+        for id in serving.map(|server| server.id).collect::<Vec<_>>() {
+            let client = self.new_client_of(vec![id]);
+            let what = format!(
+                "is asked by {} for all that it holds",
+                self.clients[client].name()
+            );
+            self.tell(Topic::Phase, id, what);
+            self.start_program(client, last_reads());
+        }
+        true
+    }
+
     // ---- its life ----
+
+    /// It starts at another address from now on, which the others learn when they look up its name.
+    pub(super) fn move_foreign(&mut self, server: usize) {
+        if let Some(foreign) = &mut self.foreign {
+            for (place, process) in foreign.processes.iter_mut().enumerate() {
+                process.server_moves(server, place == server);
+            }
+        }
+    }
 
     pub(super) fn start_foreign(&mut self, server: usize) {
         let now = self.now;
+        if self.servers[server].incarnation > 0 {
+            // It says nothing of itself, and would be shown in the role that it died in.
+            self.foreign_role(server, NO_ROLE);
+        }
         if let Err(error) = self.of_foreign(server).start(now) {
             let id = self.servers[server].id;
             self.panicked
@@ -325,11 +358,11 @@ impl World {
     }
 
     fn foreign_connects(&mut self, server: usize, number: u32, to: SocketAddrV4) {
-        let Some(peer) = server_at(*to.ip(), self.servers.len() as u32) else {
+        let Some(peer) = self.of_foreign(server).server_at(*to.ip()) else {
             let refused = Input::Refused { connection: number };
             return self.of_foreign(server).arrives(refused);
         };
-        let (from, to_node) = (server as Node, Node::from(peer) - 1);
+        let (from, to_node) = (server as Node, peer as Node);
         let link = self
             .net
             .connect(&mut self.queue, self.now, LinkKind::Stream, from, to_node);
@@ -496,7 +529,11 @@ impl World {
         let (address, port, speaks) = match kind {
             LinkKind::Stream => {
                 let port = foreign.ports[&link];
-                (server_address(from + 1), port, server(port))
+                (
+                    foreign.processes[from as usize].address(),
+                    port,
+                    server(port),
+                )
             }
             _ => {
                 let client = Box::new(ClientConnection::new(id));

@@ -22,6 +22,12 @@ pub(super) fn is_listening(_: &Option<Foreign>, _: Node, _: u32) -> bool {
 impl World {
     pub(crate) fn prepare_foreign(&mut self, _: fn(&Plan, Program)) {}
 
+    pub(crate) fn start_last_reads(&mut self) -> bool {
+        false
+    }
+
+    pub(super) fn move_foreign(&mut self, _: usize) {}
+
     pub(super) fn start_foreign(&mut self, _: usize) {}
 
     pub(super) fn end_foreign(&mut self, _: usize, _: Unsynced) -> Option<String> {

@@ -21,6 +21,7 @@ mod record_size;
 mod recording;
 mod rest;
 mod servers;
+mod session_closers;
 mod test_driver;
 pub(crate) mod test_requests;
 mod unrecorded;
@@ -58,7 +59,7 @@ use test_driver::{TEST_EVENT, TestDriver};
 use zab::QuorumConfig;
 use zabsim_client::{Calling, Port, Session};
 use zabsim_types::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
-use zabsim_types::{HistoryEvent, ProcessId, ServerId, SessionId, Time};
+use zabsim_types::{ConnectRequest, HistoryEvent, ProcessId, ServerId, SessionId, Time};
 
 /// What happened at clients, servers and to them: what a report is made of.
 #[derive(Debug, Default)]
@@ -143,6 +144,8 @@ pub(crate) struct World {
     calling: Calling,
     /// A test's connections by hand, by their links.
     pub(crate) wires: BTreeMap<u32, Mailbox>,
+    /// Second connections that are to end a session at a real server, with what they take it up by.
+    session_closers: BTreeMap<u32, ConnectRequest>,
     test_driver: Option<TestDriver>,
     /// Whether what happens is recorded and checked.
     pub(crate) is_recorded: bool,
@@ -235,6 +238,7 @@ impl World {
             is_recorded: true,
             external: None,
             wires: BTreeMap::new(),
+            session_closers: BTreeMap::new(),
             foreign: None,
             awake: false,
             plan,
@@ -269,11 +273,15 @@ impl World {
 
     /// Adds a client process without a program.
     pub(crate) fn new_client(&mut self) -> usize {
+        self.new_client_of(self.servers.iter().map(|server| server.id).collect())
+    }
+
+    /// Adds one that knows these servers.
+    fn new_client_of(&mut self, mut servers: Vec<ServerId>) -> usize {
         let client = self.clients.len();
         if client >= self.plan.clients as usize {
             self.net.add_client();
         }
-        let mut servers: Vec<ServerId> = self.servers.iter().map(|server| server.id).collect();
         Stream::new(self.seed, streams::CLIENT_SERVERS, client as u64).shuffle(&mut servers);
         let guid_seed = Stream::new(self.seed, streams::CLIENT_GUID, client as u64).next_u64();
         let session = Session::new(zabsim_client::Config {

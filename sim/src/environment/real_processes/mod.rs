@@ -19,11 +19,10 @@ pub(crate) fn server_address(server: u32) -> Ipv4Addr {
     Ipv4Addr::new(10, 0, 0, server as u8)
 }
 
-/// The server at an address.
-pub(crate) fn server_at(address: Ipv4Addr, servers: u32) -> Option<u8> {
-    (1..=servers)
-        .find(|server| server_address(*server) == address)
-        .map(|server| server as u8)
+/// Where a server moves to: after 10.0.0.3 comes 10.1.0.3.
+pub(crate) fn next_address(address: Ipv4Addr) -> Ipv4Addr {
+    let [net, moves, group, id] = address.octets();
+    Ipv4Addr::new(net, moves % u8::MAX + 1, group, id)
 }
 
 /// Gives it an environment variable, in the place of one with that name.

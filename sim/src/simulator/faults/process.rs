@@ -29,6 +29,7 @@ impl World {
         let servers = self.resolve_up(context, target);
         self.each(&servers, "changes the address of", |world, server| {
             world.crash_one(context, server, 0, Unsynced::Kept);
+            world.move_foreign(server);
             world.order_all(ProgramOrder::NewAddress(world.servers[server].id));
         })
     }

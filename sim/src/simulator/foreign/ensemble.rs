@@ -17,7 +17,7 @@ use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
 const DURABILITY: &str = "committed-durability";
 
 impl World {
-    fn foreign_role(&mut self, server: usize, role: Role) {
+    pub(super) fn foreign_role(&mut self, server: usize, role: Role) {
         let place = Place::Server(self.servers[server].id.0);
         let effect = Effect::Zab(zab::Effect::RoleChanged(role));
         self.record(place, &Entry::ServerEffect(&effect));

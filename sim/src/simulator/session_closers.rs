@@ -1,0 +1,47 @@
+//! How a session is ended at real servers, which no operator can tell to: a second connection takes it up, and closes it.
+
+use super::World;
+use crate::environment::network::{Arrival, Item, LinkKind, Node};
+use zabsim_types::{ClientFrame, ConnectRequest, Op, ServerFrame, ServerId, Xid, Zxid};
+
+/// The number that the end of an expired session has in the log: no request of its client is taken for it.
+const OF_EXPIRY: Xid = Xid(0);
+
+impl World {
+    /// Ends a client's session by way of that server.
+    pub(super) fn close_session_of(&mut self, client: usize, server: ServerId) {
+        let process = &self.clients[client];
+        let request = ConnectRequest {
+            last_zxid_seen: Zxid::ZERO,
+            timeout_ms: process.session.timeout_ms(),
+            session: process.session_id(),
+            password: match &process.external {
+                Some(external) => external.password,
+                None => process.session.password(),
+            },
+            read_only: false,
+        };
+        let (from, to) = (self.client_node(client), Node::from(server.0) - 1);
+        let link = (self.net).connect(&mut self.queue, self.now, LinkKind::Ghost, from, to);
+        self.session_closers.insert(link, request);
+    }
+
+    pub(super) fn arrive_at_session_closer(&mut self, arrival: Arrival) {
+        let link = arrival.link;
+        let frame = match arrival.item {
+            Item::Accepted => ClientFrame::Connect(self.session_closers[&link].clone()),
+            Item::ToClient(frame) if matches!(*frame, ServerFrame::Connected(_)) => {
+                ClientFrame::Request {
+                    xid: OF_EXPIRY,
+                    op: Op::CloseSession,
+                }
+            }
+            _ => {
+                self.session_closers.remove(&link);
+                return self.end_ghost(link);
+            }
+        };
+        let item = Item::ToServer(Box::new(frame));
+        (self.net).send(&mut self.queue, self.now, link, arrival.to, item);
+    }
+}
