@@ -73,6 +73,11 @@ impl Disk {
         }
     }
 
+    /// All that was written so far is on the disk, synced or not.
+    pub(crate) fn flush(&mut self) {
+        self.changes.clear();
+    }
+
     /// Takes back what was done ahead of the world's time.
     pub(crate) fn forget(&mut self, ahead: Vec<Output>) -> io::Result<()> {
         let mut places = Places::default();

@@ -18,6 +18,8 @@ pub(crate) struct Process {
     pub(crate) disk: Disk,
     /// The last transaction that it is known to have had, and in which epoch.
     pub(crate) reached: (Zxid, u32),
+    /// Whether it has served, in any of its lives.
+    pub(crate) has_served: bool,
     starts: u64,
     program: Option<Program>,
     /// What it did and the world has not seen, in order.
@@ -73,6 +75,7 @@ impl Process {
             launch,
             disk,
             reached: (Zxid::ZERO, 0),
+            has_served: false,
             starts: 0,
             program: None,
             outputs: VecDeque::new(),

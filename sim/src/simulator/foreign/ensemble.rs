@@ -18,6 +18,11 @@ const DURABILITY: &str = "committed-durability";
 
 impl World {
     pub(super) fn foreign_role(&mut self, server: usize, role: Role) {
+        let process = self.of_foreign(server);
+        if role.phase == Phase::Broadcast && !std::mem::replace(&mut process.has_served, true) {
+            // An ensemble is older than its run. ZooKeeper never syncs its first snapshot, and does not start without it.
+            process.disk.flush();
+        }
         let place = Place::Server(self.servers[server].id.0);
         let effect = Effect::Zab(zab::Effect::RoleChanged(role));
         self.record(place, &Entry::ServerEffect(&effect));
