@@ -170,14 +170,14 @@ pub enum End {
     Hung {
         /// Its name.
         thread: String,
-        /// Where it stands, innermost function first.
+        /// Where it stands, innermost function first; empty where that cannot be read.
         stack: String,
     },
     /// It went on for too long without waiting for anything.
     Busy {
         /// The name of a thread that did.
         thread: String,
-        /// Where it stood, innermost function first.
+        /// Where it stood, in the same form.
         stack: String,
     },
     /// It waits in a real system call, which no simulated time can end.
@@ -266,7 +266,7 @@ fn is_end(output: &Output) -> bool {
         Output::Exited { .. }
             | Output::Killed { .. }
             | Output::Unknown { .. }
-            | Output::Stack { .. }
+            | Output::Hung { .. }
             | Output::Busy { .. }
     )
 }
@@ -414,16 +414,16 @@ impl Program {
                     Output::Exited { code } => end = Some(End::Exited(*code)),
                     Output::Killed { signal } => end = Some(End::Killed(*signal)),
                     Output::Unknown { call } => end = Some(End::Unknown(call.clone())),
-                    Output::Stack { thread, stack } => {
+                    Output::Hung { thread } => {
                         end = Some(End::Hung {
                             thread: thread.clone(),
-                            stack: stack.clone(),
+                            stack: self.hear_stack().unwrap_or_default(),
                         });
                     }
-                    Output::Busy { thread, stack } => {
+                    Output::Busy { thread } => {
                         end = Some(End::Busy {
                             thread: thread.clone(),
-                            stack: stack.clone(),
+                            stack: self.hear_stack().unwrap_or_default(),
                         });
                     }
                     Output::Text { stream, bytes } => {
@@ -461,6 +461,18 @@ impl Program {
             now: last.now,
             wake,
             end,
+        })
+    }
+
+    /// Where the thread stands that the program ends for. Nothing where the program does not survive finding that out.
+    fn hear_stack(&mut self) -> Option<String> {
+        let message = self.hear().ok()?;
+        let mut rest = message.as_slice();
+        Report::take(&mut rest)?;
+        let mut outputs = std::iter::from_fn(|| <(u64, Output)>::take(&mut rest));
+        outputs.find_map(|(_, output)| match output {
+            Output::Stack { stack } => Some(stack),
+            _ => None,
         })
     }
 

@@ -273,6 +273,7 @@ impl Stage {
             | Output::Exited { .. }
             | Output::Killed { .. }
             | Output::Unknown { .. }
+            | Output::Hung { .. }
             | Output::Stack { .. }
             | Output::Busy { .. } => {}
         }

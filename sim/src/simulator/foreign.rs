@@ -325,6 +325,7 @@ impl World {
             Output::Exited { .. }
             | Output::Killed { .. }
             | Output::Unknown { .. }
+            | Output::Hung { .. }
             | Output::Stack { .. }
             | Output::Busy { .. } => {}
         }

@@ -121,43 +121,34 @@ fn stack(context: &mut Context) {
         return;
     }
     context.as_caller();
-    let (thread, stack) = standing();
-    turn.tell(&protocol::Output::Stack { thread, stack });
-    turn.report(1, u64::MAX);
-    loop {
-        real(number::pause, [0; 6]);
-    }
-}
-
-/// The name of this thread, and where it stands. The program cannot go on afterwards.
-fn standing() -> (String, String) {
-    // To find names, files are read: nothing else shall happen meanwhile.
-    let mut turn = Turn;
-    (turn.until, turn.alarm, turn.sent, turn.setup.switches) = (u64::MAX, u64::MAX, None, 0);
-    turn.setup.busy = u64::MAX;
-    let mut name = [0u8; 16];
-    const NAME: usize = 16;
-    real(
-        number::prctl,
-        [NAME, name.as_mut_ptr() as usize, 0, 0, 0, 0],
-    );
-    let thread = String::from_utf8_lossy(&name)
-        .trim_end_matches('\0')
-        .to_owned();
-    let stack = std::backtrace::Backtrace::force_capture().to_string();
-    // The first ones are our own, which have no names.
-    let stack: Vec<&str> = stack
-        .lines()
-        .skip_while(|line| line.ends_with("<unknown>"))
-        .collect();
-    (thread, stack.join("\n"))
+    turn.stand_still(|thread| protocol::Output::Hung { thread });
 }
 
 impl Turn {
     /// The program goes on and on, without a moment in which it waits for anything.
-    fn never_waits(mut self) -> ! {
-        let (thread, stack) = standing();
-        self.tell(&protocol::Output::Busy { thread, stack });
+    fn never_waits(self) -> ! {
+        self.stand_still(|thread| protocol::Output::Busy { thread })
+    }
+
+    /// Tells why the program ends, with the name of this thread; and then where that stands.
+    fn stand_still(mut self, why: fn(String) -> protocol::Output) -> ! {
+        const NAME: usize = 16;
+        let mut name = [0u8; 16];
+        real(
+            number::prctl,
+            [NAME, name.as_mut_ptr() as usize, 0, 0, 0, 0],
+        );
+        let name = String::from_utf8_lossy(&name);
+        self.tell(&why(name.trim_end_matches('\0').to_owned()));
+        self.report(1, u64::MAX);
+        // To find names, files are read: nothing else shall happen meanwhile.
+        (self.until, self.alarm, self.sent) = (u64::MAX, u64::MAX, None);
+        (self.setup.switches, self.setup.busy) = (0, u64::MAX);
+        let stack = std::backtrace::Backtrace::force_capture().to_string();
+        // The first ones are our own, which have no names.
+        let named = stack.lines().skip_while(|line| line.ends_with("<unknown>"));
+        let stack = named.collect::<Vec<_>>().join("\n");
+        self.tell(&protocol::Output::Stack { stack });
         self.report(1, u64::MAX);
         loop {
             real(number::pause, [0; 6]);

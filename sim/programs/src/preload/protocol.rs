@@ -209,13 +209,14 @@ messages! {
         /// It made a system call that the simulation has no answer to: the run cannot go on.
         10 Unknown { /// The call, and what of it is unknown.
             call: String }
-        /// Where a thread stands that makes no call any more.
-        11 Stack { /// The thread's name.
-            thread: String, /// Its functions.
-            stack: String }
-        /// It goes on without ever waiting, and where a thread of it stands.
-        12 Busy { /// The thread's name.
-            thread: String, /// Its functions.
+        /// A thread makes no call any more.
+        11 Hung { /// The thread's name.
+            thread: String }
+        /// It goes on without ever waiting.
+        12 Busy { /// The name of a thread that does.
+            thread: String }
+        /// Where that thread stands: a report of its own behind both, since reading a stack can crash.
+        13 Stack { /// Its functions.
             stack: String }
         /// It has written to a file, or made it shorter or longer.
         32 Wrote { /// The file, by its inode.

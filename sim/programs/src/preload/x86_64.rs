@@ -240,7 +240,11 @@ impl Context {
 
     /// Looks as if a call came from here: who reads the stack looks for its function one byte before. The thread cannot go on.
     pub fn as_caller(&mut self) {
-        self.registers[RIP] += 1;
+        // `push`, `pop`, `ret` and `leave` have one byte: behind it the stack is another one, and would be misread.
+        let next = super::user::read::<u8>(self.registers[RIP] as usize);
+        if !matches!(next, Ok(0x50..=0x5f | 0xc3 | 0xc9)) {
+            self.registers[RIP] += 1;
+        }
     }
 
     /// The program's own handler returns: by the gate.

@@ -9,6 +9,15 @@ static char *name_of_error(void) { return (char *)strerrorname_np(errno); }
 __attribute__((noinline)) void spins_for_ever(void) {
     while (!never) {}
 }
+// Nearly always at an instruction of one byte that moves the stack.
+__asm__(".text\n nop\n .type pushes_for_ever, @function\n pushes_for_ever: .cfi_startproc\n mov $8, %eax\n"
+        "1: .rept 100\n push %rax\n .cfi_adjust_cfa_offset 8\n pop %rax\n .cfi_adjust_cfa_offset -8\n .endr\n"
+        "jmp 1b\n .cfi_endproc\n .size pushes_for_ever, . - pushes_for_ever");
+void pushes_for_ever(void);
+// Its frame is said to lie where nothing does: who reads its stack crashes.
+__asm__(".text\n astray: .cfi_startproc\n mov $8, %ebp\n .cfi_def_cfa %rbp, 8\n"
+        "1: test %edi, %edi\n jz 1b\n mov $110, %eax\n syscall\n jmp 1b\n .cfi_endproc");
+void astray(int calls);
 static void *spins(void *a) {
     prctl(PR_SET_NAME, "spinner");
     spins_for_ever();
@@ -31,6 +40,12 @@ int main(int count, char **arguments) {
     if (!strcmp(mode, "spin")) {
         pthread_create(&t, 0, spins, 0);
         pthread_join(t, 0);
+    } else if (!strcmp(mode, "push")) {
+        pushes_for_ever();
+    } else if (!strcmp(mode, "spin-astray")) {
+        astray(0);
+    } else if (!strcmp(mode, "call-astray")) {
+        astray(-1);
     } else if (!strcmp(mode, "watch")) {
         for (;;) ms();
     } else if (!strcmp(mode, "call")) {

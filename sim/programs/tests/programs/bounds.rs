@@ -41,6 +41,29 @@ fn a_thread_that_asks_for_nothing_is_named_with_its_stack() {
 }
 
 #[test]
+fn a_stack_is_read_from_whichever_instruction() {
+    let (step, _) = run("push");
+    let Some(End::Hung { stack, .. }) = step.end else {
+        panic!("it hangs: {step:?}")
+    };
+    for function in ["pushes_for_ever", "main"] {
+        assert!(stack.contains(function), "{stack}");
+    }
+}
+
+#[test]
+fn a_stack_that_cannot_be_read_changes_no_verdict() {
+    let (thread, stack) = ("bad".to_owned(), String::new());
+    let hung = End::Hung {
+        thread: thread.clone(),
+        stack: stack.clone(),
+    };
+    assert_eq!(run("spin-astray").0.end, Some(hung));
+    let busy = End::Busy { thread, stack };
+    assert_eq!(run_until("call-astray", u64::MAX).0.end, Some(busy));
+}
+
+#[test]
 fn who_looks_at_the_clock_for_ever_meets_the_end_of_the_step() {
     let (step, _) = run("watch");
     assert_eq!((step.end, step.wake), (None, Some(step.now)));
