@@ -38,6 +38,16 @@ pub fn found_nothing(call: i64, answer: Answer) -> bool {
     }
 }
 
+/// The path and the flags, where a call opens a file.
+fn opened(call: i64, a: [usize; 6]) -> Option<(usize, usize)> {
+    match call {
+        open => Some((a[0], a[1])),
+        openat => Some((a[1], a[2])),
+        creat => Some((a[0], 0o1101)),
+        _ => None,
+    }
+}
+
 impl Turn {
     /// The program cannot go on: the simulation would have to guess.
     pub fn unknown(mut self, what: &str) -> ! {
@@ -75,6 +85,11 @@ impl Turn {
             && let Some(answer) = self.file_call(call, a, file)
         {
             return answer;
+        }
+        if let Some((path, flags)) = opened(call, a)
+            && let Some(special) = self.open_special(user::text(path)?, flags)
+        {
+            return special;
         }
         if let Some(answer) = self.disk_call(call, a) {
             return answer;
@@ -253,15 +268,7 @@ impl Turn {
                 a[1],
             ),
             pipe | pipe2 => self.pipe(a[0], if call == pipe { 0 } else { a[1] }),
-            open | openat | creat => {
-                let (path, flags) = match call {
-                    openat => (a[1], a[2]),
-                    creat => (a[0], 0o1101),
-                    _ => (a[0], a[1]),
-                };
-                self.open_special(user::text(path)?, flags)
-                    .unwrap_or_else(through)
-            }
+            open | openat | creat => through(),
             close => self.close(a[0]),
             close_range => self.close_range(a[0], a[1], a[2]),
             dup2 | dup3 if ours(a[0]) || ours(a[1]) => Err(EBADF),

@@ -8,7 +8,7 @@
 )]
 
 use super::io::answer;
-use super::kernel::{Answer, EIO, ENOSPC, Errno, Wait, Woken};
+use super::kernel::{Answer, EBADF, EEXIST, EIO, ENOSPC, Errno, Wait, Woken};
 use super::protocol::Output;
 use super::turns::Turn;
 use super::user;
@@ -109,9 +109,6 @@ impl Turn {
     }
 
     fn open_file(mut self, path: usize, flags: usize, through: &dyn Fn() -> Answer) -> Answer {
-        if let Some(special) = self.open_special(user::text(path)?, flags) {
-            return special;
-        }
         if flags & (MAKE | CUT) == 0 {
             return through();
         }
@@ -168,11 +165,17 @@ impl Turn {
     /// Gives what is there a second name, a number, under which the world finds it; 0 where nothing is.
     fn keep(mut self, path: usize) -> Result<u32, Errno> {
         let folder = self.setup.disk.as_ref().map(|disk| disk.kept.clone());
-        self.disk.kept += 1;
-        let number = self.disk.kept;
-        let name = format!("{}/{number}\0", folder.unwrap_or_default());
-        let linked = real(link, [path, name.as_ptr() as usize, 0, 0, 0, 0]);
-        Ok(if linked < 0 { 0 } else { number })
+        let folder = folder.unwrap_or_default();
+        loop {
+            self.disk.kept += 1;
+            let name = format!("{folder}/{}\0", self.disk.kept);
+            match answer(real(link, [path, name.as_ptr() as usize, 0, 0, 0, 0])) {
+                Ok(_) => return Ok(self.disk.kept),
+                // From an earlier life.
+                Err(EEXIST) => {}
+                Err(_) => return Ok(0),
+            }
+        }
     }
 
     fn sync_file(mut self, file: usize, through: &dyn Fn() -> Answer) -> Answer {
@@ -227,6 +230,9 @@ fn content(file: usize, at: u64, length: usize) -> Vec<u8> {
             pread64,
             [file, piece.as_mut_ptr() as usize, want, from, 0, 0],
         );
+        if answer(got) == Err(EBADF) {
+            return content_anew(file, at, length);
+        }
         if got <= 0 {
             break;
         }
@@ -238,6 +244,17 @@ fn content(file: usize, at: u64, length: usize) -> Vec<u8> {
         done += got;
     }
     all
+}
+
+/// The same, of a file that is open for writing alone.
+fn content_anew(file: usize, at: u64, length: usize) -> Vec<u8> {
+    let path = format!("/proc/self/fd/{file}\0");
+    let Ok(again) = answer(real(open, [path.as_ptr() as usize, 0, 0, 0, 0, 0])) else {
+        return Vec::new();
+    };
+    let old = content(again as usize, at, length);
+    real(close, [again as usize, 0, 0, 0, 0, 0]);
+    old
 }
 
 /// The last part of an open file's path.

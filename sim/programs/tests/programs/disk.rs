@@ -87,6 +87,30 @@ fn what_is_overwritten_or_cut_off_is_told() {
 }
 
 #[test]
+fn what_is_overwritten_is_told_of_a_file_that_is_open_for_writing_alone() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("a"), "before").expect("it is ours");
+    let told = changes(folder.path(), "printf xy | dd of=a conv=notrunc");
+    let [Output::Wrote { old, .. }] = &told[..] else {
+        panic!("{told:?}");
+    };
+    assert_eq!(old, b"be");
+}
+
+#[test]
+fn a_later_life_keeps_what_it_removes_too() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for life in ["first", "second"] {
+        let told = changes(folder.path(), &format!("printf {life} >a; rm a"));
+        let Some(Output::Removed { kept, .. }) = told.last() else {
+            panic!("{told:?}");
+        };
+        let content = std::fs::read_to_string(folder.path().join(format!("kept/{kept}")));
+        assert_eq!(content.ok().as_deref(), Some(life));
+    }
+}
+
+#[test]
 fn a_sync_takes_the_worlds_time() {
     let folder = tempfile::tempdir().expect("a folder");
     let told = changes(folder.path(), "printf x >a; sync a");
