@@ -33,10 +33,10 @@ fn main() {
         "--check-cfg=cfg(preloaded)",
         "src/preload/mod.rs",
     ]);
-    // Optimizing takes five times as long as all the rest, which a build for tests does not win back.
-    let level = match env::var("PROFILE").as_deref() {
-        Ok("release") => "-Copt-level=3",
-        _ => "-Copt-level=0",
+    // Any optimizing takes five times as long as all the rest, and saves a Java program a seventh of its time.
+    let level = match env::var("OPT_LEVEL").as_deref() {
+        Ok("0" | "1") => "-Copt-level=0",
+        _ => "-Copt-level=3",
     };
     rustc.args([level, "-Cpanic=abort", "-Cstrip=symbols"]);
     // Before the program's own libraries, which may look at the clock or draw numbers as they begin.
