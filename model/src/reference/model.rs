@@ -3,6 +3,7 @@
 //! Reads check little: that the node is there, and that the list lets the connection see it.
 
 use super::acl::{self, Rights, grants};
+use super::config::Configuration;
 use super::settings::Settings;
 use super::tree::{Life, Node, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
@@ -137,12 +138,14 @@ impl Model {
         nodes.insert("/zookeeper/quota".into(), plain());
         // Made without a version of its ACL, and only readable.
         let first = settings.first_configuration.as_deref();
+        let data: Data = Some(first.unwrap_or_default().as_bytes().into());
         let config = Node {
             aversion: -1,
             acl: Acl::one(Perms::READ, "world", "anyone"),
-            data: Some(first.unwrap_or_default().as_bytes().into()),
             // The servers write it there themselves, as a reconfiguration would.
             version: if first.is_some() { -1 } else { 0 },
+            mzxid: Zxid(Configuration::of_node(&data).version() as u64),
+            data,
             ..plain()
         };
         nodes.insert(CONFIG_NODE.into(), config);
@@ -407,6 +410,37 @@ impl Model {
 
     /// Whether `observed` is what `read_as` would answer: the same, without building it.
     pub fn would_answer_as(
+        &self,
+        op: &Op,
+        session: SessionId,
+        rights: Rights<'_>,
+        observed: Result<&Reply, ErrorCode>,
+    ) -> bool {
+        if self.is_due(op, session, rights, observed) {
+            return true;
+        }
+        let timeless = observed.ok().and_then(|reply| self.at_our_time(op, reply));
+        timeless.is_some_and(|reply| self.is_due(op, session, rights, Ok(&reply)))
+    }
+
+    /// An answer about the configuration's node, with the model's `mtime`: each of ZooKeeper's servers writes that node itself, by its own
+    /// clock, whenever it finds a leader.
+    fn at_our_time(&self, op: &Op, reply: &Reply) -> Option<Reply> {
+        let mtime = self.mtime(op.path().filter(|path| &***path == CONFIG_NODE)?)?;
+        let mut reply = reply.clone();
+        match &mut reply {
+            Reply::Data { stat, .. }
+            | Reply::Exists { stat }
+            | Reply::Acl { stat, .. }
+            | Reply::Children {
+                stat: Some(stat), ..
+            } => stat.mtime = mtime,
+            _ => return None,
+        }
+        Some(reply)
+    }
+
+    fn is_due(
         &self,
         op: &Op,
         session: SessionId,

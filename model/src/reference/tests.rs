@@ -500,6 +500,30 @@ fn members_change_with_the_version_that_is_named_and_by_whom_the_node_lets() {
 }
 
 #[test]
+fn the_configurations_node_is_of_its_version_and_of_any_time() {
+    let model = Model::with(Settings {
+        first_configuration: Some("version=100000000".into()),
+        ..Settings::default()
+    });
+    for (path, mzxid, is_free) in [(CONFIG_NODE, 1 << 32, true), ("/zookeeper", 0, false)] {
+        let read = Op::GetData {
+            path: path.into(),
+            watch: false,
+        };
+        let Ok(Reply::Data { data, stat }) = model.read(&read) else {
+            panic!("{path} is there");
+        };
+        assert_eq!(stat.mzxid, Zxid(mzxid));
+        let is_taken = |stat| {
+            let data = data.clone();
+            model.would_answer(&read, Ok(&Reply::Data { data, stat }))
+        };
+        assert_eq!(is_taken(Stat { mtime: 7, ..stat }), is_free);
+        assert!(!is_taken(Stat { ctime: 7, ..stat }));
+    }
+}
+
+#[test]
 fn a_connection_takes_its_identities_and_watches_with_it() {
     let mut service = server(Settings::default());
     let auth = Op::AddAuth {
