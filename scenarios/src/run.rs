@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::Write;
 use std::path::Path;
-use zabsim::plan::Plan;
+use zabsim::plan::{Plan, ServerProgram};
 use zabsim::seed_text;
 use zabsim::{ExternalSettings, Live, Program, RecordedInputs, RunOptions, Runtime, Trace};
 use zabsim_model::Options;
@@ -42,7 +42,7 @@ pub struct Finished {
     pub trace: Option<Trace>,
     /// Its picture, if it was to be drawn.
     pub picture: Option<Recording>,
-    /// The files that its programs left behind, by their names.
+    /// The files that its programs left behind, and the logs of real servers, by their names.
     pub left: BTreeMap<String, Vec<u8>>,
     /// What came in from outside, if anything could.
     pub inputs: Option<RecordedInputs>,
@@ -156,8 +156,8 @@ pub(crate) fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) 
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();
-    let planted = &report.planted;
-    report.reproduce = reproduce(named, &report.seed, corpus.map(Corpus::dir), planted);
+    let added = added_to(&drawn.plan);
+    report.reproduce = reproduce(named, &report.seed, corpus.map(Corpus::dir), &added);
     for bug in drawn.plan.bugs.iter() {
         report.about += &format!(" Injected: {bug}, {}.", bug.entry().title);
     }
@@ -188,6 +188,8 @@ pub(crate) fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) 
             znode::write(out, &outcome.options, history, log)
         });
     }
+    let mut left = script.left.take();
+    left.append(&mut outcome.server_logs);
     Finished {
         report,
         history: outcome.history,
@@ -195,7 +197,7 @@ pub(crate) fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) 
         log: outcome.log,
         trace: outcome.trace,
         picture,
-        left: script.left.take(),
+        left,
         inputs: outcome.inputs,
         drawn,
     }
@@ -272,21 +274,26 @@ fn held_to_script(
 }
 
 /// The command that repeats a run, with what was injected in it.
-pub(crate) fn reproduce(
-    named: &str,
-    seed: &str,
-    corpus: Option<&Path>,
-    planted: &[String],
-) -> String {
+pub(crate) fn reproduce(named: &str, seed: &str, corpus: Option<&Path>, added: &str) -> String {
     let named = shell_word(named);
     let mut command = format!("cargo run --release -- run {named} --seed {seed}");
     if let Some(dir) = corpus {
         command += &format!(" --corpus {}", shell_word(dir));
     }
-    for bug in planted {
-        command += &format!(" --bug {}", shell_word(bug));
+    command + added
+}
+
+/// The options for what a plan may have from a command line, and not from its scenario's file.
+pub(crate) fn added_to(plan: &Plan) -> String {
+    let mut options = String::new();
+    for bug in plan.bugs.iter() {
+        options += &format!(" --bug {}", shell_word(bug.to_string()));
     }
-    command
+    let servers = plan.ensemble.foreign.as_ref().map(|real| &real.program);
+    if let Some(ServerProgram::ZooKeeper(release)) = servers {
+        options += &format!(" --zookeeper {}", shell_word(release));
+    }
+    options
 }
 
 /// A word as a POSIX shell takes it: quoted where it holds anything that a shell would read in its own way. A file's name that is no

@@ -64,6 +64,9 @@ pub use zabsim_client::recipes;
 pub use zabsim_server::{ConnId, Monitor, Rules};
 pub use zabsim_types as types;
 
+/// How the line of a timeline ends with which the last reads at a real server begin.
+pub const LAST_READS: &str = "for all that it holds";
+
 /// Whether servers that are programs can be started here.
 ///
 /// # Errors

@@ -23,6 +23,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use zab::{QuorumConfig, QuorumRule};
 use zabsim_types::{CallId, Op, ServerId, Time};
 
+/// The version of the first configuration in ZooKeeper, whose first leader replaces 0 by its epoch's first zxid.
+pub(crate) const FIRST_REAL_VERSION: i64 = 1 << 32;
+
 /// What to run.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Plan {
@@ -278,7 +281,7 @@ impl Plan {
             .ops
             .iter()
             .any(|op| matches!(op.op, Op::Reconfig { .. }));
-        match (asked || self.ensemble.joiners > 0) && self.ensemble.foreign.is_none() {
+        match asked || self.ensemble.joiners > 0 {
             true => self.reconfigurable(),
             false => self,
         }
@@ -287,11 +290,18 @@ impl Plan {
     /// The same plan, in which clients that may write the configuration's node may reconfigure the ensemble.
     pub fn reconfigurable(mut self) -> Plan {
         if self.ensemble.rules.first_configuration.is_none() {
-            let quorum = quorum_config(&self);
-            let text = zabsim_server::first_configuration(&quorum);
+            let mut text = self.first_members();
+            if self.ensemble.foreign.is_some() {
+                text = text.replace("version=0", &format!("version={FIRST_REAL_VERSION:x}"));
+            }
             self.ensemble.rules.first_configuration = Some(text.into());
         }
         self
+    }
+
+    /// The members in the beginning, as the configuration's node names them.
+    pub(crate) fn first_members(&self) -> String {
+        zabsim_server::first_configuration(&quorum_config(self))
     }
 
     /// The same plan, with each operation that waits for an event waiting for a mark instead, which waits for that event: so

@@ -26,6 +26,7 @@ use crate::record::client_timeline;
 use crate::record::coverage::history_marks;
 use crate::record::trace::TraceLine;
 use crate::simulator::{Ending, NOTIFY_TICKS_MAX, World};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
@@ -79,6 +80,8 @@ pub struct RunOutcome {
     pub picture: Option<Recording>,
     /// What came in from outside, if anything could.
     pub inputs: Option<RecordedInputs>,
+    /// What real servers printed, by the names of files for it: `s1.log`.
+    pub server_logs: BTreeMap<String, Vec<u8>>,
 }
 
 /// What the world did, event by event. Displayed one event a line.
@@ -285,6 +288,7 @@ fn ended_early(world: &World) -> Option<Ending> {
 
 /// Makes the checks of the whole run, and the report.
 pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> RunOutcome {
+    let server_logs = world.take_server_logs();
     let checking = wall::now();
     let options = options(&world, &ending);
     // After a panic the servers' state is not to be trusted, but what the checks had seen by then is evidence. Without a record they
@@ -439,6 +443,7 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
         trace: lines.map(|lines| Trace { lines }),
         picture,
         inputs,
+        server_logs,
     }
 }
 
@@ -508,11 +513,14 @@ fn settings(plan: &Plan) -> Settings {
         Some(_) => (0, 1),
         None => (first_sequence, first_version),
     };
+    // A real ensemble names its members even where they cannot change.
+    let is_real_ensemble = plan.ensemble.foreign.is_some() && plan.ensemble.servers() > 1;
+    let fixed_members = is_real_ensemble.then(|| plan.first_members().into());
     Settings {
         extended_types,
         enforce_quota,
         reconfig_enabled: first_configuration.is_some(),
-        first_configuration,
+        first_configuration: first_configuration.or(fixed_members),
         super_digest,
         guard_delete_container,
         max_frame: frame_bytes_max,

@@ -7,7 +7,7 @@ use super::journal::{FailureLine, RunLine};
 use super::measures::Measures;
 use super::spec::{CampaignScenario, CampaignSpec};
 use super::{MINIMAL, frozen};
-use crate::run::reproduce;
+use crate::run::{added_to, reproduce};
 use crate::scenario::corpus::Corpus;
 use crate::shrink::is_minimal;
 use std::cmp::Reverse;
@@ -105,6 +105,8 @@ pub struct Places {
     whole: Vec<bool>,
     /// The bugs that are injected in each scenario.
     planted: Vec<Vec<String>>,
+    /// The options that name them, and real servers.
+    added: Vec<String>,
     /// The source that made the runs.
     pub commit: String,
     /// What a run of each scenario is a function of, beside the seed.
@@ -120,12 +122,17 @@ impl Places {
             Ok(scenario) => scenario.plan.bugs.iter().map(|b| b.to_string()).collect(),
             Err(_) => Vec::new(),
         };
+        let added = |subject: &CampaignScenario| match subject.scenario() {
+            Ok(scenario) => added_to(&scenario.plan),
+            Err(_) => String::new(),
+        };
         Places {
             scenarios: names.collect(),
             marks: charter.probes.iter().map(|n| n.as_str().into()).collect(),
             corpus: charter.corpus.as_ref().map(|corpus| corpus.hash.clone()),
             whole: charter.scenarios.iter().map(is_whole).collect(),
             planted: charter.scenarios.iter().map(planted).collect(),
+            added: charter.scenarios.iter().map(added).collect(),
             commit: charter.commit.clone(),
             identities: (0..charter.scenarios.len())
                 .filter_map(|place| Some(format!("{:016x}", charter.identity(place)?)))
@@ -139,12 +146,11 @@ impl Places {
         let is_whole = self.whole[line.scenario];
         let corpus = self.corpus.as_ref().filter(|_| is_whole);
         let corpus = corpus.map(|hash| frozen(home, hash));
-        let planted = &self.planted[line.scenario];
         Some(reproduce(
             scenario,
             &seed_text(line.seed),
             corpus.as_deref(),
-            planted,
+            &self.added[line.scenario],
         ))
     }
 }

@@ -49,7 +49,7 @@ pub(super) struct Arguments {
     /// those that reached marks, or pairs of marks, that none of them had. It need not be there yet
     #[arg(long, value_name = "DIR")]
     corpus: Option<PathBuf>,
-    /// Run on real servers, in the simulation: the folder of an unpacked release of Apache ZooKeeper, or a class path
+    /// Run on real servers, in the simulation: the folder of an unpacked release of Apache ZooKeeper, its version, or a class path
     #[arg(long, value_name = "PATH")]
     zookeeper: Option<String>,
     /// Inject a bug of the catalog (`zabsim list bugs`) into each scenario, by its id or alias; may be said more than once

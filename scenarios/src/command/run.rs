@@ -27,7 +27,7 @@ pub(super) struct Arguments {
     /// Inject a bug of the catalog (`zabsim list bugs`), by its id or alias; may be said more than once
     #[arg(long = "bug", value_name = "ID")]
     bugs: Vec<String>,
-    /// Run it on real servers, in the simulation: the folder of an unpacked release of Apache ZooKeeper, or a class path
+    /// Run it on real servers, in the simulation: the folder of an unpacked release of Apache ZooKeeper, its version, or a class path
     #[arg(long, value_name = "PATH")]
     zookeeper: Option<String>,
     /// Several seeds, both ends included: 1..50. Prints one line for each run that is not as expected, and a summary
@@ -103,10 +103,7 @@ fn run_one(
             "{why}; name another directory with --out, or say --force"
         ));
     }
-    let mut finished = run(seed);
-    if let Some(home) = &arguments.zookeeper {
-        finished.report.reproduce += &format!(" --zookeeper {}", shell_word(home));
-    }
+    let finished = run(seed);
     if let Some(dir) = &arguments.out {
         let saved = finished.save(dir);
         saved.map_err(|error| error.to_string())?;

@@ -163,9 +163,6 @@ fn ensemble(ensemble: &Ensemble) -> Checked {
         format!("{servers} servers; at most {SERVERS_MAX} are allowed")
     })?;
     let is_foreign = ensemble.foreign.is_some();
-    require(!is_foreign || ensemble.joiners == 0, || {
-        "servers that are programs of their own are members from the beginning: there can be no joiners".into()
-    })?;
     let runs_programs = cfg!(all(
         target_os = "linux",
         target_arch = "x86_64",

@@ -11,10 +11,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, io};
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_types::CreateMode;
+use zabsim_client::{Client, ClientError, Multi, MultiRead};
+use zabsim_types::{AddWatchMode, CreateMode};
 
-/// So long the servers run whose classes are archived: all of them serve by then.
+/// So long the servers run whose classes are archived.
 const LEARN_US: u64 = 2_000_000;
+/// Another one where they are put to other work, for which an older archive lacks classes.
+const LESSON: u32 = 2;
 
 /// Runs a plan with a program. The simulator stands above this folder, and hands it in.
 pub(crate) type RunOnce = fn(&Plan, Program);
@@ -47,8 +50,9 @@ fn key(class_path: &str) -> Option<u64> {
     let paths = env::var_os("PATH")?;
     let java = env::split_paths(&paths).map(|folder| folder.join("java"));
     let java = java.filter_map(|java| java.canonicalize().ok()).next()?;
-    let mut text = format!("{}:{class_path}", java.display());
-    for file in text.clone().split(':') {
+    let files = format!("{}:{class_path}", java.display());
+    let mut text = format!("{LESSON} {files}");
+    for file in files.split(':') {
         let found = fs::metadata(file).ok()?;
         write!(
             text,
@@ -85,7 +89,7 @@ fn make(command: &[String], class_path: &str, archive: &Path, run: RunOnce) -> i
     }
 }
 
-/// The classes that three servers load which elect a leader and take a write, in the form in which Java lists them.
+/// The classes that three servers load which elect a leader and take requests of the usual kinds, in the form in which Java lists them.
 fn loaded(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String> {
     let list = |server: &str| beside.with_extension(format!("classes-{server}"));
     let mut command = command.to_vec();
@@ -100,13 +104,13 @@ fn loaded(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String>
         environment: Vec::new(),
         configuration: BTreeMap::new(),
     });
-    let write: Program = Box::new(|context| {
+    let lesson: Program = Box::new(|context| {
         Box::pin(async move {
-            let made = context.client.create("/a", b"", CreateMode::Ephemeral);
-            let _ = made.await;
+            // What was not learned is loaded when it is needed.
+            let _ = usual_requests(&context.client).await;
         })
     });
-    run(&plan, write);
+    run(&plan, lesson);
     let mut classes = BTreeSet::new();
     for server in 1..=plan.ensemble.voters {
         let list = list(&server.to_string());
@@ -120,4 +124,29 @@ fn loaded(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String>
         classes.extend(named.filter(|line| !line.starts_with('#')));
     }
     Ok(Vec::from_iter(classes).join("\n"))
+}
+
+async fn usual_requests(client: &Client) -> Result<(), ClientError> {
+    client.add_auth("digest", "user:password").await?;
+    client.create("/a", b"", CreateMode::Persistent).await?;
+    let _watches = (
+        client
+            .add_watch("/", AddWatchMode::PersistentRecursive)
+            .await?,
+        client.get_data_watch("/a").await?,
+        client.get_children_watch("/a").await?,
+        client.exists_watch("/b").await?,
+    );
+    client
+        .create("/a/b", b"", CreateMode::EphemeralSequential)
+        .await?;
+    client.set_data("/a", b"a", -1).await?;
+    let (acl, _) = client.get_acl("/a").await?;
+    client.set_acl("/a", acl, -1).await?;
+    let parts = Multi::new().check("/a", -1).set_data("/a", b"", -1);
+    let parts = parts.create("/b", b"", CreateMode::Persistent);
+    client.multi(parts.delete("/b", -1)).await?;
+    client.multi_read(MultiRead::new().get_data("/a")).await?;
+    // It has a child: errors have their classes, too.
+    client.delete("/a", -1).await
 }

@@ -1,10 +1,12 @@
 //! How each server is started: its command, its configuration, and as whom it finds itself.
 
 use super::classes::{self, RunOnce};
+use super::members;
+use super::release::zookeeper_at;
 use crate::environment::real_processes::{PORT, command, filled_in, server_address, set};
 use crate::plan::random::Stream;
 use crate::plan::streams;
-use crate::plan::{Ensemble, ForeignServer, Plan, ServerProgram};
+use crate::plan::{ForeignServer, Plan, ServerProgram};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::Ipv4Addr;
@@ -15,7 +17,7 @@ use zabsim_programs::{DiskSetup, Launch, Limits};
 /// Where learners connect to their leader, which listens there as long as it leads.
 pub(crate) const QUORUM_PORT: u16 = 2888;
 /// Where votes are exchanged.
-const ELECTION_PORT: u16 = 3888;
+pub(super) const ELECTION_PORT: u16 = 3888;
 
 /// The address of a server, by its place in the world's list.
 fn address(server: usize) -> Ipv4Addr {
@@ -61,6 +63,10 @@ pub(crate) fn launches(
             fs::create_dir_all(&kept)?;
             fs::write(folder.join("data/myid"), format!("{}\n", server + 1))?;
             fs::write(folder.join("logback.xml"), LOGBACK)?;
+            if let Some(first) = &plan.ensemble.rules.first_configuration {
+                let first: Vec<&str> = members::lines(first).chain([""]).collect();
+                fs::write(folder.join(members::first_file()), first.join("\n"))?;
+            }
             fs::write(&configuration, written(&lines(plan, foreign, server)))
         };
         prepare().map_err(|error| format!("their folders cannot be written: {error}"))?;
@@ -95,13 +101,13 @@ pub(crate) fn launches(
     (0..servers).map(launch).collect()
 }
 
-/// What ZooKeeper's releases log, if they find it: what is wrong.
+/// What ZooKeeper's releases log, if they find it: what is wrong, unless their environment names another level.
 const LOGBACK: &str = r#"<configuration>
   <appender name="ERRORS" class="ch.qos.logback.core.ConsoleAppender">
     <target>System.err</target>
     <encoder><pattern>%logger{0}: %m%n%ex{short}</pattern></encoder>
   </appender>
-  <root level="ERROR"><appender-ref ref="ERRORS"/></root>
+  <root level="${LOG_LEVEL:-error}"><appender-ref ref="ERRORS"/></root>
 </configuration>
 "#;
 
@@ -131,31 +137,31 @@ fn lines(plan: &Plan, foreign: &ForeignServer, server: usize) -> BTreeMap<String
         let upgrades = ensemble.upgrade_local_sessions;
         say("localSessionsUpgradingEnabled", upgrades.to_string());
     }
-    if ensemble.servers() > 1 {
-        members(ensemble, &mut say);
+    // A crash that cuts a log costs as much as the room that was reserved in it: by default 64 MB.
+    say("preAllocSize", "64".to_string());
+    // Nobody reads them.
+    let none = "org.apache.zookeeper.metrics.impl.NullMetricsProvider";
+    say("metricsProvider.className", none.to_string());
+    if let Some(digest) = &ensemble.rules.super_digest {
+        say(
+            "DigestAuthenticationProvider.superDigest",
+            digest.to_string(),
+        );
+    }
+    if ensemble.rules.first_configuration.is_some() {
+        say("reconfigEnabled", "true".to_string());
+        say(members::FILE_KEY, members::first_file());
+    } else if ensemble.servers() > 1 {
+        let first = plan.first_members();
+        for (key, value) in members::lines(&first).filter_map(|line| line.split_once('=')) {
+            say(key, value.to_string());
+        }
         if server >= usize::from(ensemble.voters) {
             say("peerType", "observer".to_string());
         }
     }
     lines.extend(foreign.configuration.clone());
     lines
-}
-
-fn members(ensemble: &Ensemble, say: &mut impl FnMut(&str, String) -> Option<String>) {
-    for server in 0..ensemble.servers() as usize {
-        let id = server + 1;
-        let is_voter = server < usize::from(ensemble.voters);
-        let role = if is_voter { "participant" } else { "observer" };
-        let value = format!("s{id}:{QUORUM_PORT}:{ELECTION_PORT}:{role}");
-        say(&format!("server.{id}"), value);
-    }
-    for (place, group) in ensemble.groups.iter().enumerate() {
-        let ids: Vec<String> = group.iter().map(|id| id.0.to_string()).collect();
-        say(&format!("group.{}", place + 1), ids.join(":"));
-    }
-    for (id, weight) in &ensemble.weights {
-        say(&format!("weight.{}", id.0), weight.to_string());
-    }
 }
 
 fn written(lines: &BTreeMap<String, String>) -> String {
@@ -193,15 +199,34 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
         // What a short life is best served by.
         "-XX:+UseSerialGC",
         "-XX:TieredStopAtLevel=1",
+        // Only what is called very often is compiled, and at once: the compiler would get its turn when the work is done.
+        "-Xbatch",
+        "-XX:CompileThresholdScaling=20",
+        // Archived classes stay where they are, in Javas that know how.
+        "-XX:+IgnoreUnrecognizedVMOptions",
+        "-XX:+UnlockDiagnosticVMOptions",
+        "-XX:ArchiveRelocationMode=0",
+        // 3.9 would read all certificates that the machine trusts.
+        "-Djavax.net.ssl.trustStore=NONE",
         "-XX:-UsePerfData",
         "-Xmx256m",
         "-Djava.net.preferIPv4Stack=true",
         // By default Java takes 30 s to see that a server has moved, which is longer than a healed ensemble is waited for.
         "-Dsun.net.inetaddr.ttl=1",
         "-Dlogback.configurationFile=logback.xml",
-        "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
     ];
     let mut words: Vec<String> = words.iter().map(|word| word.to_string()).collect();
+    let environment = plan
+        .ensemble
+        .foreign
+        .iter()
+        .flat_map(|one| &one.environment);
+    let level = environment
+        .filter(|(name, _)| name == "LOG_LEVEL")
+        .map(|(_, level)| level.as_str())
+        .next_back();
+    let level = level.unwrap_or("error");
+    words.push(format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}"));
     let longest = plan.ensemble.rules.frame_bytes_max;
     words.push(format!("-Djute.maxbuffer={longest}"));
     let rest = [
@@ -214,78 +239,9 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
     words
 }
 
-/// Whether there is something to start.
-///
-/// # Errors
-/// What is missing, and what can be said instead.
-pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
-    match &foreign.program {
-        ServerProgram::ZooKeeper(home) => {
-            let here = env::current_dir().unwrap_or_default();
-            zookeeper_at(home, &here).map(drop)
-        }
-        ServerProgram::Command(_) => Ok(()),
-    }
-}
-
-fn zookeeper_at(home: &str, here: &Path) -> Result<String, String> {
-    class_path(home, here).ok_or_else(|| {
-        format!(
-            "there is no zookeeper.jar or zookeeper-….jar in {home} or {home}/lib; name the folder of an unpacked release, or a class path"
-        )
-    })
-}
-
-/// The class path of an unpacked release, of Debian's shared folder, or the one that is given. Nothing where there is no ZooKeeper.
-fn class_path(home: &str, here: &Path) -> Option<String> {
-    let absolute = |path: &str| here.join(path).display().to_string();
-    if home.contains(':') || home.ends_with(".jar") {
-        let parts: Vec<String> = home.split(':').map(absolute).collect();
-        return Some(parts.join(":"));
-    }
-    let folder = here.join(home);
-    // A release keeps its jars in `lib`; the first ones had ZooKeeper's own beside it.
-    let mut jars: Vec<String> = [folder.join("lib"), folder]
-        .iter()
-        .flat_map(|folder| jars(folder))
-        .collect();
-    let is = |jar: &str, name: &str| jar.rsplit('/').next() == Some(name);
-    if jars.iter().any(|jar| is(jar, SHARED[0])) {
-        jars.retain(|jar| SHARED.iter().any(|name| is(jar, name)));
-    }
-    let names_zookeeper = |jar: &String| jar.rsplit('/').next().is_some_and(is_zookeeper);
-    jars.iter().any(names_zookeeper).then(|| jars.join(":"))
-}
-
-/// What ZooKeeper needs of the folder in which Debian has the jars of all its packages.
-const SHARED: [&str; 6] = [
-    "zookeeper.jar",
-    "zookeeper-jute.jar",
-    "slf4j-api.jar",
-    "slf4j-simple.jar",
-    "metrics-core.jar",
-    "snappy-java.jar",
-];
-
-fn is_zookeeper(jar: &str) -> bool {
-    let rest = jar.strip_prefix("zookeeper").unwrap_or_default();
-    let version = rest.strip_prefix('-').unwrap_or_default();
-    rest.starts_with('.') || version.starts_with(|first: char| first.is_ascii_digit())
-}
-
-/// The jars of a folder, in an order that does not depend on its disk: that in which classes are found does on this.
-fn jars(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    let paths = entries.map(|entry| entry.path().display().to_string());
-    let mut jars: Vec<String> = paths.filter(|path| path.ends_with(".jar")).collect();
-    jars.sort_unstable();
-    jars
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::environment::real_processes::Folder;
 
     #[test]
     fn a_configuration_follows_from_the_ensemble_and_what_is_said_beside_it_wins() {
@@ -309,33 +265,5 @@ mod tests {
         assert!(!written(&lines(&plan, &foreign, 0)).contains("peerType"));
         let alone = written(&lines(&Plan::of(1, 1), &foreign, 0));
         assert!(!alone.contains("server.1"), "{alone}");
-    }
-
-    #[test]
-    fn a_class_path_is_taken_as_it_is_and_a_folder_is_looked_into() {
-        let here = Path::new("/home");
-        let given = class_path("a.jar:/b/c.jar", here);
-        assert_eq!(given.as_deref(), Some("/home/a.jar:/b/c.jar"));
-        let folder = Folder::take().expect("a folder");
-        let make = |name: &str| {
-            let path = folder.path().join(name);
-            fs::create_dir_all(path.parent().expect("it has one")).expect("it is ours");
-            fs::write(path, "").expect("it is ours");
-        };
-        let found = |home: &str| class_path(home, folder.path());
-        let in_folder = |names: &[&str]| {
-            let path = |name: &&str| folder.path().join(name).display().to_string();
-            Some(names.iter().map(path).collect::<Vec<_>>().join(":"))
-        };
-        let release = ["release/lib/netty.jar", "release/lib/zookeeper-3.9.5.jar"];
-        release.iter().for_each(|name| make(name));
-        assert_eq!(found("release"), in_folder(&release));
-        for name in ["guava.jar", "slf4j-api.jar", "zookeeper.jar"] {
-            make(&format!("shared/{name}"));
-        }
-        let shared = ["shared/slf4j-api.jar", "shared/zookeeper.jar"];
-        assert_eq!(found("shared"), in_folder(&shared));
-        make("other/zookeeper-recipes-lock.jar");
-        assert_eq!((found("other"), found("nowhere")), (None, None));
     }
 }

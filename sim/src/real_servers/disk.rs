@@ -73,6 +73,16 @@ impl Disk {
         }
     }
 
+    /// Where the last write to a file ends, if that is not synced.
+    pub(crate) fn end_of_unsynced(&self, inode: u64) -> Option<u64> {
+        self.changes.iter().rev().find_map(|change| match change {
+            Output::Wrote {
+                file, at, length, ..
+            } if *file == inode => Some(at + length),
+            _ => None,
+        })
+    }
+
     /// All that was written so far is on the disk, synced or not.
     pub(crate) fn flush(&mut self) {
         self.changes.clear();

@@ -14,14 +14,19 @@ use zabsim_wire::{Change, NodeLife, Txn};
 pub(crate) struct ForeignLog {
     proposed: BTreeMap<Zxid, CommittedTxn>,
     last: Zxid,
+    /// The newest epoch that had a leader.
+    epoch: u32,
 }
 
 impl ForeignLog {
-    /// A leader proposes a transaction, or sends an old one to a server that lacks it.
-    pub(crate) fn propose(&mut self, txn: Txn) {
-        if txn.zxid > self.last {
-            self.proposed.insert(txn.zxid, in_the_models_words(txn));
+    /// A leader proposes a transaction, or sends an old one to a server that lacks it. Returns it, unless it is committed.
+    pub(crate) fn propose(&mut self, txn: Txn) -> Option<&CommittedTxn> {
+        let zxid = txn.zxid;
+        // A leader that does not know of its successor proposes in vain.
+        if zxid > self.last && zxid.epoch() >= self.epoch {
+            self.proposed.insert(zxid, in_the_models_words(txn));
         }
+        self.proposed.get(&zxid)
     }
 
     /// A leader that a quorum follows commits a transaction. Returns it, if that is news.
@@ -34,7 +39,8 @@ impl ForeignLog {
     }
 
     /// A quorum follows a new leader, whose history ends there. Returns what is committed by that.
-    pub(crate) fn establish(&mut self, history: Zxid) -> Vec<CommittedTxn> {
+    pub(crate) fn establish(&mut self, epoch: u32, history: Zxid) -> Vec<CommittedTxn> {
+        self.epoch = self.epoch.max(epoch);
         let proposed = std::mem::take(&mut self.proposed);
         let committed: Vec<CommittedTxn> = proposed
             .into_values()
@@ -50,7 +56,7 @@ impl ForeignLog {
     }
 }
 
-fn in_the_models_words(txn: Txn) -> CommittedTxn {
+pub(super) fn in_the_models_words(txn: Txn) -> CommittedTxn {
     CommittedTxn {
         zxid: txn.zxid,
         session: txn.session,
@@ -117,7 +123,7 @@ mod tests {
         }
         assert_eq!(log.commit(at(1, 1)).map(|txn| txn.zxid), Some(at(1, 1)));
         // The next leader has the second one, not the third.
-        let committed = log.establish(at(1, 2));
+        let committed = log.establish(2, at(1, 2));
         let zxids: Vec<Zxid> = committed.iter().map(|txn| txn.zxid).collect();
         assert_eq!(zxids, [at(1, 2)]);
         propose(&mut log, at(2, 1));
@@ -126,5 +132,16 @@ mod tests {
         assert!(log.commit(at(1, 2)).is_none());
         assert!(log.commit(at(2, 1)).is_some());
         assert_eq!(log.last(), at(2, 1));
+    }
+
+    #[test]
+    fn what_a_deposed_leader_proposes_is_in_no_later_history() {
+        let mut log = ForeignLog::default();
+        log.establish(2, at(1, 2));
+        propose(&mut log, at(1, 3));
+        propose(&mut log, at(2, 1));
+        let committed = log.establish(3, at(2, 1));
+        let zxids: Vec<Zxid> = committed.iter().map(|txn| txn.zxid).collect();
+        assert_eq!(zxids, [at(2, 1)]);
     }
 }

@@ -10,15 +10,21 @@ mod configuration;
 mod disk;
 mod last_reads;
 mod log;
+mod lone_log;
+mod members;
 mod process;
+mod release;
+mod words;
 
 pub(crate) use classes::RunOnce;
-pub use configuration::find_servers;
 pub(crate) use configuration::{QUORUM_PORT, folders, launches};
 pub(crate) use disk::Disk;
 pub(crate) use last_reads::last_reads;
 pub(crate) use log::ForeignLog;
+pub(crate) use lone_log::LoneLog;
+pub(crate) use members::brought_by;
 pub(crate) use process::{Doing, End, Process, Speaks, server};
+pub use release::find_servers;
 
 use crate::environment::real_processes::Folder;
 use std::collections::BTreeMap;
@@ -30,6 +36,8 @@ pub(crate) struct Foreign {
     pub(crate) processes: Vec<Process>,
     /// What the leaders have committed.
     pub(crate) log: ForeignLog,
+    /// In its place, where there is one server alone.
+    pub(crate) lone_log: Option<LoneLog>,
     /// The port that each connection between servers was opened to, by its link.
     pub(crate) ports: BTreeMap<u32, u16>,
     /// What the first leader lacked that had been committed before.
@@ -42,7 +50,9 @@ pub(crate) struct Foreign {
 
 impl Foreign {
     pub(crate) fn new(processes: Vec<Process>, folder: Folder) -> Foreign {
+        let is_alone = processes.len() == 1;
         Foreign {
+            lone_log: is_alone.then(|| LoneLog::new(&folders(folder.path(), 0).0)),
             processes,
             log: ForeignLog::default(),
             ports: BTreeMap::new(),

@@ -1,6 +1,8 @@
 //! A server's process as the world sees it: what it did and has not happened yet, what has come for it, and its connections.
 
 use super::disk::Disk;
+use super::members;
+use super::words::Words;
 use crate::environment::external::ProgramEnd;
 use crate::environment::real_processes::{due, in_words, nanoseconds, next_address, time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -19,9 +21,11 @@ pub(crate) struct Process {
     /// The last transaction that it is known to have had, and in which epoch.
     pub(crate) reached: (Zxid, u32),
     /// Whether it has served, in any of its lives.
-    pub(crate) has_served: bool,
+    has_served: bool,
     starts: u64,
     program: Option<Program>,
+    /// Its first step has begun, and nobody has waited for its end.
+    is_starting: bool,
     /// What it did and the world has not seen, in order.
     outputs: VecDeque<(Time, Doing)>,
     /// What has arrived for it.
@@ -37,8 +41,7 @@ pub(crate) struct Process {
     accepted: u32,
     /// Where it listens.
     pub(crate) ports: BTreeSet<u16>,
-    /// What it said last that may say why it ends.
-    words: Words,
+    pub(crate) words: Words,
 }
 
 /// What it did.
@@ -78,6 +81,7 @@ impl Process {
             has_served: false,
             starts: 0,
             program: None,
+            is_starting: false,
             outputs: VecDeque::new(),
             inputs: Vec::new(),
             notes: Vec::new(),
@@ -91,19 +95,28 @@ impl Process {
         }
     }
 
-    /// Starts it, for the first time or again: then with other random numbers, and in the folder that it had.
-    pub(crate) fn start(&mut self, now: Time) -> Result<(), Error> {
+    /// Starts it, for the first time or again: then with other random numbers, and in the folder that it had. Its first step begins at once, so that
+    /// servers that start together do on as many cores.
+    pub(crate) fn start(&mut self, now: Time, until: Time, calendar_us: u64) -> Result<(), Error> {
+        members::name_itself(&self.launch.folder, &self.launch.host)
+            .map_err(|error| Error::Start(self.launch.host.clone(), error))?;
         let mut launch = self.launch.clone();
         launch.seed = launch.seed.wrapping_add(self.starts);
         self.starts += 1;
-        self.words = Words::default();
+        self.words.begin_life();
         self.program = Some(Program::start(&launch)?);
         self.wake = Some(now);
+        self.resume(now, until, calendar_us)?;
+        self.is_starting = true;
         Ok(())
     }
 
     /// Ends it, and all that was between it and the world. What it did ahead of the world has not happened.
     pub(crate) fn kill(&mut self) -> io::Result<()> {
+        if std::mem::take(&mut self.is_starting) {
+            // Only what it has told can be taken back.
+            self.wait(Time::ZERO, Ok(()));
+        }
         self.program = None;
         let ahead = std::mem::take(&mut self.outputs).into_iter();
         let ahead = ahead.filter_map(|(_, doing)| match doing {
@@ -119,6 +132,14 @@ impl Process {
         self.by_link.clear();
         self.ports.clear();
         Ok(())
+    }
+
+    /// An ensemble is older than its run: what a server wrote before it first serves is on its disk. ZooKeeper never syncs its first
+    /// snapshot, and does not start without it.
+    pub(crate) fn serves(&mut self) {
+        if !std::mem::replace(&mut self.has_served, true) {
+            self.disk.flush();
+        }
     }
 
     // ---- time ----
@@ -148,13 +169,26 @@ impl Process {
     /// Lets it run with all that has come for it; nothing else reaches it before `until`. Its calendar shows `calendar_us` at the world's
     /// beginning.
     pub(crate) fn step(&mut self, now: Time, until: Time, calendar_us: u64) {
+        let resumed = match std::mem::take(&mut self.is_starting) {
+            true => Ok(()),
+            false => self.resume(now, until, calendar_us),
+        };
+        self.wait(now, resumed);
+    }
+
+    fn resume(&mut self, now: Time, until: Time, calendar_us: u64) -> Result<(), Error> {
         let mut inputs = std::mem::take(&mut self.notes);
         inputs.append(&mut self.inputs);
+        let program = self.program.as_mut().ok_or(Error::Over)?;
+        program.set_calendar(calendar_us.saturating_mul(1_000));
+        program.resume(nanoseconds(now), nanoseconds(until), &inputs)
+    }
+
+    fn wait(&mut self, now: Time, resumed: Result<(), Error>) {
         let Some(program) = &mut self.program else {
             return;
         };
-        program.set_calendar(calendar_us.saturating_mul(1_000));
-        let step = match program.step(nanoseconds(now), nanoseconds(until), &inputs) {
+        let step = match resumed.and_then(|()| program.wait()) {
             Ok(step) => step,
             Err(error) => {
                 let end = ProgramEnd::Failed(format!("cannot go on: {error}"));
@@ -174,16 +208,6 @@ impl Process {
         let last = self.outputs.back().map_or(Time::ZERO, |(at, _)| *at);
         self.outputs.push_back((at.max(last), Doing::End(end)));
         (self.program, self.wake) = (None, None);
-    }
-
-    /// It says something of itself.
-    pub(crate) fn says(&mut self, line: &[u8]) {
-        self.words.hear(&String::from_utf8_lossy(line));
-    }
-
-    /// What it said last, if that may say why it ends.
-    pub(crate) fn last_words(&self) -> String {
-        self.words.last()
     }
 
     // ---- addresses ----
@@ -272,50 +296,5 @@ pub(crate) fn server(port: u16) -> Speaks {
         port,
         sent: QuorumStream::default(),
         heard: QuorumStream::default(),
-    }
-}
-
-/// Why a server says that it ends: its last error, and the cause of that, as Java's programs write them.
-#[derive(Debug, Default)]
-struct Words {
-    line: String,
-    cause: Option<String>,
-}
-
-impl Words {
-    fn hear(&mut self, line: &str) {
-        let line = line.trim();
-        if let Some(cause) = line.strip_prefix("Caused by: ") {
-            self.cause = Some(cause.to_string());
-        } else if !line.is_empty() && !line.starts_with("at ") && !line.starts_with("... ") {
-            self.line = line.to_string();
-        }
-    }
-
-    fn last(&self) -> String {
-        match &self.cause {
-            Some(cause) => format!("{}, because of {cause}", self.line),
-            None => self.line.clone(),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn of_a_stack_trace_the_cause_is_told() {
-        let mut words = Words::default();
-        let lines = [
-            "java.lang.RuntimeException: Unable to run quorum server",
-            "\tat org.apache.zookeeper.server.quorum.QuorumPeer.run(QuorumPeer.java:1509)",
-            "Caused by: java.io.IOException: Unsupported Txn with type=%d13",
-            "\t... 4 more",
-            "",
-        ];
-        lines.iter().for_each(|line| words.hear(line));
-        let told = "java.lang.RuntimeException: Unable to run quorum server, because of java.io.IOException: Unsupported Txn with type=%d13";
-        assert_eq!(words.last(), told);
     }
 }

@@ -7,6 +7,7 @@ use crate::environment::event_queue::Event;
 use crate::environment::executor::Outcome;
 use crate::environment::network::{Arrival, Death, Item, LinkKind, Node};
 use crate::faults::EventKind;
+use crate::plan::FIRST_REAL_VERSION;
 use crate::plan::{SCRIPTED, scripted_call};
 use crate::record::trace::{Entry, Place, ProcessEvent};
 use zabsim_client::{Command, Effect, Input, Outcome as Answered};
@@ -394,9 +395,13 @@ impl World {
 
     /// Hands a request to a session.
     fn submit(&mut self, client: usize, call: CallId, mut op: Op) {
-        // Only servers of ours prove a sync by a quorum.
-        if let (Op::Sync { mode, .. }, Some(_)) = (&mut op, &self.foreign) {
-            *mode = SyncMode::Leader;
+        match (&mut op, &self.foreign) {
+            // Only servers of ours prove a sync by a quorum.
+            (Op::Sync { mode, .. }, Some(_)) => *mode = SyncMode::Leader,
+            (Op::Reconfig { from_config, .. }, Some(_)) if *from_config == 0 => {
+                *from_config = FIRST_REAL_VERSION;
+            }
+            _ => {}
         }
         let process = &mut self.clients[client];
         let id = process.history_id(call);

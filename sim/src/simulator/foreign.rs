@@ -5,6 +5,7 @@ mod ensemble;
 
 use super::World;
 use super::clients::put_in_order;
+use crate::LAST_READS;
 use crate::environment::event_queue::Event;
 use crate::environment::external::{CALENDAR_US, ProgramEvent};
 use crate::environment::network::{Arrival, Item, LinkKind, Node};
@@ -15,10 +16,11 @@ use crate::plan::Unsynced;
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use crate::real_servers::{
-    Disk, Doing, End, Foreign, Process, QUORUM_PORT, RunOnce, Speaks, folders, last_reads,
+    Disk, Doing, End, Foreign, LoneLog, Process, QUORUM_PORT, RunOnce, Speaks, folders, last_reads,
     launches, server,
 };
 use crate::record::trace::{Entry, Place, program_words};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zab::{Epoch, FileName};
 use zabsim_programs::{Input, Output, WINDOW};
@@ -84,14 +86,19 @@ impl World {
         let serving = self.servers.iter().filter(|server| !server.stays_broken);
         for id in serving.map(|server| server.id).collect::<Vec<_>>() {
             let client = self.new_client_of(vec![id]);
-            let what = format!(
-                "is asked by {} for all that it holds",
-                self.clients[client].name()
-            );
+            let what = format!("is asked by {} {LAST_READS}", self.clients[client].name());
             self.tell(Topic::Phase, id, what);
             self.start_program(client, last_reads());
         }
         true
+    }
+
+    /// What real servers have printed, by the names of files for it.
+    pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {
+        let processes = self.foreign.iter_mut().flat_map(|all| &mut all.processes);
+        let log =
+            |(id, process): (u32, &mut Process)| (format!("s{id}.log"), process.words.take_log());
+        (1..).zip(processes).map(log).collect()
     }
 
     // ---- its life ----
@@ -111,7 +118,11 @@ impl World {
             // It says nothing of itself, and would be shown in the role that it died in.
             self.foreign_role(server, NO_ROLE);
         }
-        if let Err(error) = self.of_foreign(server).start(now) {
+        self.read_lone_log(LoneLog::rest);
+        // Its disk is as slow or full as it was.
+        self.change_foreign_disk(server);
+        let (until, calendar_us) = (now.plus(ALONE_US), self.foreign_calendar_us(server));
+        if let Err(error) = self.of_foreign(server).start(now, until, calendar_us) {
             let id = self.servers[server].id;
             self.panicked
                 .get_or_insert(format!("{id} cannot be started: {error}"));
@@ -218,10 +229,15 @@ impl World {
                 return;
             }
             let until = self.foreign_quiet_until(server);
-            let clock = self.servers[server].clock.read(now);
-            let calendar_us = (clock + CALENDAR_US).saturating_sub(super::CLOCK_START_US + now.0);
+            let calendar_us = self.foreign_calendar_us(server);
             self.of_foreign(server).step(now, until, calendar_us);
         }
+    }
+
+    /// What its calendar would have shown at the world's beginning, as it goes now.
+    fn foreign_calendar_us(&mut self, server: usize) -> u64 {
+        let clock = self.servers[server].clock.read(self.now);
+        (clock + CALENDAR_US).saturating_sub(super::CLOCK_START_US + self.now.0)
     }
 
     /// Whether it may do the next thing; kills it where a fault wants that now.
@@ -261,7 +277,7 @@ impl World {
             Doing::Output(output) => output,
             Doing::End(end) => {
                 let how = program_words(&ProgramEvent::Ends(end));
-                let words = self.of_foreign(server).last_words();
+                let words = self.of_foreign(server).words.last();
                 let how = match words.is_empty() {
                     true => how,
                     false => format!("{how}; it said: {words}"),
@@ -315,7 +331,7 @@ impl World {
                     self.foreign_has_left(server, connection, &end);
                 }
             }
-            Output::Text { bytes, .. } => self.of_foreign(server).says(&bytes),
+            Output::Text { bytes, .. } => self.of_foreign(server).words.hear(now, &bytes),
             change @ (Output::Wrote { .. }
             | Output::Made { .. }
             | Output::Moved { .. }
@@ -333,6 +349,10 @@ impl World {
 
     /// Something is done to its files.
     fn foreign_writes(&mut self, server: usize, change: Output) {
+        if let Output::Synced { file, name } = &change {
+            let end = self.of_foreign(server).disk.end_of_unsynced(*file);
+            self.read_lone_log(|log| log.up_to(name, end.unwrap_or(0)));
+        }
         let done = match &change {
             Output::Synced { name, .. } => Some(("sync", name.clone())),
             Output::Moved { to, .. } => {

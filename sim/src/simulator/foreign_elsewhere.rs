@@ -5,6 +5,7 @@ use crate::environment::network::{Arrival, Node};
 use crate::environment::program::Program;
 use crate::environment::server_process::ServerProcess;
 use crate::plan::{Plan, Unsynced};
+use std::collections::BTreeMap;
 use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Violation};
 
@@ -24,6 +25,10 @@ impl World {
 
     pub(crate) fn start_last_reads(&mut self) -> bool {
         false
+    }
+
+    pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {
+        BTreeMap::new()
     }
 
     pub(super) fn move_foreign(&mut self, _: usize) {}

@@ -46,6 +46,7 @@ impl World {
             server.crash = None;
         }
         self.undo_all();
+        self.net.unmute_streams();
         for server in 0..self.servers.len() {
             if self.servers[server].stays_broken {
                 continue;

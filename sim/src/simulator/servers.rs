@@ -294,7 +294,7 @@ impl World {
     }
 
     /// From now on others vote.
-    fn electorate_changed(&mut self, by: ServerId, note: &Note) {
+    pub(super) fn electorate_changed(&mut self, by: ServerId, note: &Note) {
         self.disturbed();
         self.voters = self.memberships.voters();
         let voters = &self.voters;

@@ -257,6 +257,15 @@ impl Net {
         broken
     }
 
+    /// What is sent on a half-open connection between programs is answered by a reset from now on. They may have no timeout for it, as
+    /// ZooKeeper has none for its votes: the system would give up after a quarter of an hour.
+    pub(crate) fn unmute_streams(&mut self) {
+        let links = self.connections.links.iter_mut();
+        for link in links.filter(|link| link.kind == LinkKind::Stream) {
+            link.mute = false;
+        }
+    }
+
     /// Adds an item to a direction.
     fn put(&mut self, queue: &mut Queue, now: Time, link: u32, direction: usize, item: Item) {
         let state = &self.connections.links[link as usize];

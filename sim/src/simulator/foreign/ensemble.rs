@@ -4,10 +4,12 @@ use super::name;
 use crate::environment::network::Node;
 use crate::environment::server_process::NO_ROLE;
 use crate::faults::EventKind;
-use crate::real_servers::{Candidate, End, Process, QUORUM_PORT, Speaks};
+use crate::real_servers::{Candidate, End, LoneLog, Process, QUORUM_PORT, Speaks, brought_by};
 use crate::record::trace::{Entry, Place};
 use crate::simulator::World;
-use zab::{Epoch, PeerId, PeerState, Phase, Role};
+use std::io;
+use zab::{Epoch, Note, PeerId, PeerState, Phase, Role};
+use zabsim_model::CommittedTxn;
 use zabsim_server::Effect;
 use zabsim_types::run::{CheckReport, Topic, Violation};
 use zabsim_types::{ServerId, Zxid};
@@ -16,12 +18,15 @@ use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
 /// What is checked of the servers themselves.
 const DURABILITY: &str = "committed-durability";
 
+/// The notes of a server that learns of a configuration.
+const PENDING: &str = "configuration-pending";
+const ACTIVE: &str = "configuration-active";
+
 impl World {
     pub(super) fn foreign_role(&mut self, server: usize, role: Role) {
-        let process = self.of_foreign(server);
-        if role.phase == Phase::Broadcast && !std::mem::replace(&mut process.has_served, true) {
-            // An ensemble is older than its run. ZooKeeper never syncs its first snapshot, and does not start without it.
-            process.disk.flush();
+        // One that is alone listens before it has written anything: it serves with its first transaction.
+        if role.phase == Phase::Broadcast && self.servers.len() > 1 {
+            self.of_foreign(server).serves();
         }
         let place = Place::Server(self.servers[server].id.0);
         let effect = Effect::Zab(zab::Effect::RoleChanged(role));
@@ -79,9 +84,11 @@ impl World {
                 ),
             });
         }
-        for txn in foreign.log.establish(history) {
-            self.log.add(txn);
+        for txn in foreign.log.establish(epoch.0, history) {
+            self.foreign_committed(server, txn);
         }
+        let zxid = zab::Zxid::new(epoch, 0);
+        self.foreign_members(server, &Note::Committed { zxid });
         self.foreign_applies(server, history);
     }
 
@@ -101,6 +108,7 @@ impl World {
     }
 
     pub(super) fn leader_sends(&mut self, server: usize, peer: usize, packet: QuorumPacket) {
+        self.shows_that_it_leads(server, &packet);
         let is_established = self.servers[server].established.is_some();
         let learner = self.servers[peer].id;
         let foreign = self.foreign.as_mut().expect("there are such servers");
@@ -126,21 +134,15 @@ impl World {
                 self.foreign_notes(server, Some(learner), "sync-chosen");
             }
             Kind::Proposal => {
-                let txn = self.foreign_txn(server, &packet.data);
-                if let (Some(txn), Some(foreign)) = (txn, &mut self.foreign) {
-                    if let Some(candidate) = foreign.candidates.get_mut(&server) {
-                        candidate.history = txn.zxid.max(candidate.history);
-                    }
-                    foreign.log.propose(txn);
+                if let Some(candidate) = foreign.candidates.get_mut(&server) {
+                    candidate.history = packet.zxid.max(candidate.history);
                 }
+                self.foreign_proposes(server, &packet.data);
             }
             Kind::Inform | Kind::InformAndActivate if is_established => {
                 // Behind the leader that a new configuration suggests.
                 let from = if packet.kind == Kind::Inform { 0 } else { 8 };
-                let txn = self.foreign_txn(server, packet.data.get(from..).unwrap_or_default());
-                if let (Some(txn), Some(foreign)) = (txn, &mut self.foreign) {
-                    foreign.log.propose(txn);
-                }
+                self.foreign_proposes(server, packet.data.get(from..).unwrap_or_default());
                 self.foreign_commits(server, packet.zxid);
             }
             Kind::Commit | Kind::CommitAndActivate if is_established => {
@@ -151,6 +153,20 @@ impl World {
                 self.foreign_notes(server, Some(learner), "learner-up-to-date");
             }
             _ => {}
+        }
+    }
+
+    /// A leader that knows nothing of a pending configuration needs fewer followers than the world would count.
+    fn shows_that_it_leads(&mut self, server: usize, packet: &QuorumPacket) {
+        let epoch = self.servers[server].role.epoch;
+        let serves = match packet.kind {
+            Kind::UpToDate => true,
+            Kind::Proposal => packet.zxid.epoch() == epoch.0,
+            _ => false,
+        };
+        let role = self.servers[server].role;
+        if serves && (role.state, role.phase) == (PeerState::Leading, Phase::Discovery) {
+            self.foreign_leads(server, epoch);
         }
     }
 
@@ -169,23 +185,68 @@ impl World {
         }
     }
 
-    fn foreign_txn(&mut self, server: usize, data: &[u8]) -> Option<Txn> {
-        let txn = Txn::read(data);
-        if let Err(error) = &txn {
-            let id = self.servers[server].id;
-            self.panicked.get_or_insert(format!(
-                "{id} proposes a transaction that cannot be read: {error}"
-            ));
+    fn foreign_proposes(&mut self, server: usize, data: &[u8]) {
+        let foreign = self.foreign.as_mut().expect("there are such servers");
+        match Txn::read(data).map(|txn| foreign.log.propose(txn).and_then(brought_by)) {
+            Ok(Some(next)) => {
+                self.foreign_members(server, &Note::ConfigurationPending(next.into()));
+            }
+            Ok(None) => {}
+            Err(error) => {
+                let id = self.servers[server].id;
+                self.panicked.get_or_insert(format!(
+                    "{id} proposes a transaction that cannot be read: {error}"
+                ));
+            }
         }
-        txn.ok()
     }
 
     fn foreign_commits(&mut self, server: usize, zxid: Zxid) {
         let foreign = self.foreign.as_mut().expect("there are such servers");
         if let Some(txn) = foreign.log.commit(zxid) {
-            self.log.add(txn);
+            self.foreign_committed(server, txn);
         }
         self.foreign_applies(server, zxid);
+    }
+
+    /// Takes as committed what is found in the log of a server that is alone, where there is such a one.
+    pub(super) fn read_lone_log(
+        &mut self,
+        read: impl FnOnce(&mut LoneLog) -> io::Result<Vec<CommittedTxn>>,
+    ) {
+        let log = self.foreign.as_mut().and_then(|all| all.lone_log.as_mut());
+        match log.map_or(Ok(Vec::new()), read) {
+            Ok(txns) => {
+                for txn in txns {
+                    self.of_foreign(0).serves();
+                    self.foreign_applies(0, txn.zxid);
+                    self.log.add(txn);
+                }
+            }
+            Err(error) => {
+                let why = format!("the log of s1 cannot be read: {error}");
+                self.panicked.get_or_insert(why);
+            }
+        }
+    }
+
+    fn foreign_committed(&mut self, server: usize, txn: CommittedTxn) {
+        if let Some(configuration) = brought_by(&txn) {
+            self.foreign_members(server, &Note::ConfigurationActive(configuration.into()));
+        }
+        self.log.add(txn);
+    }
+
+    /// What a server of ours would say of who votes.
+    fn foreign_members(&mut self, server: usize, note: &Note) {
+        if self.memberships.observe(note) {
+            self.electorate_changed(self.servers[server].id, note);
+            match note {
+                Note::ConfigurationPending(_) => self.foreign_notes(server, None, PENDING),
+                Note::ConfigurationActive(_) => self.foreign_notes(server, None, ACTIVE),
+                _ => {}
+            }
+        }
     }
 
     /// A learner has taken over the history of a leader, which leads when a quorum has.
@@ -223,8 +284,16 @@ impl World {
                 self.foreign_role(server, role);
                 self.foreign_applies(server, self.servers[leader].applied);
             }
-            Kind::Commit | Kind::CommitAndActivate | Kind::Inform | Kind::InformAndActivate => {
+            Kind::Commit | Kind::Inform => self.foreign_applies(server, packet.zxid),
+            Kind::CommitAndActivate | Kind::InformAndActivate => {
                 self.foreign_applies(server, packet.zxid);
+                self.foreign_notes(server, None, ACTIVE);
+            }
+            Kind::Proposal => {
+                let pending = self.memberships.present().nth(1);
+                if pending.is_some_and(|next| next.version().0 == packet.zxid.0) {
+                    self.foreign_notes(server, None, PENDING);
+                }
             }
             _ => {}
         }

@@ -1,0 +1,110 @@
+//! What a server without an ensemble has committed. It tells nobody, and so its log is read: a transaction counts once it is synced, or
+//! is there when the server starts.
+//!
+//! Source: `FileTxnLog` of ZooKeeper 3.9.
+
+use super::log::in_the_models_words;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+use zabsim_model::CommittedTxn;
+use zabsim_wire::Txn;
+
+/// A file's magic number, version and database.
+const HEADER: u64 = 16;
+/// What each record ends with.
+const END: u8 = b'B';
+
+#[derive(Debug)]
+pub(crate) struct LoneLog {
+    folder: PathBuf,
+    /// Up to where each file was read.
+    read: BTreeMap<String, u64>,
+}
+
+impl LoneLog {
+    /// Of the server that runs in this folder.
+    pub(crate) fn new(folder: &Path) -> LoneLog {
+        LoneLog {
+            folder: folder.join("data/version-2"),
+            read: BTreeMap::new(),
+        }
+    }
+
+    /// What is new in a file, up to a place: the server may have written further, ahead of the world's time.
+    pub(crate) fn up_to(&mut self, name: &str, end: u64) -> io::Result<Vec<CommittedTxn>> {
+        if !name.starts_with("log.") {
+            return Ok(Vec::new());
+        }
+        let from = self.read.entry(name.to_string()).or_insert(HEADER);
+        let mut file = File::open(self.folder.join(name))?;
+        file.seek(SeekFrom::Start(*from))?;
+        let mut bytes = Vec::new();
+        file.take(end.saturating_sub(*from))
+            .read_to_end(&mut bytes)?;
+        let (mut rest, mut txns) = (&bytes[..], Vec::new());
+        while let Some((txn, behind)) = record(rest) {
+            txns.push(in_the_models_words(txn));
+            rest = behind;
+        }
+        *from += (bytes.len() - rest.len()) as u64;
+        Ok(txns)
+    }
+
+    /// What is new in all files, of a server that is down.
+    pub(crate) fn rest(&mut self) -> io::Result<Vec<CommittedTxn>> {
+        let mut txns = Vec::new();
+        for entry in fs::read_dir(&self.folder).into_iter().flatten() {
+            txns.extend(self.up_to(&entry?.file_name().to_string_lossy(), u64::MAX)?);
+        }
+        txns.sort_by_key(|txn| txn.zxid);
+        Ok(txns)
+    }
+}
+
+/// The first record, and what is behind it. Nothing where it is not whole; zeros follow the last one.
+fn record(bytes: &[u8]) -> Option<(Txn, &[u8])> {
+    let (_checksum, rest) = bytes.split_first_chunk::<8>()?;
+    let (length, rest) = rest.split_first_chunk()?;
+    let (txn, rest) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
+    Some((Txn::read(txn).ok()?, rest.strip_prefix(&[END])?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::environment::real_processes::Folder;
+
+    /// The end of a session.
+    fn logged(zxid: u64) -> Vec<u8> {
+        let head = [
+            7u64.to_be_bytes().as_slice(),
+            &[0; 4],
+            &zxid.to_be_bytes(),
+            &[0; 8],
+        ]
+        .concat();
+        let txn = [head.as_slice(), &(-11i32).to_be_bytes()].concat();
+        let length = (txn.len() as u32).to_be_bytes();
+        [&[0; 8][..], &length, &txn, &[END]].concat()
+    }
+
+    #[test]
+    fn each_whole_record_is_read_once_and_none_ahead_of_its_time() {
+        let folder = Folder::take().expect("a folder");
+        let mut log = LoneLog::new(folder.path());
+        let zxids = |txns: io::Result<Vec<CommittedTxn>>| {
+            Vec::from_iter(txns.expect("files").iter().map(|txn| txn.zxid.0))
+        };
+        assert_eq!(zxids(log.rest()), [0; 0]);
+        fs::create_dir_all(&log.folder).expect("it is ours");
+        let torn = &logged(3)[..40];
+        let bytes = [&[1; 16][..], &logged(1), &logged(2), torn, &[0; 100]].concat();
+        fs::write(log.folder.join("log.1"), &bytes).expect("it is ours");
+        fs::write(log.folder.join("snapshot.0"), &bytes).expect("it is ours");
+        assert_eq!(zxids(log.up_to("log.1", HEADER + 60)), [1]);
+        assert_eq!(zxids(log.rest()), [2]);
+        assert_eq!(zxids(log.rest()), [0; 0]);
+    }
+}

@@ -1,0 +1,143 @@
+//! Where the jars of a release of Apache ZooKeeper are.
+
+use crate::plan::{ForeignServer, ServerProgram};
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+/// Whether there is something to start.
+///
+/// # Errors
+/// What is missing, and what can be said instead.
+pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
+    match &foreign.program {
+        ServerProgram::ZooKeeper(home) => {
+            let here = env::current_dir().unwrap_or_default();
+            zookeeper_at(home, &here).map(drop)
+        }
+        ServerProgram::Command(_) => Ok(()),
+    }
+}
+
+/// The class path for a folder, a class path or a version.
+pub(super) fn zookeeper_at(home: &str, here: &Path) -> Result<String, String> {
+    if let Some(found) = class_path(home, here) {
+        return Ok(found);
+    }
+    let is_number = |part: &str| part.parse::<u32>().is_ok();
+    if home.split('.').count() == 3 && home.split('.').all(is_number) {
+        return of_version(home, here);
+    }
+    Err(format!(
+        "there is no zookeeper.jar or zookeeper-….jar in {home} or {home}/lib; name the folder of an unpacked release, a class path, or a version"
+    ))
+}
+
+/// A release that is unpacked here or in `/opt`, or installed from Debian's package. Nothing is downloaded.
+fn of_version(version: &str, here: &Path) -> Result<String, String> {
+    let unpacked = format!("apache-zookeeper-{version}-bin");
+    let debian = PathBuf::from("/usr/share/java");
+    let has_it = debian.join(format!("zookeeper-{version}.jar")).exists();
+    let folders = [here.join(&unpacked), Path::new("/opt").join(&unpacked)];
+    let mut folders = folders.into_iter().chain(has_it.then_some(debian));
+    let found = folders.find_map(|folder| class_path(folder.to_str()?, here));
+    found.ok_or_else(|| {
+        format!(
+            "ZooKeeper {version} is neither in ./{unpacked}, nor in /opt, nor in /usr/share/java; unpack \
+             https://archive.apache.org/dist/zookeeper/zookeeper-{version}/{unpacked}.tar.gz here, or name its folder"
+        )
+    })
+}
+
+/// The class path of an unpacked release, of Debian's shared folder, or the one that is given. Nothing where there is no ZooKeeper.
+fn class_path(home: &str, here: &Path) -> Option<String> {
+    let absolute = |path: &str| here.join(path).display().to_string();
+    if home.contains(':') || home.ends_with(".jar") {
+        let parts: Vec<String> = home.split(':').map(absolute).collect();
+        return Some(parts.join(":"));
+    }
+    let folder = here.join(home);
+    // A release keeps its jars in `lib`; the first ones had ZooKeeper's own beside it.
+    let mut jars: Vec<String> = [folder.join("lib"), folder]
+        .iter()
+        .flat_map(|folder| jars(folder))
+        .collect();
+    let is = |jar: &str, name: &str| jar.rsplit('/').next() == Some(name);
+    if jars.iter().any(|jar| is(jar, SHARED[0])) {
+        jars.retain(|jar| SHARED.iter().any(|name| is(jar, name)));
+    }
+    let names_zookeeper = |jar: &String| jar.rsplit('/').next().is_some_and(is_zookeeper);
+    jars.iter().any(names_zookeeper).then(|| jars.join(":"))
+}
+
+/// What ZooKeeper needs of the folder in which Debian has the jars of all its packages.
+const SHARED: [&str; 6] = [
+    "zookeeper.jar",
+    "zookeeper-jute.jar",
+    "slf4j-api.jar",
+    "slf4j-simple.jar",
+    "metrics-core.jar",
+    "snappy-java.jar",
+];
+
+fn is_zookeeper(jar: &str) -> bool {
+    let rest = jar.strip_prefix("zookeeper").unwrap_or_default();
+    let version = rest.strip_prefix('-').unwrap_or_default();
+    rest.starts_with('.') || version.starts_with(|first: char| first.is_ascii_digit())
+}
+
+/// The jars of a folder, in an order that does not depend on its disk: that in which classes are found does on this.
+fn jars(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let paths = entries.map(|entry| entry.path().display().to_string());
+    let mut jars: Vec<String> = paths.filter(|path| path.ends_with(".jar")).collect();
+    jars.sort_unstable();
+    jars
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::environment::real_processes::Folder;
+
+    #[test]
+    fn a_version_is_looked_for_and_else_it_is_said_where_to_get_it() {
+        let folder = Folder::take().expect("a folder");
+        let lib = folder.path().join("apache-zookeeper-9.8.7-bin/lib");
+        fs::create_dir_all(&lib).expect("it is ours");
+        let jar = lib.join("zookeeper-9.8.7.jar");
+        fs::write(&jar, "").expect("it is ours");
+        let found = zookeeper_at("9.8.7", folder.path());
+        assert_eq!(found, Ok(jar.display().to_string()));
+        let missing = zookeeper_at("9.8.6", folder.path()).expect_err("nobody has it");
+        let file = "zookeeper-9.8.6/apache-zookeeper-9.8.6-bin.tar.gz";
+        assert!(missing.contains(file), "{missing}");
+    }
+
+    #[test]
+    fn a_class_path_is_taken_as_it_is_and_a_folder_is_looked_into() {
+        let here = Path::new("/home");
+        let given = class_path("a.jar:/b/c.jar", here);
+        assert_eq!(given.as_deref(), Some("/home/a.jar:/b/c.jar"));
+        let folder = Folder::take().expect("a folder");
+        let make = |name: &str| {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().expect("it has one")).expect("it is ours");
+            fs::write(path, "").expect("it is ours");
+        };
+        let found = |home: &str| class_path(home, folder.path());
+        let in_folder = |names: &[&str]| {
+            let path = |name: &&str| folder.path().join(name).display().to_string();
+            Some(names.iter().map(path).collect::<Vec<_>>().join(":"))
+        };
+        let release = ["release/lib/netty.jar", "release/lib/zookeeper-3.9.5.jar"];
+        release.iter().for_each(|name| make(name));
+        assert_eq!(found("release"), in_folder(&release));
+        for name in ["guava.jar", "slf4j-api.jar", "zookeeper.jar"] {
+            make(&format!("shared/{name}"));
+        }
+        let shared = ["shared/slf4j-api.jar", "shared/zookeeper.jar"];
+        assert_eq!(found("shared"), in_folder(&shared));
+        make("other/zookeeper-recipes-lock.jar");
+        assert_eq!((found("other"), found("nowhere")), (None, None));
+    }
+}

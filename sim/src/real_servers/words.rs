@@ -1,0 +1,92 @@
+//! What a server prints, in all its lives. It is no part of the run's trace, for it names the machine's folders.
+
+use std::io::Write;
+use zabsim_types::Time;
+
+/// So much is kept of each server.
+const LOG_BYTES_MAX: usize = 16 << 20;
+
+#[derive(Debug, Default)]
+pub(crate) struct Words {
+    /// Each line behind its time.
+    log: Vec<u8>,
+    /// Why it says that it ends: its last error, and the cause of that, as Java's programs write them.
+    line: String,
+    cause: Option<String>,
+}
+
+impl Words {
+    pub(crate) fn hear(&mut self, now: Time, line: &[u8]) {
+        let line = String::from_utf8_lossy(line);
+        if self.log.len() < LOG_BYTES_MAX {
+            let _ = writeln!(self.log, "{now} {}", line.trim_end());
+            if self.log.len() >= LOG_BYTES_MAX {
+                let _ = writeln!(
+                    self.log,
+                    "no more than {} MiB are kept",
+                    LOG_BYTES_MAX >> 20
+                );
+            }
+        }
+        let line = line.trim();
+        if let Some(cause) = line.strip_prefix("Caused by: ") {
+            self.cause = Some(cause.to_string());
+        } else if !line.is_empty() && !line.starts_with("at ") && !line.starts_with("... ") {
+            self.line = line.to_string();
+        }
+    }
+
+    /// What it said before does not explain how this life ends.
+    pub(super) fn begin_life(&mut self) {
+        (self.line, self.cause) = (String::new(), None);
+    }
+
+    /// What it said last, if that may say why it ends.
+    pub(crate) fn last(&self) -> String {
+        match &self.cause {
+            Some(cause) => format!("{}, because of {cause}", self.line),
+            None => self.line.clone(),
+        }
+    }
+
+    pub(crate) fn take_log(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.log)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_a_stack_trace_the_cause_is_told() {
+        let mut words = Words::default();
+        let lines = [
+            "java.lang.RuntimeException: Unable to run quorum server",
+            "\tat org.apache.zookeeper.server.quorum.QuorumPeer.run(QuorumPeer.java:1509)",
+            "Caused by: java.io.IOException: Unsupported Txn with type=%d13",
+            "\t... 4 more",
+            "",
+        ];
+        for line in lines {
+            words.hear(Time::ZERO, line.as_bytes());
+        }
+        let told = "java.lang.RuntimeException: Unable to run quorum server, because of java.io.IOException: Unsupported Txn with type=%d13";
+        assert_eq!(words.last(), told);
+    }
+
+    #[test]
+    fn a_log_goes_over_all_lives_and_has_an_end() {
+        let mut words = Words::default();
+        words.hear(Time(1_500_000), b"first\n");
+        words.begin_life();
+        assert_eq!(words.last(), "");
+        for _ in 0..3 {
+            words.hear(Time(2_000_000), &vec![b'x'; LOG_BYTES_MAX / 2]);
+        }
+        let log = words.take_log();
+        assert!(log.starts_with(b"1.500s first\n2.000s xx"));
+        assert!(log.ends_with(b"x\nno more than 16 MiB are kept\n"));
+        assert!(log.len() < LOG_BYTES_MAX + 100);
+    }
+}
