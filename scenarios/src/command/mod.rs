@@ -1,4 +1,4 @@
-//! The `zabsim` command: `run`, `serve`, `control`, `record`, `load`, `list`, `replay`, `report`, `explain`, `diff`, `shrink`, `adopt`, `bugs`, `campaign`, `merge`, `check`,
+//! The `zabsim` command: `run`, `serve`, `control`, `record`, `load`, `list`, `replay`, `report`, `explain`, `diff`, `compare`, `shrink`, `adopt`, `bugs`, `campaign`, `merge`, `check`,
 //! `conform`, and without arguments a short tour.
 //!
 //! Exit codes: 0 as expected, 1 a check failed or not as expected, 2 bad usage or input, 3 stuck, 4 diverged, 5 crashed,
@@ -8,6 +8,7 @@ mod adopt;
 mod bugs;
 mod campaign;
 mod check;
+mod compare;
 mod conform;
 pub(crate) mod control;
 mod diff;
@@ -104,6 +105,8 @@ enum Command {
     Explain(explain::Arguments),
     /// Show the first thing that two saved runs do differently, and what it led to
     Diff(diff::Arguments),
+    /// Run a scenario on the simulated servers and on real ones, and show what clients see of one kind alone
+    Compare(compare::Arguments),
     /// Make a run that failed as small as it can be and still fail in the same way: a scenario file that shows the failure
     Shrink(shrink::Arguments),
     /// Keep a shrunk failure as a regression: write it to scenarios/regressions/
@@ -264,6 +267,7 @@ pub fn run_with(arguments: impl IntoIterator<Item = OsString>, output: &mut Outp
         Some(Command::Report(arguments)) => report::report(&arguments, output),
         Some(Command::Explain(arguments)) => explain::explain(&arguments, output),
         Some(Command::Diff(arguments)) => diff::diff(&arguments, output),
+        Some(Command::Compare(arguments)) => compare::compare(&arguments, output),
         Some(Command::Shrink(arguments)) => shrink::shrink(&arguments, output),
         Some(Command::Adopt(arguments)) => adopt::adopt(&arguments, output),
         Some(Command::Bugs(arguments)) => bugs::bugs(&arguments, output),

@@ -1,0 +1,275 @@
+//! `zabsim compare`: a scenario on the simulated servers and on real ones, side by side.
+//!
+//! The faults of a seed are the same, but the two take other times for everything, and so their histories differ from the first answer on.
+//! What can be compared is how the runs end, and which kinds of things clients get to see.
+
+use super::Output;
+use super::run::run_on;
+use crate::run::{Finished, How, run_as, shell_word};
+use crate::scenario::format::Scenario;
+use crate::scenario::library;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fmt::Write;
+use zabsim::{LAST_READS, parse_seeds, seed_text};
+use zabsim_reports::reason;
+use zabsim_types::run::RunReport;
+use zabsim_types::{HistoryEvent, HistoryKind, Reply, SessionChange, Time};
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// A scenario's name (`zabsim list scenarios`), or a TOML file
+    name: OsString,
+    /// The real servers: the folder of an unpacked release of Apache ZooKeeper, its version, or a class path [default: the scenario's `[server]`]
+    #[arg(long, value_name = "PATH")]
+    zookeeper: Option<String>,
+    /// The seeds, both ends included
+    #[arg(long, value_name = "FIRST..LAST", default_value = "1..1")]
+    seeds: String,
+    /// Look for what only real servers showed in so many further seeds on the simulated ones, which cost far less
+    #[arg(long, value_name = "N", default_value_t = 200)]
+    further: u64,
+}
+
+pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    let name = arguments.name.to_string_lossy();
+    let mut real = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
+    let seeds = parse_seeds(&arguments.seeds)?;
+    run_on(&mut real, arguments.zookeeper.as_deref())?;
+    let mut ours = real.clone();
+    if ours.plan.ensemble.foreign.take().is_none() {
+        return Err(format!(
+            "{name} names no real servers to compare with; say --zookeeper PATH, or give it a [server]"
+        ));
+    }
+    let run = |scenario: &Scenario, seed, seen: &mut Seen| {
+        let finished = run_as(scenario, &name, seed, How::default());
+        seen.add(seed, before_last_reads(&finished));
+        finished.report
+    };
+    let mut sides = Sides::default();
+    let mut first_difference = None;
+    for seed in seeds.clone() {
+        let on_ours = run(&ours, seed, &mut sides.ours);
+        let on_real = run(&real, seed, &mut sides.real);
+        if (on_ours.verdict, on_ours.as_expected) != (on_real.verdict, on_real.as_expected) {
+            first_difference.get_or_insert(seed);
+        }
+        let (on_ours, on_real) = (ending(&on_ours), ending(&on_real));
+        if !output.print(&format!(
+            "seed {seed}  simulated: {on_ours}; real: {on_real}\n"
+        )) {
+            return Ok(u8::from(first_difference.is_some()));
+        }
+    }
+    for more in 1..=arguments.further {
+        if sides.only_real().is_none() {
+            break;
+        }
+        run(&ours, seeds.end().wrapping_add(more), &mut sides.further);
+    }
+    output.print(&sides.table());
+    let Some(seed) = first_difference.or(sides.only_real()) else {
+        output.print(
+            "\nThe runs end alike, and real servers showed nothing that simulated ones do not.\n",
+        );
+        return Ok(0);
+    };
+    let servers = arguments.zookeeper.as_deref().map(shell_word);
+    output.print(&format!(
+        "\nThey differ. Next: zabsim run {} --seed {}{} --out saved\n",
+        shell_word(&*name),
+        zabsim_reports::seed(&seed_text(seed)),
+        servers.map_or(String::new(), |path| format!(" --zookeeper {path}"))
+    ));
+    Ok(1)
+}
+
+/// Nobody makes those at simulated servers.
+fn before_last_reads(run: &Finished) -> &[HistoryEvent] {
+    let mut lines = run.report.timeline.iter();
+    let begin = lines.find(|line| line.what.ends_with(LAST_READS));
+    let is_before = |event: &HistoryEvent| begin.is_none_or(|line| event.time < line.at);
+    &run.history[..run.history.partition_point(is_before)]
+}
+
+fn ending(report: &RunReport) -> String {
+    match report.as_expected {
+        true => report.verdict.word().to_string(),
+        false => format!("{} ({})", report.verdict.word(), reason(report)),
+    }
+}
+
+/// What clients saw, by its kind in words.
+#[derive(Default)]
+struct Seen(BTreeMap<String, Sightings>);
+
+struct Sightings {
+    count: u64,
+    /// The seed, the time and the client of the first.
+    first: (u64, Time, u32),
+}
+
+impl Seen {
+    fn add(&mut self, seed: u64, history: &[HistoryEvent]) {
+        let mut asked = BTreeMap::new();
+        for event in history {
+            let mut answer =
+                |id, answer: String| Some(format!("{:?}: {answer}", asked.remove(id)?));
+            let kind = match &event.kind {
+                HistoryKind::Invoke { id, request } => {
+                    asked.insert(*id, request.kind());
+                    None
+                }
+                HistoryKind::Ok { id, result, .. } => answer(id, outcome(result)),
+                HistoryKind::Fail { id, error, .. } => answer(id, error.name().to_string()),
+                // Which request it hits is chance.
+                HistoryKind::Info { error, .. } => Some(format!("no answer: {}", error.name())),
+                HistoryKind::Watch { event, .. } => Some(format!("notification: {:?}", event.kind)),
+                HistoryKind::Session { change } => {
+                    session(change).map(|is| format!("session: {is}"))
+                }
+                HistoryKind::Recipe(_) | HistoryKind::Claim(_) => None,
+            };
+            if let Some(kind) = kind {
+                let first = (seed, event.time, event.process.0);
+                self.0
+                    .entry(kind)
+                    .or_insert(Sightings { count: 0, first })
+                    .count += 1;
+            }
+        }
+    }
+
+    fn count(&self, kind: &str) -> u64 {
+        self.0.get(kind).map_or(0, |seen| seen.count)
+    }
+}
+
+fn outcome(reply: &Reply) -> String {
+    let Reply::MultiFailed { errors } = reply else {
+        return "ok".to_string();
+    };
+    // The parts before the one that failed say that they would have worked.
+    let cause = errors.iter().find(|error| error.code() != 0);
+    cause.map_or("failed", |error| error.name()).to_string()
+}
+
+fn session(change: &SessionChange) -> Option<&'static str> {
+    Some(match change {
+        SessionChange::Connected {
+            read_only: true, ..
+        } => "connected for reading",
+        SessionChange::Connected {
+            reattached: true, ..
+        } => "connected again",
+        SessionChange::Connected { .. } => "connected",
+        SessionChange::Disconnected => "disconnected",
+        SessionChange::Expired => "expired",
+        SessionChange::AuthFailed => "identity refused",
+        SessionChange::Closed => "closed",
+        SessionChange::WatchesSet { .. } | SessionChange::WatchesNamed(_) => return None,
+    })
+}
+
+#[derive(Default)]
+struct Sides {
+    ours: Seen,
+    real: Seen,
+    /// On ours, in other seeds.
+    further: Seen,
+}
+
+impl Sides {
+    /// A seed in which real servers showed what ours have not.
+    fn only_real(&self) -> Option<u64> {
+        let mut all = self.real.0.iter();
+        let only = all.find(|(kind, _)| self.ours.count(kind) + self.further.count(kind) == 0);
+        only.map(|(_, seen)| seen.first.0)
+    }
+
+    /// What one side alone showed in the same seeds.
+    fn table(&self) -> String {
+        let kinds: BTreeSet<&String> = self.ours.0.keys().chain(self.real.0.keys()).collect();
+        let mut rows = String::new();
+        let mut shared = 0;
+        for kind in kinds {
+            let (side, seen, remark) = match (self.ours.0.get(kind), self.real.0.get(kind)) {
+                (Some(seen), None) => ("simulated", seen, String::new()),
+                (None, Some(seen)) => {
+                    let further = self.further.0.get(kind).map(|seen| seen.first.0);
+                    let remark = further.map(|seed| format!("; on simulated ones in seed {seed}"));
+                    (
+                        "real",
+                        seen,
+                        remark.unwrap_or("; NEVER on simulated ones".to_string()),
+                    )
+                }
+                _ => {
+                    shared += 1;
+                    continue;
+                }
+            };
+            let (seed, time, client) = seen.first;
+            let count = seen.count;
+            let _ = writeln!(
+                rows,
+                "  {side:<9}  {count:>5}×  {kind:<36}  first in seed {seed}, at {time}, by c{client}{remark}"
+            );
+        }
+        let rest = if rows.is_empty() {
+            "."
+        } else {
+            "; of one kind alone:"
+        };
+        format!("\nClients saw {shared} things on servers of both kinds{rest}\n{rows}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zabsim_types::{CallId, ErrorCode, Op, ProcessId, SessionId, Xid, Zxid};
+
+    /// What a client sees whose requests are refused so.
+    fn refused(seed: u64, errors: &[ErrorCode]) -> Seen {
+        let (id, request) = (CallId(1), Op::WhoAmI);
+        let kinds = errors.iter().flat_map(|error| {
+            let answer = HistoryKind::answered(id, (Xid(1), 1, Zxid::ZERO), Err(*error));
+            let request = request.clone();
+            [HistoryKind::Invoke { id, request }, answer]
+        });
+        let event = |kind| HistoryEvent {
+            time: Time(1_500_000),
+            process: ProcessId(2),
+            session: SessionId(1),
+            kind,
+        };
+        let mut seen = Seen::default();
+        seen.add(seed, &kinds.map(event).collect::<Vec<_>>());
+        seen
+    }
+
+    #[test]
+    fn what_real_servers_alone_show_is_a_difference_until_ours_show_it_in_some_seed() {
+        use ErrorCode::{NoAuth, NoNode, SystemError};
+        let mut sides = Sides {
+            ours: refused(3, &[NoNode, NoAuth]),
+            real: refused(3, &[NoNode, SystemError, SystemError]),
+            further: Seen::default(),
+        };
+        assert_eq!(sides.only_real(), Some(3));
+        let words = |sides: &Sides| Vec::from_iter(sides.table().split_whitespace()).join(" ");
+        let table = words(&sides);
+        for part in [
+            "saw 1 things on servers of both kinds",
+            "simulated 1× WhoAmI: NoAuth first in seed 3",
+            "real 2× WhoAmI: SystemError first in seed 3, at 1.500s, by c2; NEVER",
+        ] {
+            assert!(table.contains(part), "{part}: {table}");
+        }
+        sides.further = refused(9, &[SystemError]);
+        assert_eq!(sides.only_real(), None);
+        assert!(words(&sides).contains("on simulated ones in seed 9"));
+    }
+}
