@@ -66,6 +66,20 @@ pub struct ForeignServer {
     pub environment: Vec<(String, String)>,
     /// Lines of its configuration beside those that follow from the ensemble, or instead of them.
     pub configuration: BTreeMap<String, String>,
+    /// Whether they agree as ZooKeeper's do. Of others nobody knows who leads, or what is committed.
+    pub speaks_zab: bool,
+}
+
+impl ForeignServer {
+    /// That program, as it is.
+    pub fn new(program: ServerProgram) -> ForeignServer {
+        ForeignServer {
+            program,
+            environment: Vec::new(),
+            configuration: BTreeMap::new(),
+            speaks_zab: true,
+        }
+    }
 }
 
 /// A program that is a server.

@@ -9,6 +9,7 @@
 
 pub(crate) mod catalog;
 pub(crate) mod live;
+mod without_log;
 
 #[cfg(madsim)]
 use crate::environment::executor::Madsim;
@@ -295,6 +296,7 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
     // have seen nothing.
     let (mut ending, mut violation, mut checks) = (ending, None, Vec::new());
     let (mut of_history, mut log, mut about) = (Duration::ZERO, None, Vec::new());
+    let mut is_undecided = false;
     if matches!(ending, Ending::Panicked(_)) || !world.is_recorded {
         checks = world.checks.reports();
     } else {
@@ -306,6 +308,11 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
             // What was said by hand is in no history: the committed log would have what nobody asked for.
             let judging = wall::now();
             let found = match world.wires.is_empty() {
+                true if world.plan.ensemble.is_opaque() => {
+                    let (verdict, found) = without_log::judge(&world, &options, &mut checks);
+                    is_undecided = verdict == Verdict::Undecided;
+                    found
+                }
                 true => check_history(&mut world, &options, &mut checks, &mut log, &mut about),
                 false => None,
             };
@@ -334,6 +341,7 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
             };
             (Verdict::Crashed, Some(violation))
         }
+        (Some(doubt), _) if is_undecided => (Verdict::Undecided, Some(doubt)),
         (Some(violation), _) => (Verdict::Fail, Some(violation)),
         (None, Ending::Stuck(message)) => {
             let violation = Violation {
@@ -534,9 +542,11 @@ fn settings(plan: &Plan) -> Settings {
 
 /// What the checks of histories must know of the run.
 fn options(world: &World, ending: &Ending) -> Options {
+    // Of other servers nobody knows when all is delivered, or how soon they notice a lost leader.
+    let is_known = !world.plan.ensemble.is_opaque();
     Options {
-        quiet_end: *ending == Ending::Finished { quiet: true },
-        staleness: Some(Staleness {
+        quiet_end: is_known && *ending == Ending::Finished { quiet: true },
+        staleness: is_known.then(|| Staleness {
             bound_ms: staleness_bound_us(&world.plan).div_ceil(1_000),
             unrest: world.records.fault_periods.spans(world.now),
         }),

@@ -4,7 +4,7 @@
 //! What can be compared is how the runs end, and which kinds of things clients get to see.
 
 use super::Output;
-use super::run::run_on;
+use super::run::{remarks, run_on};
 use crate::run::{Finished, How, run_as, shell_word};
 use crate::scenario::format::Scenario;
 use crate::scenario::library;
@@ -42,6 +42,9 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
             "{name} names no real servers to compare with; say --zookeeper PATH, or give it a [server]"
         ));
     }
+    for remark in remarks(&real) {
+        output.complain(&remark);
+    }
     let run = |scenario: &Scenario, seed, seen: &mut Seen| {
         let finished = run_as(scenario, &name, seed, How::default());
         seen.add(seed, before_last_reads(&finished));
@@ -52,7 +55,7 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     for seed in seeds.clone() {
         let on_ours = run(&ours, seed, &mut sides.ours);
         let on_real = run(&real, seed, &mut sides.real);
-        if (on_ours.verdict, on_ours.as_expected) != (on_real.verdict, on_real.as_expected) {
+        if !end_alike(&on_ours, &on_real) {
             first_difference.get_or_insert(seed);
         }
         let (on_ours, on_real) = (ending(&on_ours), ending(&on_real));
@@ -93,9 +96,16 @@ fn before_last_reads(run: &Finished) -> &[HistoryEvent] {
     &run.history[..run.history.partition_point(is_before)]
 }
 
+fn end_alike(one: &RunReport, other: &RunReport) -> bool {
+    let broken = |report: &RunReport| report.violation.as_ref().map(|one| one.check.clone());
+    let end = |report: &RunReport| (report.verdict, broken(report), report.unmet.len());
+    end(one) == end(other)
+}
+
 fn ending(report: &RunReport) -> String {
     match report.as_expected {
         true => report.verdict.word().to_string(),
+        false if report.violation.is_none() => format!("not as expected ({})", reason(report)),
         false => format!("{} ({})", report.verdict.word(), reason(report)),
     }
 }
@@ -220,9 +230,9 @@ impl Sides {
         let rest = if rows.is_empty() {
             "."
         } else {
-            "; of one kind alone:"
+            ". On one side alone:"
         };
-        format!("\nClients saw {shared} things on servers of both kinds{rest}\n{rows}")
+        format!("\nKinds of things that clients saw on both: {shared}{rest}\n{rows}")
     }
 }
 
@@ -262,7 +272,7 @@ mod tests {
         let words = |sides: &Sides| Vec::from_iter(sides.table().split_whitespace()).join(" ");
         let table = words(&sides);
         for part in [
-            "saw 1 things on servers of both kinds",
+            "saw on both: 1. On one side alone:",
             "simulated 1× WhoAmI: NoAuth first in seed 3",
             "real 2× WhoAmI: SystemError first in seed 3, at 1.500s, by c2; NEVER",
         ] {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use zabsim::plan::{Action, Fault, ForeignServer, ServerProgram};
+use zabsim::plan::{Action, Fault, ForeignServer, Plan, ServerProgram};
 use zabsim::{
     RANDOM_PREFIX, Unclaimed, find_servers, parse_seed, parse_seeds, seed_text, unjudged_lock,
 };
@@ -267,22 +267,59 @@ pub(super) fn run_on(scenario: &mut Scenario, zookeeper: Option<&str>) -> Result
         let program = ServerProgram::ZooKeeper(home.to_string());
         match foreign {
             Some(foreign) => foreign.program = program,
-            none => {
-                *none = Some(ForeignServer {
-                    program,
-                    environment: Vec::new(),
-                    configuration: BTreeMap::new(),
-                });
-            }
+            none => *none = Some(ForeignServer::new(program)),
         }
     }
     let foreign = scenario.plan.ensemble.foreign.as_ref();
+    let ensemble = &scenario.plan.ensemble;
+    if foreign.is_some_and(|real| real.speaks_zab) && ensemble.voters == 1 && ensemble.servers() > 1
+    {
+        return Err("ZooKeeper does not start with one voter beside observers or joiners; say `servers = 2` or more".to_string());
+    }
     foreign.map_or(Ok(()), find_servers)
 }
 
 /// What the user should know and is no error.
 pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
-    even_voters(scenario).into_iter().chain(no_return(scenario))
+    let all = [even_voters, no_return, only_simulated].map(|remark| remark(scenario));
+    all.into_iter().flatten()
+}
+
+/// What the scenario says that real servers have no setting for.
+fn only_simulated(scenario: &Scenario) -> Option<String> {
+    let (said, usual) = (&scenario.plan.ensemble, Plan::of(1, 1).ensemble);
+    said.foreign.as_ref()?;
+    let keys = [
+        ("snap_retain", said.snap_retain != usual.snap_retain),
+        (
+            "disk_diff_bytes_max",
+            said.disk_diff_bytes_max != usual.disk_diff_bytes_max,
+        ),
+        ("counter_max", said.counter_max != usual.counter_max),
+        (
+            "first_sequence",
+            said.rules.first_sequence != usual.rules.first_sequence,
+        ),
+        (
+            "first_version",
+            said.rules.first_version != usual.rules.first_version,
+        ),
+        ("first_epoch", said.first_epoch != usual.first_epoch),
+        (
+            "connections_max",
+            said.rules.connections_max != usual.rules.connections_max,
+        ),
+        (
+            "read_only_mode without local_sessions",
+            said.read_only_mode && !said.local_sessions,
+        ),
+        (
+            "bugs injected into servers",
+            scenario.plan.bugs.iter().next().is_some(),
+        ),
+    ];
+    let keys: Vec<&str> = keys.iter().filter(|key| key.1).map(|key| key.0).collect();
+    (!keys.is_empty()).then(|| format!("remark: real servers know nothing of {}", keys.join(", ")))
 }
 
 /// Scenarios and runs that 0.1.0 saved have such a `for`, and would be other ones if it meant something.

@@ -167,6 +167,11 @@ impl Ensemble {
         u32::from(self.voters) + u32::from(self.observers) + u32::from(self.joiners)
     }
 
+    /// Whether its servers are known by what they say to clients alone.
+    pub(crate) fn is_opaque(&self) -> bool {
+        self.foreign.as_ref().is_some_and(|real| !real.speaks_zab)
+    }
+
     /// `voters` servers with equal votes, and ZooKeeper's own limits where it has them, at a tick of 500 ms.
     pub fn of(voters: u8) -> Ensemble {
         Ensemble {

@@ -3,7 +3,7 @@
 
 use crate::environment::program::Program;
 use crate::plan::{ForeignServer, Plan, ServerProgram};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
@@ -99,11 +99,7 @@ fn loaded(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String>
     );
     let mut plan = Plan::of(3, 1);
     plan.safety_us = LEARN_US;
-    plan.ensemble.foreign = Some(ForeignServer {
-        program: ServerProgram::Command(command),
-        environment: Vec::new(),
-        configuration: BTreeMap::new(),
-    });
+    plan.ensemble.foreign = Some(ForeignServer::new(ServerProgram::Command(command)));
     let lesson: Program = Box::new(|context| {
         Box::pin(async move {
             // What was not learned is loaded when it is needed.

@@ -122,7 +122,12 @@ fn lines(plan: &Plan, foreign: &ForeignServer, server: usize) -> BTreeMap<String
     say("dataDir", "data".to_string());
     say("clientPort", PORT.to_string());
     say("admin.enableServer", "false".to_string());
+    // It counts by address, and all clients have one.
     say("maxClientCnxns", "0".to_string());
+    say(
+        "globalOutstandingLimit",
+        ensemble.rules.outstanding_max.to_string(),
+    );
     // What it does not know becomes a system property behind `zookeeper.`.
     say("snapCount", ensemble.snap_count.max(2).to_string());
     say("commitLogCount", ensemble.commit_log_count.to_string());
@@ -227,8 +232,21 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
         .next_back();
     let level = level.unwrap_or("error");
     words.push(format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}"));
-    let longest = plan.ensemble.rules.frame_bytes_max;
-    words.push(format!("-Djute.maxbuffer={longest}"));
+    let (ensemble, rules) = (&plan.ensemble, &plan.ensemble.rules);
+    // Without local sessions it would answer a new client with an error that the handshake has no place for.
+    let reads_alone = ensemble.read_only_mode && ensemble.local_sessions;
+    words.extend([
+        format!("-Djute.maxbuffer={}", rules.frame_bytes_max),
+        format!("-Dreadonlymode.enabled={reads_alone}"),
+        format!(
+            "-Dznode.container.checkIntervalMs={}",
+            ensemble.sweep_interval_ms
+        ),
+        format!(
+            "-Dznode.container.maxNeverUsedIntervalMs={}",
+            rules.unused_container_ms
+        ),
+    ]);
     let rest = [
         "-cp",
         class_path,
@@ -248,9 +266,8 @@ mod tests {
         let mut plan = Plan::of(3, 1);
         plan.ensemble.observers = 1;
         let foreign = ForeignServer {
-            program: ServerProgram::ZooKeeper("zookeeper".to_string()),
-            environment: Vec::new(),
             configuration: BTreeMap::from([("syncLimit".to_string(), "9".to_string())]),
+            ..ForeignServer::new(ServerProgram::ZooKeeper("zookeeper".to_string()))
         };
         let text = written(&lines(&plan, &foreign, 3));
         for line in [

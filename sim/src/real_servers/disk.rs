@@ -99,11 +99,12 @@ impl Disk {
 
     /// The machine dies.
     pub(crate) fn crash(&mut self, unsynced: Unsynced) -> io::Result<Loss> {
-        let changes = std::mem::take(&mut self.changes);
         let mut loss = Loss::default();
         if unsynced == Unsynced::Kept {
+            // The process alone: the machine may still lose it.
             return Ok(loss);
         }
+        let changes = std::mem::take(&mut self.changes);
         let is_name = |change: &Output| !matches!(change, Output::Wrote { .. });
         let names = changes.iter().filter(|change| is_name(change)).count();
         // Of names the first ones are kept, of what is in files anything.
@@ -367,6 +368,8 @@ mod tests {
         bench.append("log", "two");
         bench.disk.crash(Unsynced::Kept).expect("files");
         assert_eq!(bench.read("log").as_deref(), Some("one two"));
+        bench.disk.crash(Unsynced::Lost).expect("files");
+        assert_eq!(bench.read("log").as_deref(), Some("one "));
     }
 
     #[test]

@@ -49,8 +49,8 @@ pub(crate) struct Foreign {
 }
 
 impl Foreign {
-    pub(crate) fn new(processes: Vec<Process>, folder: Folder) -> Foreign {
-        let is_alone = processes.len() == 1;
+    pub(crate) fn new(processes: Vec<Process>, folder: Folder, speaks_zab: bool) -> Foreign {
+        let is_alone = speaks_zab && processes.len() == 1;
         Foreign {
             lone_log: is_alone.then(|| LoneLog::new(&folders(folder.path(), 0).0)),
             processes,

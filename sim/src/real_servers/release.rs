@@ -1,5 +1,6 @@
 //! Where the jars of a release of Apache ZooKeeper are.
 
+use crate::environment::real_processes::command;
 use crate::plan::{ForeignServer, ServerProgram};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -9,12 +10,33 @@ use std::{env, fs};
 /// # Errors
 /// What is missing, and what can be said instead.
 pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
-    match &foreign.program {
+    let here = env::current_dir().unwrap_or_default();
+    let words = match &foreign.program {
         ServerProgram::ZooKeeper(home) => {
-            let here = env::current_dir().unwrap_or_default();
-            zookeeper_at(home, &here).map(drop)
+            let class_path = zookeeper_at(home, &here)?;
+            let is_missing = |part: &&str| !part.ends_with('*') && !Path::new(part).exists();
+            if let Some(part) = class_path.split(':').find(is_missing) {
+                return Err(format!(
+                    "there is no {part}, which the servers' class path names"
+                ));
+            }
+            vec!["java".to_string()]
         }
-        ServerProgram::Command(_) => Ok(()),
+        ServerProgram::Command(words) => words.clone(),
+    };
+    let places = [("{here}", here.display().to_string())];
+    let program = command(&words, &places, &here)
+        .into_iter()
+        .next()
+        .unwrap_or_default();
+    let folders = env::var_os("PATH").unwrap_or_default();
+    // A whole path stays as it is. What has places in it is known when the server starts.
+    let is_there = env::split_paths(&folders).any(|folder| folder.join(&program).is_file());
+    match is_there || program.contains('{') {
+        true => Ok(()),
+        false => Err(format!(
+            "the servers' program {program} is not found; name its path, or add its folder to PATH"
+        )),
     }
 }
 
@@ -98,6 +120,20 @@ fn jars(folder: &Path) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::environment::real_processes::Folder;
+
+    #[test]
+    fn what_is_not_there_is_refused_before_a_run() {
+        let command = |word: &str| ServerProgram::Command(vec![word.to_string()]);
+        let find = |program| find_servers(&ForeignServer::new(program));
+        assert_eq!(find(command("sh")), Ok(()));
+        for (program, name) in [
+            (command("{here}/no-server"), "/no-server is not found"),
+            (ServerProgram::ZooKeeper("no.jar".to_string()), "/no.jar,"),
+        ] {
+            let why = find(program).expect_err("it is not there");
+            assert!(why.contains(name), "{why}");
+        }
+    }
 
     #[test]
     fn a_version_is_looked_for_and_else_it_is_said_where_to_get_it() {

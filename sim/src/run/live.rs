@@ -204,6 +204,11 @@ impl<'a> Live<'a> {
 
     /// Whether every server that is up serves clients. One that is a member again has to apply its history first.
     pub fn all_serve(&self) -> bool {
+        if self.world.plan.ensemble.foreign.is_some() {
+            // They show nothing of themselves.
+            let mut up = self.world.servers.iter().filter(|server| server.is_up());
+            return self.world.may_be_led() && up.all(|server| server.serves());
+        }
         let views = self
             .world
             .servers

@@ -255,7 +255,9 @@ impl World {
 
     /// Ends a session: the leader does it, and of a local one the server that has it.
     pub(super) fn expire_external(&mut self, session: SessionId) -> Option<String> {
-        let leader = self.established_leader()?;
+        let any = self.servers.iter().find(|server| server.serves());
+        let any = any.filter(|_| self.plan.ensemble.is_opaque());
+        let leader = self.established_leader().or(any.map(|server| server.id))?;
         self.surprises_all();
         let mut clients = self.clients.iter();
         let client = clients.position(|client| client.session_id() == session);

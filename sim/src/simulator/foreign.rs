@@ -59,7 +59,7 @@ impl World {
                 Process::new(launch, Disk::new(data, kept, fate))
             };
             let processes = launches.into_iter().enumerate().map(process).collect();
-            Ok(Foreign::new(processes, folder))
+            Ok(Foreign::new(processes, folder, foreign.speaks_zab))
         });
         match prepared {
             Ok(foreign) => self.foreign = Some(Box::new(foreign)),
@@ -71,6 +71,14 @@ impl World {
         let climate = &self.plan.climate;
         let ways = [climate.link_us.0, climate.client_link_us.0];
         ways.into_iter().min().unwrap_or(1).max(1)
+    }
+
+    /// What a port stands for: that of the leader for nothing, where the servers have their own protocol.
+    fn heard_as(&self, port: u16) -> u16 {
+        match port {
+            QUORUM_PORT if self.plan.ensemble.is_opaque() => 0,
+            _ => port,
+        }
     }
 
     fn of_foreign(&mut self, server: usize) -> &mut Process {
@@ -289,7 +297,8 @@ impl World {
             Output::Connect { connection, to, .. } => self.foreign_connects(server, connection, to),
             Output::Listen { port } => {
                 self.of_foreign(server).ports.insert(port);
-                match (port, self.servers.len()) {
+                match (self.heard_as(port), self.servers.len()) {
+                    (PORT, _) if self.plan.ensemble.is_opaque() => self.may_serve(server),
                     (QUORUM_PORT, _) => self.begins_to_lead(server),
                     (PORT, 1) => self.foreign_leads(server, Epoch(1)),
                     _ => {}
@@ -297,7 +306,7 @@ impl World {
             }
             Output::Unlisten { port } => {
                 self.of_foreign(server).ports.remove(&port);
-                if port == QUORUM_PORT {
+                if self.heard_as(port) == QUORUM_PORT {
                     self.foreign_looks(server);
                 }
             }
@@ -387,9 +396,10 @@ impl World {
         let link = self
             .net
             .connect(&mut self.queue, self.now, LinkKind::Stream, from, to_node);
+        let heard_as = self.heard_as(to.port());
         let foreign = self.foreign.as_mut().expect("there are such servers");
         foreign.ports.insert(link, to.port());
-        foreign.processes[server].opens(number, link, to.port());
+        foreign.processes[server].opens(number, link, heard_as);
     }
 
     fn foreign_sends(&mut self, server: usize, connection: u32, bytes: Vec<u8>) {
@@ -408,6 +418,10 @@ impl World {
                 client.receive(&bytes);
                 let bytes = bytes.len() as u32;
                 process.notes(Input::Taken { connection, bytes });
+                if self.plan.ensemble.is_opaque() {
+                    // Nothing else shows that the ensemble has begun.
+                    (0..self.servers.len()).for_each(|one| self.of_foreign(one).serves());
+                }
                 self.foreign_answers(server, connection, link);
             }
             Speaks::Server { port, sent, .. } => {
@@ -544,6 +558,8 @@ impl World {
 
     fn foreign_accepts(&mut self, to: usize, link: u32, kind: LinkKind, from: Node) -> Input {
         let id = self.servers[to].id;
+        let port = self.foreign.as_ref().and_then(|all| all.ports.get(&link));
+        let heard_as = self.heard_as(port.copied().unwrap_or(PORT));
         let foreign = self.foreign.as_mut().expect("there are such servers");
         // Each from a port of its own, as far as they go round.
         let from_port = 32_768 + (link % 28_000) as u16;
@@ -553,7 +569,7 @@ impl World {
                 (
                     foreign.processes[from as usize].address(),
                     port,
-                    server(port),
+                    server(heard_as),
                 )
             }
             _ => {

@@ -53,7 +53,7 @@ impl World {
             }
             if !self.servers[server].is_up() {
                 if self.foreign.is_some() {
-                    // An operator looks after it from now on.
+                    // Its supervisor is patient again.
                     self.servers[server].failed_starts = 0;
                 }
                 self.replace_bad_disk(server);
@@ -98,27 +98,23 @@ impl World {
     /// not be asked: a rotten disk counts as damaged already, and as a blank one it does no more harm.
     pub(super) fn replace_bad_disk(&mut self, server: usize) {
         let process = &self.servers[server];
-        let is_bad = match self.foreign {
-            Some(_) => self.can_spare(server),
-            None => process.disk.is_rotten(),
-        };
-        if process.fatal.is_some() && is_bad {
+        if process.fatal.is_some() && process.disk.is_rotten() {
             let id = process.id;
             self.checks_damaged(server, Damage::Wipe);
             self.servers[server].disk.wipe();
-            self.wipe_foreign(server);
             self.tell(Topic::Process, id, "gets a new disk".to_string());
             self.check_disk_after_crash(server);
-            if self.foreign.is_some() {
-                // Whoever brings it does not wait for the supervisor, which has lost patience by now.
-                self.start_server_at(server, NEW_DISK_US);
-            }
         }
+    }
+
+    /// Whether a leader is established, or nobody can tell.
+    pub(crate) fn may_be_led(&self) -> bool {
+        self.established_leader().is_some() || self.plan.ensemble.is_opaque()
     }
 
     /// Whether a leader is established and every program has returned.
     pub(crate) fn all_finished(&self) -> bool {
-        self.established_leader().is_some()
+        self.may_be_led()
             && self.clients.iter().all(|client| match client.program {
                 Some(_) => !client.runs_program(),
                 None => !client.alive || client.open_calls.is_empty(),
@@ -128,7 +124,7 @@ impl World {
     /// Who holds the run up, in words. A program that was told to stop must have come to its end, and what was asked must be
     /// answered; where a test directs its clients, one that goes on asking is no fault as long as it is answered.
     pub(crate) fn stuck(&self) -> Option<String> {
-        if self.established_leader().is_none() {
+        if !self.may_be_led() {
             return Some(self.no_leader());
         }
         let stuck = self.clients.iter().find(|client| {
@@ -292,7 +288,8 @@ impl World {
     /// Whether all servers serve and have applied the same, the end of every session that its client gave up included.
     pub(crate) fn has_settled(&mut self) -> bool {
         let Some(leader) = self.established_leader() else {
-            return false;
+            // The last reads show whether such servers agree.
+            return self.plan.ensemble.is_opaque();
         };
         let applied = self.servers[usize::from(leader.0) - 1].applied;
         self.servers
@@ -355,9 +352,6 @@ impl World {
     }
 }
 
-/// How long an operator takes to start a server on its new disk.
-const NEW_DISK_US: u64 = 1_000_000;
-
 /// What is known of a server that does not say what it waits for.
 fn standing(server: &ServerProcess) -> String {
     let (id, applied) = (server.id, server.applied);
@@ -365,6 +359,6 @@ fn standing(server: &ServerProcess) -> String {
         _ if !server.serves() => format!("{id} serves nobody"),
         (PeerState::Leading, _) => format!("{id} leads, up to {applied}"),
         (_, Some(leader)) => format!("{id} follows s{}, up to {applied}", leader.0),
-        (_, None) => format!("{id} follows nobody"),
+        (_, None) => format!("{id} listens for clients"),
     }
 }

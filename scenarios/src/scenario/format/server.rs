@@ -40,16 +40,21 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<ForeignServer>, FormatError
             Some(lines) => lines
                 .entries()?
                 .iter()
-                .map(|(key, value)| Ok((key.to_string(), read_setting(value)?)))
+                .map(|(key, value)| Ok((key.to_string(), read_setting(key, value)?)))
                 .collect::<Result<_, FormatError>>()?,
         },
+        speaks_zab: table.get("zab").map_or(Ok(true), |zab| zab.bool())?,
     };
     table.finish()?;
     Ok(Some(server))
 }
 
 /// One line of its configuration.
-fn read_setting(value: &Value<'_>) -> Result<String, FormatError> {
+fn read_setting(key: &str, value: &Value<'_>) -> Result<String, FormatError> {
+    if ["dataDir", "dataLogDir", "clientPort"].contains(&key) {
+        let why = "the simulation finds a server's files in `data`, and the server at port 2181: leave this setting out";
+        return Err(value.error(why));
+    }
     let text = match value.is_str() {
         true => value.str()?,
         false => {
@@ -70,6 +75,9 @@ pub(super) fn write(server: &ForeignServer) -> String {
             let words: Vec<String> = words.iter().map(|word| quoted(word)).collect();
             out.push_str(&format!("run = [{}]\n", words.join(", ")));
         }
+    }
+    if !server.speaks_zab {
+        out.push_str("zab = false\n");
     }
     out.push_str(&write_environment(&server.environment));
     if !server.configuration.is_empty() {

@@ -75,6 +75,11 @@ fn a_mistake_is_named_with_its_line_and_what_was_allowed() {
             5,
             &["a setting is text"],
         ),
+        (
+            "[server]\nzookeeper = \"a\"\nconfiguration = { dataLogDir = \"b\" }\n",
+            5,
+            &["leave this setting out"],
+        ),
         ("servers = \"three\"\n", 3, &["whole number", "string"]),
         ("servers = 0\n", 3, &["0", "1 to 21"]),
         ("servers = 100\n", 3, &["100", "1 to 21"]),
@@ -584,7 +589,7 @@ fn a_wrong_program_is_answered_with_its_line() {
 fn real_servers_are_written_as_they_were_read() {
     for server in [
         "zookeeper = \"apache-zookeeper-3.9.5-bin\"\nconfiguration = { snapCount = \"1000\" }\n",
-        "run = [\"{here}/mine\", \"{id}\"]\nenvironment = { LEVEL = \"debug\" }\n",
+        "run = [\"{here}/mine\", \"{id}\"]\nenvironment = { LEVEL = \"debug\" }\nzab = false\n",
     ] {
         let text = format!("name = \"real\"\n[server]\n{server}");
         let scenario = Scenario::parse("real.toml", &text).expect("it is right");

@@ -190,7 +190,7 @@ impl World {
 
     /// It waits for a leader, which alone can end a session, and for a client that has one.
     pub(super) fn expire_clients(&mut self, context: FaultContext) -> Option<String> {
-        self.established_leader()?;
+        self.may_be_led().then_some(())?;
         let mut clients = self.pick_clients(context);
         clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
         self.each_client(&clients, "ends the session of", |world, client| {

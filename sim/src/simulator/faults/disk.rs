@@ -66,7 +66,7 @@ impl World {
         let id = self.servers[server].id;
         if harm == Damage::Wipe && self.foreign.is_some() && !self.can_spare(server) {
             self.reached("damage-refused");
-            let why = "the others that are up to date are no quorum, and what was committed could be lost";
+            let why = "the others that are known to be up to date are no quorum, and what was committed could be lost";
             return FaultOutcome {
                 refused: vec![format!("{id}: {why}")],
                 ..FaultOutcome::default()
@@ -95,14 +95,15 @@ impl World {
     }
 
     /// Whether the others that serve at this moment, and lack nothing, are a quorum: real servers do not say what is on their disks.
-    pub(in crate::simulator) fn can_spare(&self, server: usize) -> bool {
+    fn can_spare(&self, server: usize) -> bool {
         let newest = self.servers.iter().map(|one| one.applied).max();
         let others = self.servers.iter().enumerate();
         let others = others.filter(|(place, other)| {
             *place != server && other.serves() && Some(other.applied) == newest
         });
         let others = others.map(|(_, other)| other.id);
-        self.plan.data_loss_allowed || self.memberships.is_quorum(others)
+        let is_known = !self.plan.ensemble.is_opaque();
+        self.plan.data_loss_allowed || is_known && self.memberships.is_quorum(others)
     }
 
     fn damage(&mut self, fault: usize, server: usize, harm: Damage) -> FaultOutcome {

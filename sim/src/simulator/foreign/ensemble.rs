@@ -34,6 +34,15 @@ impl World {
         self.role_changed(server, role);
     }
 
+    /// It listens for clients, and more is never known of a server with a protocol of its own.
+    pub(super) fn may_serve(&mut self, server: usize) {
+        self.servers[server].role = Role {
+            state: PeerState::Following,
+            phase: Phase::Broadcast,
+            ..NO_ROLE
+        };
+    }
+
     pub(super) fn begins_to_lead(&mut self, server: usize) {
         if let Some(foreign) = &mut self.foreign {
             foreign.candidates.insert(server, Candidate::default());

@@ -1,0 +1,43 @@
+//! A run's history is judged as one that was recorded elsewhere, where nobody knows what the servers committed: a log is searched for.
+
+use crate::simulator::World;
+use zabsim_model::Options;
+use zabsim_model::znode::{self, Settings};
+use zabsim_types::run::{CheckReport, Verdict, Violation};
+
+/// Adds what each check says. The verdict, and what is wrong or may be.
+pub(super) fn judge(
+    world: &World,
+    options: &Options,
+    checks: &mut Vec<CheckReport>,
+) -> (Verdict, Option<Violation>) {
+    let mut file = Vec::new();
+    znode::write(&mut file, options, &world.records.history, None).expect("memory takes it");
+    let settings = Settings {
+        options: Some(options.clone()),
+        ..Settings::default()
+    };
+    let judged = znode::check(&file[..], &settings, &mut |_| {}).expect("it was just written");
+    for report in &judged.reports {
+        let mut check = CheckReport::from(report.clone());
+        match judged.verdict_of(report) {
+            Verdict::Undecided => {
+                (check.ok, check.examined) = (true, 0);
+                check.detail = "not judged: no log was found that explains all".to_string();
+            }
+            verdict => check.ok = verdict == Verdict::Pass,
+        }
+        checks.push(check);
+    }
+    let verdict = judged.verdict();
+    let proven = judged.conflict.map(|conflict| {
+        let named = judged.reports.iter().find(|one| one.name == conflict.check);
+        let found = named.and_then(|report| report.violation.as_ref());
+        Violation {
+            at_ms: found.map_or(world.now.as_ms(), |violation| violation.at_ms),
+            check: conflict.check,
+            message: conflict.sentence,
+        }
+    });
+    (verdict, proven.or(judged.doubt))
+}
