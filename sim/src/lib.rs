@@ -52,7 +52,7 @@ pub use record::trace::TraceLine;
 pub use run::catalog::{checks, marks};
 pub use run::live::{Live, run_live, run_recorded};
 pub use run::{RunOptions, RunOutcome, Runtime, Trace, run};
-pub use simulator::put_in_order;
+pub use simulator::{LAST_READS, put_in_order};
 pub use testing::raw_connection::RawConnection;
 #[doc(hidden)]
 pub use testing::raw_connection::RawConnection as Wire;
@@ -63,9 +63,6 @@ pub use zabsim_client as client;
 pub use zabsim_client::recipes;
 pub use zabsim_server::{ConnId, Monitor, Rules};
 pub use zabsim_types as types;
-
-/// How the line of a timeline ends with which the last reads at a real server begin.
-pub const LAST_READS: &str = "for all that it holds";
 
 /// Whether servers that are programs can be started here.
 ///

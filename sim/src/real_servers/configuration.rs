@@ -14,11 +14,6 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 use zabsim_programs::{DiskSetup, Launch, Limits};
 
-/// Where learners connect to their leader, which listens there as long as it leads.
-pub(crate) const QUORUM_PORT: u16 = 2888;
-/// Where votes are exchanged.
-pub(super) const ELECTION_PORT: u16 = 3888;
-
 /// The address of a server, by its place in the world's list.
 fn address(server: usize) -> Ipv4Addr {
     server_address(server as u32 + 1)

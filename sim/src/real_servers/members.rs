@@ -3,7 +3,6 @@
 //! An ensemble that may be reconfigured keeps its members in a file beside `zoo.cfg`, and rewrites both. A server does not start unless
 //! that file names it: so whoever is no member, yet or any more, is named as an observer in its own, as ZooKeeper's manual has operators do.
 
-use super::configuration::{ELECTION_PORT, QUORUM_PORT};
 use crate::environment::real_processes::PORT;
 use crate::plan::FIRST_REAL_VERSION;
 use std::path::Path;
@@ -12,6 +11,11 @@ use zab::Configuration;
 use zabsim_model::{CommittedTxn, TxnKind};
 use zabsim_server::Change;
 use zabsim_types::CONFIG_NODE;
+
+/// Where learners connect to their leader, which listens there as long as it leads.
+pub(crate) const QUORUM_PORT: u16 = 2888;
+/// Where votes are exchanged.
+const ELECTION_PORT: u16 = 3888;
 
 /// The key of `zoo.cfg` that names the file.
 pub(super) const FILE_KEY: &str = "dynamicConfigFile";

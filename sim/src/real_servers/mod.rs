@@ -17,12 +17,12 @@ mod release;
 mod words;
 
 pub(crate) use classes::RunOnce;
-pub(crate) use configuration::{QUORUM_PORT, folders, launches};
+pub(crate) use configuration::{folders, launches};
 pub(crate) use disk::Disk;
 pub(crate) use last_reads::last_reads;
 pub(crate) use log::ForeignLog;
 pub(crate) use lone_log::LoneLog;
-pub(crate) use members::brought_by;
+pub(crate) use members::{QUORUM_PORT, brought_by};
 pub(crate) use process::{Doing, End, Process, Speaks, server};
 pub use release::find_servers;
 

@@ -5,7 +5,7 @@ mod ensemble;
 
 use super::World;
 use super::clients::put_in_order;
-use crate::LAST_READS;
+use super::phases::LAST_READS;
 use crate::environment::event_queue::Event;
 use crate::environment::external::{CALENDAR_US, ProgramEvent};
 use crate::environment::network::{Arrival, Item, LinkKind, Node};

@@ -30,6 +30,7 @@ mod watchers;
 
 use crate::plan::streams;
 pub use clients::put_in_order;
+pub use phases::LAST_READS;
 use view::sight;
 
 use crate::environment::client_process::ClientProcess;

@@ -13,6 +13,9 @@ use zab::PeerState;
 use zabsim_types::run::Topic;
 use zabsim_types::{ProcessId, ServerId};
 
+/// How the line of a timeline ends with which the last reads at a real server begin.
+pub const LAST_READS: &str = "for all that it holds";
+
 impl World {
     /// No fault strikes any more, what lasts is undone, what is down is started; but for what is to stay broken.
     pub(crate) fn heal(&mut self) {
