@@ -15,6 +15,9 @@ use zabsim_types::run::Violation;
 /// What is tried may not take longer by the wall clock: runs of this kind take some hundredths of a second.
 const WATCHDOG: Duration = Duration::from_secs(10);
 
+/// On real servers they take seconds.
+const WATCHDOG_OF_REAL: Duration = Duration::from_secs(60);
+
 /// Where the failure is that there is no end, each candidate that fails takes all the time that it is given.
 const WATCHDOG_OF_ENDLESS: Duration = Duration::from_secs(2);
 
@@ -115,6 +118,7 @@ impl Runner for ShrinkRuns<'_> {
         let watchdog = self.conditions.watchdog;
         let limit = match wanted {
             Some(wanted) if *wanted == hung(watchdog).0 => watchdog.min(WATCHDOG_OF_ENDLESS),
+            _ if candidate.plan.ensemble.foreign.is_some() => WATCHDOG_OF_REAL,
             _ => watchdog,
         };
         let order = Order::Try {
