@@ -31,6 +31,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
+use without_log::Searched;
 use zabsim_model::checks::Pieces;
 use zabsim_model::{CommittedLog, Options, Settings, Staleness, znode};
 use zabsim_types::recording::{ProgramLane, Recording};
@@ -296,7 +297,7 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
     // have seen nothing.
     let (mut ending, mut violation, mut checks) = (ending, None, Vec::new());
     let (mut of_history, mut log, mut about) = (Duration::ZERO, None, Vec::new());
-    let mut is_undecided = false;
+    let mut doubt = None;
     if matches!(ending, Ending::Panicked(_)) || !world.is_recorded {
         checks = world.checks.reports();
     } else {
@@ -309,8 +310,12 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
             let judging = wall::now();
             let found = match world.wires.is_empty() {
                 true if world.plan.ensemble.is_opaque() => {
-                    let (verdict, found) = without_log::judge(&world, &options, &mut checks);
-                    is_undecided = verdict == Verdict::Undecided;
+                    let mut found = None;
+                    match without_log::judge(&world, &options, &mut checks) {
+                        Searched::Explained(witness) => log = Some(witness),
+                        Searched::Wrong(wrong) => found = Some(wrong),
+                        Searched::Undecided(perhaps) => doubt = Some(perhaps),
+                    }
                     found
                 }
                 true => check_history(&mut world, &options, &mut checks, &mut log, &mut about),
@@ -341,7 +346,6 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
             };
             (Verdict::Crashed, Some(violation))
         }
-        (Some(doubt), _) if is_undecided => (Verdict::Undecided, Some(doubt)),
         (Some(violation), _) => (Verdict::Fail, Some(violation)),
         (None, Ending::Stuck(message)) => {
             let violation = Violation {
@@ -353,6 +357,7 @@ pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> Ru
         }
         (None, Ending::Finished { .. } | Ending::Bereft(_)) => match world.failed_program() {
             Some((verdict, violation)) => (verdict, Some(violation)),
+            None if doubt.is_some() => (Verdict::Undecided, doubt),
             None => (Verdict::Pass, None),
         },
         (None, Ending::Violated) => unreachable!("the run was stopped by a violation"),
@@ -542,11 +547,12 @@ fn settings(plan: &Plan) -> Settings {
 
 /// What the checks of histories must know of the run.
 fn options(world: &World, ending: &Ending) -> Options {
-    // Of other servers nobody knows when all is delivered, or how soon they notice a lost leader.
-    let is_known = !world.plan.ensemble.is_opaque();
+    let ensemble = &world.plan.ensemble;
     Options {
-        quiet_end: is_known && *ending == Ending::Finished { quiet: true },
-        staleness: is_known.then(|| Staleness {
+        leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
+        // Of other servers nobody knows when all is delivered.
+        quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { quiet: true },
+        staleness: Some(Staleness {
             bound_ms: staleness_bound_us(&world.plan).div_ceil(1_000),
             unrest: world.records.fault_periods.spans(world.now),
         }),

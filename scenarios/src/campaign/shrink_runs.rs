@@ -117,8 +117,8 @@ impl Runner for ShrinkRuns<'_> {
         }
         let watchdog = self.conditions.watchdog;
         let limit = match wanted {
-            Some(wanted) if *wanted == hung(watchdog).0 => watchdog.min(WATCHDOG_OF_ENDLESS),
             _ if candidate.plan.ensemble.foreign.is_some() => WATCHDOG_OF_REAL,
+            Some(wanted) if *wanted == hung(watchdog).0 => watchdog.min(WATCHDOG_OF_ENDLESS),
             _ => watchdog,
         };
         let order = Order::Try {

@@ -46,6 +46,10 @@ pub(super) fn whole(scenario: &Scenario, seed: u64) -> Scenario {
     };
     let mut ensemble = ensemble;
     ensemble.foreign.clone_from(&scenario.plan.ensemble.foreign);
+    if ensemble.foreign.is_some() && ensemble.voters == 1 && ensemble.servers() > 1 {
+        // ZooKeeper does not start with one voter beside others.
+        ensemble.voters = 2;
+    }
     asked.all(&mut ensemble);
     let ops = asked.ops;
     let expect = Expect {
@@ -421,6 +425,17 @@ mod tests {
     }
 
     /// All of what there is to draw comes by, and most seeds leave most of it out.
+    #[test]
+    fn real_servers_are_never_one_voter_beside_others() {
+        let mut real = swarm(1);
+        let program = zabsim::plan::ServerProgram::Command(Vec::new());
+        real.plan.ensemble.foreign = Some(zabsim::plan::ForeignServer::new(program));
+        for seed in 1..=300 {
+            let ensemble = whole(&real, seed).plan.ensemble;
+            assert!(ensemble.voters > 1 || ensemble.servers() == 1, "{seed}");
+        }
+    }
+
     #[test]
     fn seeds_differ_in_everything() {
         let drawn = (0..).map(swarm).filter(|drawn| !is_situation(drawn));

@@ -102,6 +102,7 @@ impl Disk {
         let mut loss = Loss::default();
         if unsynced == Unsynced::Kept {
             // The process alone: the machine may still lose it.
+            loss.kept = self.changes.len();
             return Ok(loss);
         }
         let changes = std::mem::take(&mut self.changes);
@@ -366,7 +367,7 @@ mod tests {
         assert_eq!(bench.read("log").as_deref(), Some("one "));
         assert_eq!(bench.read("new"), None);
         bench.append("log", "two");
-        bench.disk.crash(Unsynced::Kept).expect("files");
+        assert_eq!(bench.disk.crash(Unsynced::Kept).expect("files").kept, 1);
         assert_eq!(bench.read("log").as_deref(), Some("one two"));
         bench.disk.crash(Unsynced::Lost).expect("files");
         assert_eq!(bench.read("log").as_deref(), Some("one "));

@@ -1,16 +1,22 @@
 //! A run's history is judged as one that was recorded elsewhere, where nobody knows what the servers committed: a log is searched for.
 
 use crate::simulator::World;
-use zabsim_model::Options;
 use zabsim_model::znode::{self, Settings};
+use zabsim_model::{CommittedLog, Options};
 use zabsim_types::run::{CheckReport, Verdict, Violation};
 
-/// Adds what each check says. The verdict, and what is wrong or may be.
-pub(super) fn judge(
-    world: &World,
-    options: &Options,
-    checks: &mut Vec<CheckReport>,
-) -> (Verdict, Option<Violation>) {
+/// What came of the search.
+pub(super) enum Searched {
+    /// This log explains everything.
+    Explained(CommittedLog),
+    /// None can.
+    Wrong(Violation),
+    /// None was found; this is wrong in the best one.
+    Undecided(Violation),
+}
+
+/// Adds what each check says.
+pub(super) fn judge(world: &World, options: &Options, checks: &mut Vec<CheckReport>) -> Searched {
     let mut file = Vec::new();
     znode::write(&mut file, options, &world.records.history, None).expect("memory takes it");
     let settings = Settings {
@@ -21,15 +27,11 @@ pub(super) fn judge(
     for report in &judged.reports {
         let mut check = CheckReport::from(report.clone());
         match judged.verdict_of(report) {
-            Verdict::Undecided => {
-                (check.ok, check.examined) = (true, 0);
-                check.detail = "not judged: no log was found that explains all".to_string();
-            }
+            Verdict::Undecided => (check.ok, check.examined) = (true, 0),
             verdict => check.ok = verdict == Verdict::Pass,
         }
         checks.push(check);
     }
-    let verdict = judged.verdict();
     let proven = judged.conflict.map(|conflict| {
         let named = judged.reports.iter().find(|one| one.name == conflict.check);
         let found = named.and_then(|report| report.violation.as_ref());
@@ -39,5 +41,9 @@ pub(super) fn judge(
             message: conflict.sentence,
         }
     });
-    (verdict, proven.or(judged.doubt))
+    match (proven, judged.doubt) {
+        (Some(violation), _) => Searched::Wrong(violation),
+        (None, Some(doubt)) => Searched::Undecided(doubt),
+        (None, None) => Searched::Explained(judged.filled.witness),
+    }
 }

@@ -126,7 +126,11 @@ impl World {
             // It says nothing of itself, and would be shown in the role that it died in.
             self.foreign_role(server, NO_ROLE);
         }
-        self.read_lone_log(LoneLog::rest);
+        if self.servers.len() == 1 && !self.plan.ensemble.is_opaque() {
+            // What it finds in its log is committed, and so must not be lost any more.
+            self.of_foreign(server).disk.flush();
+            self.read_lone_log(LoneLog::rest);
+        }
         // Its disk is as slow or full as it was.
         self.change_foreign_disk(server);
         let (until, calendar_us) = (now.plus(ALONE_US), self.foreign_calendar_us(server));
