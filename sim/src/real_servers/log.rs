@@ -29,6 +29,13 @@ impl ForeignLog {
         self.proposed.get(&zxid)
     }
 
+    /// What a new leader has in its log. It may have proposed some of it to nobody, and hand that on in a snapshot.
+    pub(crate) fn recall(&mut self, logged: Vec<CommittedTxn>) {
+        for txn in logged.into_iter().filter(|txn| txn.zxid > self.last) {
+            self.proposed.entry(txn.zxid).or_insert(txn);
+        }
+    }
+
     /// A leader that a quorum follows commits a transaction. Returns it, if that is news.
     pub(crate) fn commit(&mut self, zxid: Zxid) -> Option<CommittedTxn> {
         if zxid <= self.last {
@@ -132,6 +139,21 @@ mod tests {
         assert!(log.commit(at(1, 2)).is_none());
         assert!(log.commit(at(2, 1)).is_some());
         assert_eq!(log.last(), at(2, 1));
+    }
+
+    #[test]
+    fn what_a_leader_has_logged_alone_is_committed_with_its_history() {
+        let mut log = ForeignLog::default();
+        propose(&mut log, at(1, 1));
+        let first = log.commit(at(1, 1)).expect("it was proposed");
+        let logged = (1..=3).map(|counter| CommittedTxn {
+            zxid: at(1, counter),
+            ..first.clone()
+        });
+        log.recall(logged.collect());
+        let committed = log.establish(2, at(1, 2));
+        let zxids: Vec<Zxid> = committed.iter().map(|txn| txn.zxid).collect();
+        assert_eq!(zxids, [at(1, 2)]);
     }
 
     #[test]

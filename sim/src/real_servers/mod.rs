@@ -10,7 +10,7 @@ mod configuration;
 mod disk;
 mod last_reads;
 mod log;
-mod lone_log;
+mod log_files;
 mod members;
 mod process;
 mod release;
@@ -21,7 +21,7 @@ pub(crate) use configuration::{folders, launches};
 pub(crate) use disk::Disk;
 pub(crate) use last_reads::last_reads;
 pub(crate) use log::ForeignLog;
-pub(crate) use lone_log::LoneLog;
+pub(crate) use log_files::LogFiles;
 pub(crate) use members::{QUORUM_PORT, brought_by};
 pub(crate) use process::{Doing, End, Process, Speaks, server};
 pub use release::find_servers;
@@ -37,7 +37,7 @@ pub(crate) struct Foreign {
     /// What the leaders have committed.
     pub(crate) log: ForeignLog,
     /// In its place, where there is one server alone.
-    pub(crate) lone_log: Option<LoneLog>,
+    pub(crate) lone_log: Option<LogFiles>,
     /// The port that each connection between servers was opened to, by its link.
     pub(crate) ports: BTreeMap<u32, u16>,
     /// What the first leader lacked that had been committed before.
@@ -52,7 +52,7 @@ impl Foreign {
     pub(crate) fn new(processes: Vec<Process>, folder: Folder, speaks_zab: bool) -> Foreign {
         let is_alone = speaks_zab && processes.len() == 1;
         Foreign {
-            lone_log: is_alone.then(|| LoneLog::new(&folders(folder.path(), 0).0)),
+            lone_log: is_alone.then(|| LogFiles::new(&folders(folder.path(), 0).0)),
             processes,
             log: ForeignLog::default(),
             ports: BTreeMap::new(),

@@ -1,6 +1,7 @@
 //! A server's process as the world sees it: what it did and has not happened yet, what has come for it, and its connections.
 
 use super::disk::Disk;
+use super::log_files::LogFiles;
 use super::members;
 use super::words::Words;
 use crate::environment::external::ProgramEnd;
@@ -8,6 +9,7 @@ use crate::environment::real_processes::{due, in_words, nanoseconds, next_addres
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::net::Ipv4Addr;
+use zabsim_model::CommittedTxn;
 use zabsim_programs::{Error, Input, Launch, Output, Program};
 use zabsim_types::{Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
@@ -140,6 +142,13 @@ impl Process {
         if !std::mem::replace(&mut self.has_served, true) {
             self.disk.flush();
         }
+    }
+
+    /// What its log holds. Nothing where that is not ZooKeeper's.
+    pub(crate) fn logged(&self) -> Vec<CommittedTxn> {
+        LogFiles::new(&self.launch.folder)
+            .rest()
+            .unwrap_or_default()
     }
 
     // ---- time ----

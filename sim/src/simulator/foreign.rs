@@ -16,8 +16,8 @@ use crate::plan::Unsynced;
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use crate::real_servers::{
-    Disk, Doing, End, Foreign, LoneLog, Process, QUORUM_PORT, RunOnce, Speaks, folders, last_reads,
-    launches, server,
+    Disk, Doing, End, Foreign, LogFiles, Process, QUORUM_PORT, RunOnce, Speaks, folders,
+    last_reads, launches, server,
 };
 use crate::record::trace::{Entry, Place, program_words};
 use std::collections::BTreeMap;
@@ -129,7 +129,7 @@ impl World {
         if self.servers.len() == 1 && !self.plan.ensemble.is_opaque() {
             // What it finds in its log is committed, and so must not be lost any more.
             self.of_foreign(server).disk.flush();
-            self.read_lone_log(LoneLog::rest);
+            self.read_lone_log(LogFiles::rest);
         }
         // Its disk is as slow or full as it was.
         self.change_foreign_disk(server);

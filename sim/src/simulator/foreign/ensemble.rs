@@ -4,7 +4,7 @@ use super::name;
 use crate::environment::network::Node;
 use crate::environment::server_process::NO_ROLE;
 use crate::faults::EventKind;
-use crate::real_servers::{Candidate, End, LoneLog, Process, QUORUM_PORT, Speaks, brought_by};
+use crate::real_servers::{Candidate, End, LogFiles, Process, QUORUM_PORT, Speaks, brought_by};
 use crate::record::trace::{Entry, Place};
 use crate::simulator::World;
 use std::io;
@@ -92,6 +92,9 @@ impl World {
                     "{id} leads epoch {epoch} with a history up to {history}, although {committed} was committed"
                 ),
             });
+        }
+        if history > committed {
+            foreign.log.recall(foreign.processes[server].logged());
         }
         for txn in foreign.log.establish(epoch.0, history) {
             self.foreign_committed(server, txn);
@@ -221,7 +224,7 @@ impl World {
     /// Takes as committed what is found in the log of a server that is alone, where there is such a one.
     pub(super) fn read_lone_log(
         &mut self,
-        read: impl FnOnce(&mut LoneLog) -> io::Result<Vec<CommittedTxn>>,
+        read: impl FnOnce(&mut LogFiles) -> io::Result<Vec<CommittedTxn>>,
     ) {
         let log = self.foreign.as_mut().and_then(|all| all.lone_log.as_mut());
         match log.map_or(Ok(Vec::new()), read) {

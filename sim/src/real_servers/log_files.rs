@@ -1,5 +1,5 @@
-//! What a server without an ensemble has committed. It tells nobody, and so its log is read: a transaction counts once it is synced, or
-//! is there when the server starts.
+//! The transactions in a server's log, for those that no packet tells of: all of a server without an ensemble, and what a leader logged
+//! while nobody followed it.
 //!
 //! Source: `FileTxnLog` of ZooKeeper 3.9.
 
@@ -17,16 +17,16 @@ const HEADER: u64 = 16;
 const END: u8 = b'B';
 
 #[derive(Debug)]
-pub(crate) struct LoneLog {
+pub(crate) struct LogFiles {
     folder: PathBuf,
     /// Up to where each file was read.
     read: BTreeMap<String, u64>,
 }
 
-impl LoneLog {
+impl LogFiles {
     /// Of the server that runs in this folder.
-    pub(crate) fn new(folder: &Path) -> LoneLog {
-        LoneLog {
+    pub(crate) fn new(folder: &Path) -> LogFiles {
+        LogFiles {
             folder: folder.join("data/version-2"),
             read: BTreeMap::new(),
         }
@@ -52,7 +52,7 @@ impl LoneLog {
         Ok(txns)
     }
 
-    /// What is new in all files, of a server that is down.
+    /// What is new in all files, whenever it was written.
     pub(crate) fn rest(&mut self) -> io::Result<Vec<CommittedTxn>> {
         let mut txns = Vec::new();
         for entry in fs::read_dir(&self.folder).into_iter().flatten() {
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn each_whole_record_is_read_once_and_none_ahead_of_its_time() {
         let folder = Folder::take().expect("a folder");
-        let mut log = LoneLog::new(folder.path());
+        let mut log = LogFiles::new(folder.path());
         let zxids = |txns: io::Result<Vec<CommittedTxn>>| {
             Vec::from_iter(txns.expect("files").iter().map(|txn| txn.zxid.0))
         };
