@@ -68,6 +68,9 @@ pub struct ForeignServer {
     pub configuration: BTreeMap<String, String>,
     /// Whether they agree as ZooKeeper's do. Of others nobody knows who leads, or what is committed.
     pub speaks_zab: bool,
+    /// Whether a new, renamed or removed file stays so only once its directory is synced, which is all that POSIX promises. Else any sync
+    /// does that.
+    pub directory_sync: bool,
 }
 
 impl ForeignServer {
@@ -78,6 +81,7 @@ impl ForeignServer {
             environment: Vec::new(),
             configuration: BTreeMap::new(),
             speaks_zab: true,
+            directory_sync: false,
         }
     }
 }

@@ -135,13 +135,15 @@ mod tests {
             .stderr(Stdio::null());
         let mut outer = outer.spawn().expect("a shell");
         let line = outer.stdout.as_mut().expect("a pipe").read_exact(&mut [0]);
-        let seen = see(outer.id());
+        // For a moment it may wait for Linux itself; never to be found awake is the failure.
+        let mut looks = std::iter::repeat_with(|| see(outer.id())).take(10_000);
+        let is_seen = looks.any(|seen| seen.has_children && seen.is_awake);
         outer
             .kill()
             .and_then(|()| outer.wait())
             .expect("it is ours");
         line.expect("the inner one runs");
-        assert!(seen.has_children && seen.is_awake);
+        assert!(is_seen);
     }
 
     #[test]

@@ -9,11 +9,13 @@ use super::spec::{CampaignScenario, CampaignSpec};
 use super::{MINIMAL, frozen};
 use crate::run::{added_to, reproduce};
 use crate::scenario::corpus::Corpus;
+use crate::scenario::format::Scenario;
 use crate::shrink::is_minimal;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use zabsim::plan::Plan;
 use zabsim::{parse_seed, seed_text};
 use zabsim_types::campaign::{
     CAMPAIGN_SCHEMA, FailedRun, Failure, SEEDS_KEPT, SLOWEST_KEPT, ScenarioSummary, SlowRun,
@@ -117,22 +119,24 @@ impl Places {
     /// Those of a charter.
     pub fn of(charter: &CampaignSpec) -> Places {
         let names = charter.scenarios.iter().map(|subject| subject.name.clone());
-        let is_whole = |subject: &CampaignScenario| subject.scenario().is_ok_and(|s| s.whole);
-        let planted = |subject: &CampaignScenario| match subject.scenario() {
-            Ok(scenario) => scenario.plan.bugs.iter().map(|b| b.to_string()).collect(),
-            Err(_) => Vec::new(),
-        };
-        let added = |subject: &CampaignScenario| match subject.scenario() {
-            Ok(scenario) => added_to(&scenario.plan),
-            Err(_) => String::new(),
-        };
+        let read = charter.scenarios.iter().map(CampaignScenario::scenario);
+        let read: Vec<Option<Scenario>> = read.map(Result::ok).collect();
+        let plans = || read.iter().map(|one| Some(&one.as_ref()?.plan));
+        let bugs = |plan: &Plan| plan.bugs.iter().map(|bug| bug.to_string()).collect();
         Places {
             scenarios: names.collect(),
             marks: charter.probes.iter().map(|n| n.as_str().into()).collect(),
             corpus: charter.corpus.as_ref().map(|corpus| corpus.hash.clone()),
-            whole: charter.scenarios.iter().map(is_whole).collect(),
-            planted: charter.scenarios.iter().map(planted).collect(),
-            added: charter.scenarios.iter().map(added).collect(),
+            whole: read
+                .iter()
+                .map(|one| one.as_ref().is_some_and(|one| one.whole))
+                .collect(),
+            planted: plans()
+                .map(|plan| plan.map(bugs).unwrap_or_default())
+                .collect(),
+            added: plans()
+                .map(|plan| plan.map(added_to).unwrap_or_default())
+                .collect(),
             commit: charter.commit.clone(),
             identities: (0..charter.scenarios.len())
                 .filter_map(|place| Some(format!("{:016x}", charter.identity(place)?)))

@@ -5,14 +5,14 @@
 
 use super::Output;
 use super::run::{remarks, run_on};
-use crate::run::{Finished, How, run_as, shell_word};
+use crate::run::{Finished, How, run_as};
 use crate::scenario::format::Scenario;
 use crate::scenario::library;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write;
-use zabsim::{LAST_READS, parse_seeds, seed_text};
-use zabsim_reports::reason;
+use zabsim::{LAST_READS, parse_seeds};
+use zabsim_reports::{reason, typed};
 use zabsim_types::run::RunReport;
 use zabsim_types::{HistoryEvent, HistoryKind, Reply, SessionChange, Time};
 
@@ -52,12 +52,14 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     };
     let mut sides = Sides::default();
     let mut first_difference = None;
+    let mut commands = BTreeMap::new();
     for seed in seeds.clone() {
         let on_ours = run(&ours, seed, &mut sides.ours);
         let on_real = run(&real, seed, &mut sides.real);
         if !end_alike(&on_ours, &on_real) {
             first_difference.get_or_insert(seed);
         }
+        commands.insert(seed, on_real.reproduce.clone());
         let (on_ours, on_real) = (ending(&on_ours), ending(&on_real));
         if !output.print(&format!(
             "seed {seed}  simulated: {on_ours}; real: {on_real}\n"
@@ -78,12 +80,9 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         );
         return Ok(0);
     };
-    let servers = arguments.zookeeper.as_deref().map(shell_word);
     output.print(&format!(
-        "\nThey differ. Next: zabsim run {} --seed {}{} --out saved\n",
-        shell_word(&*name),
-        zabsim_reports::seed(&seed_text(seed)),
-        servers.map_or(String::new(), |path| format!(" --zookeeper {path}"))
+        "\nThey differ. Next: {} --out saved\n",
+        typed(&commands[&seed])
     ));
     Ok(1)
 }

@@ -14,6 +14,7 @@ use zabsim::plan::{Action, Fault, ForeignServer, Plan, ServerProgram};
 use zabsim::{
     RANDOM_PREFIX, Unclaimed, find_servers, parse_seed, parse_seeds, seed_text, unjudged_lock,
 };
+use zabsim_bugs::{Bug, Component};
 use zabsim_reports::{Detail, obstacle, reason, render};
 use zabsim_types::run::Verdict;
 
@@ -269,13 +270,10 @@ pub(super) fn run_on(scenario: &mut Scenario, zookeeper: Option<&str>) -> Result
             Some(foreign) => foreign.program = program,
             none => *none = Some(ForeignServer::new(program)),
         }
+        // It was read as one for simulated servers.
+        zabsim::validate(&scenario.plan)?;
     }
     let foreign = scenario.plan.ensemble.foreign.as_ref();
-    let ensemble = &scenario.plan.ensemble;
-    if foreign.is_some_and(|real| real.speaks_zab) && ensemble.voters == 1 && ensemble.servers() > 1
-    {
-        return Err("ZooKeeper does not start with one voter beside observers or joiners; say `servers = 2` or more".to_string());
-    }
     foreign.map_or(Ok(()), find_servers)
 }
 
@@ -289,6 +287,8 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
 fn only_simulated(scenario: &Scenario) -> Option<String> {
     let (said, usual) = (&scenario.plan.ensemble, Plan::of(1, 1).ensemble);
     said.foreign.as_ref()?;
+    let of_clients = [Component::Client, Component::Recipe, Component::Application];
+    let is_of_servers = |bug: Bug| !of_clients.contains(&bug.entry().room);
     let keys = [
         ("snap_retain", said.snap_retain != usual.snap_retain),
         (
@@ -315,7 +315,7 @@ fn only_simulated(scenario: &Scenario) -> Option<String> {
         ),
         (
             "bugs injected into servers",
-            scenario.plan.bugs.iter().next().is_some(),
+            scenario.plan.bugs.iter().any(is_of_servers),
         ),
     ];
     let keys: Vec<&str> = keys.iter().filter(|key| key.1).map(|key| key.0).collect();

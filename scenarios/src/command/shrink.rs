@@ -1,6 +1,7 @@
 //! `zabsim shrink`: a run that failed, made as small as it can be. The best so far is always in the file: whoever interrupts
 //! has it.
 
+use super::run::run_on;
 use super::saved::{Again, SavedRun, is_silent};
 use super::{MEMORY_MIB, Output, cores};
 use crate::campaign::{MINIMAL, ShrinkRuns, Stop};
@@ -22,6 +23,9 @@ pub(super) struct Arguments {
     /// The seed, where RUN is a scenario [default: the file's own, else 1]
     #[arg(long, value_name = "N")]
     seed: Option<String>,
+    /// Run it on real servers, where RUN is a scenario: the folder of an unpacked release of Apache ZooKeeper, its version, or a class path
+    #[arg(long, value_name = "PATH")]
+    zookeeper: Option<String>,
     /// The most runs to try
     #[arg(long, value_name = "RUNS", default_value_t = BUDGET, value_parser = clap::value_parser!(u64).range(1..))]
     budget: u64,
@@ -129,7 +133,9 @@ fn summary(shrunk: &Shrunk, file: &Path, is_kept: bool) -> String {
 fn find(arguments: &Arguments) -> Result<Failure, String> {
     let path = Path::new(&arguments.run);
     if !path.is_dir() && !library::has_extension(path, "json") {
-        let scenario = library::find_named(&arguments.run).map_err(|error| error.to_string())?;
+        let mut scenario =
+            library::find_named(&arguments.run).map_err(|error| error.to_string())?;
+        run_on(&mut scenario, arguments.zookeeper.as_deref())?;
         let seed = match &arguments.seed {
             Some(text) => parse_seed(text)?,
             None => scenario.seed.unwrap_or(1),
@@ -145,6 +151,12 @@ fn find(arguments: &Arguments) -> Result<Failure, String> {
     if arguments.seed.is_some() {
         return Err(format!(
             "{} is a saved run, which has its seed; --seed goes with a scenario",
+            path.display()
+        ));
+    }
+    if arguments.zookeeper.is_some() {
+        return Err(format!(
+            "{} is a saved run, which has its servers; --zookeeper goes with a scenario",
             path.display()
         ));
     }

@@ -424,7 +424,6 @@ mod tests {
         }
     }
 
-    /// All of what there is to draw comes by, and most seeds leave most of it out.
     #[test]
     fn real_servers_are_never_one_voter_beside_others() {
         let mut real = swarm(1);
@@ -436,6 +435,7 @@ mod tests {
         }
     }
 
+    /// All of what there is to draw comes by, and most seeds leave most of it out.
     #[test]
     fn seeds_differ_in_everything() {
         let drawn = (0..).map(swarm).filter(|drawn| !is_situation(drawn));

@@ -22,10 +22,11 @@ mod validate;
 
 pub use draw::{PROFILES, draw_faults, draw_program_faults};
 pub use kinds::FAULT_KINDS;
-pub use pattern::{DISK_OPS, MESSAGES, NOTES};
 pub(crate) use pattern::{
-    Ends, EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
+    CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, Ends, EventKind, ProtocolEvent, disk_event,
+    note_name, note_peer, service_note_name, sync_marks,
 };
+pub use pattern::{DISK_OPS, MESSAGES, NOTES};
 pub(crate) use target::View;
 pub(crate) use validate::validate_command;
 pub use validate::{Invalid, Part, PlanEntry, SERVERS_MAX, validate, validate_entries};

@@ -196,8 +196,8 @@ pub const NOTES: &[&str] = &[
     "snapshot-taken",
     "stepped-down",
     "illegal-message",
-    "configuration-pending",
-    "configuration-active",
+    CONFIGURATION_PENDING,
+    CONFIGURATION_ACTIVE,
     // Of the service.
     "applied",
     "restored",
@@ -205,6 +205,10 @@ pub const NOTES: &[&str] = &[
     "refused-from-future",
     "session-moved",
 ];
+
+/// The notes of a server that learns of a configuration.
+pub(crate) const CONFIGURATION_PENDING: &str = "configuration-pending";
+pub(crate) const CONFIGURATION_ACTIVE: &str = "configuration-active";
 
 /// The name of a disk operation, and the file that it is on.
 pub(crate) fn disk_event(op: &DiskOp) -> (&'static str, Option<&FileName>) {
@@ -239,8 +243,8 @@ pub(crate) fn note_name(note: &zab::Note) -> &'static str {
         Note::SnapshotTaken { .. } => "snapshot-taken",
         Note::SteppedDown { .. } => "stepped-down",
         Note::IllegalMessage { .. } => "illegal-message",
-        Note::ConfigurationPending(_) => "configuration-pending",
-        Note::ConfigurationActive(_) => "configuration-active",
+        Note::ConfigurationPending(_) => CONFIGURATION_PENDING,
+        Note::ConfigurationActive(_) => CONFIGURATION_ACTIVE,
         Note::Mark(name) => name,
     }
 }

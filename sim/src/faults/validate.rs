@@ -171,6 +171,10 @@ fn ensemble(ensemble: &Ensemble) -> Checked {
     require(!is_foreign || runs_programs, || {
         "servers that are programs of their own take Linux on x86-64 with glibc".into()
     })?;
+    let is_zookeeper = is_foreign && !ensemble.is_opaque();
+    require(!is_zookeeper || ensemble.voters > 1 || servers == 1, || {
+        "ZooKeeper does not start with one voter beside observers or joiners; say `servers = 2` or more".into()
+    })?;
     require(ensemble.tick_ms <= TICK_MS_MAX, || {
         format!(
             "the tick is {} ms; at most an hour is allowed, {TICK_MS_MAX} ms",

@@ -1,7 +1,8 @@
 //! A server's disk: real files, and how to take back what was done to them. What a program did ahead of the world never happened; what was
 //! not synced may be lost with its machine.
 //!
-//! A sync makes its file durable, and with it all names, as the journals of ext4 and XFS do: renames and new files are kept in their order.
+//! A sync makes its file durable, and with it all names, as the journals of ext4 and XFS do; with `directory_sync` only the names in the
+//! directory that is synced. Renames and new files are kept in their order.
 
 use crate::plan::Unsynced;
 use crate::plan::random::Stream;
@@ -24,6 +25,7 @@ pub(crate) struct Disk {
     /// What is not synced, in order.
     changes: Vec<Output>,
     fate: Stream,
+    directory_sync: bool,
 }
 
 /// What a crash left of the changes that were not synced.
@@ -50,26 +52,45 @@ impl fmt::Display for Loss {
 
 impl Disk {
     /// What is in a folder. What is removed there is kept in another one.
-    pub(crate) fn new(folder: PathBuf, kept: PathBuf, fate: Stream) -> Disk {
+    pub(crate) fn new(folder: PathBuf, kept: PathBuf, fate: Stream, directory_sync: bool) -> Disk {
         Disk {
             folder,
             kept,
             changes: Vec::new(),
             fate,
+            directory_sync,
         }
     }
 
     /// Something is done to the files, in the world's time; nothing where it is none of this disk's affair.
     pub(crate) fn happens(&mut self, output: Output) {
         match output {
-            Output::Synced { file, .. } => self.changes.retain(
-                |change| matches!(change, Output::Wrote { file: other, .. } if *other != file),
-            ),
+            Output::Synced { file, .. } => {
+                let mut changes = std::mem::take(&mut self.changes);
+                changes.retain(|change| !self.is_synced_with(change, file));
+                self.changes = changes;
+            }
             Output::Wrote { .. }
             | Output::Made { .. }
             | Output::Moved { .. }
             | Output::Removed { .. } => self.changes.push(output),
             _ => {}
+        }
+    }
+
+    /// Whether a change is on the disk once this file or directory is.
+    fn is_synced_with(&self, change: &Output, inode: u64) -> bool {
+        match change {
+            Output::Wrote { file, .. } => *file == inode,
+            Output::Made { path }
+            | Output::Moved { to: path, .. }
+            | Output::Removed { path, .. }
+                if self.directory_sync =>
+            {
+                let directory = self.path(path).parent().map(fs::metadata);
+                matches!(directory, Some(Ok(directory)) if directory.ino() == inode)
+            }
+            _ => true,
         }
     }
 
@@ -315,7 +336,7 @@ mod tests {
             let [data, kept] = ["s1", "kept"].map(|name| folder.path().join(name));
             fs::create_dir_all(data.join("data")).expect("it is ours");
             fs::create_dir(&kept).expect("it is ours");
-            let disk = Disk::new(data, kept, Stream::new(1, "test", 0));
+            let disk = Disk::new(data, kept, Stream::new(1, "test", 0), false);
             Bench { folder, disk }
         }
 
@@ -408,5 +429,24 @@ mod tests {
         };
         bench.disk.forget(vec![ahead]).expect("files");
         assert_eq!(bench.read("log").as_deref(), Some("one "));
+    }
+
+    #[test]
+    fn a_new_file_may_need_the_sync_of_its_own_directory() {
+        for (directory_sync, synced, is_there) in [
+            (false, "log", true),
+            (true, "log", false),
+            (true, "..", false),
+            (true, ".", true),
+        ] {
+            let mut bench = Bench::new();
+            bench.disk.directory_sync = directory_sync;
+            bench.append("log", "one");
+            bench.sync("log");
+            bench.sync(synced);
+            bench.disk.crash(Unsynced::Lost).expect("files");
+            let expected = is_there.then_some("one");
+            assert_eq!(bench.read("log").as_deref(), expected, "{synced}");
+        }
     }
 }

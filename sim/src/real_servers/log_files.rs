@@ -1,7 +1,7 @@
 //! The transactions in a server's log, for those that no packet tells of: all of a server without an ensemble, and what a leader logged
-//! while nobody followed it.
+//! while nobody followed it. And those that it lacks.
 //!
-//! Source: `FileTxnLog` of ZooKeeper 3.9.
+//! Source: `FileTxnLog` and `FileSnap` of ZooKeeper 3.9.
 
 use super::log::in_the_models_words;
 use std::collections::BTreeMap;
@@ -9,12 +9,15 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use zabsim_model::CommittedTxn;
+use zabsim_types::Zxid;
 use zabsim_wire::Txn;
 
 /// A file's magic number, version and database.
 const HEADER: u64 = 16;
 /// What each record ends with.
 const END: u8 = b'B';
+/// And each snapshot: the path of the root, behind its length.
+const SNAPSHOT_END: &[u8] = b"\0\0\0\x01/";
 
 #[derive(Debug)]
 pub(crate) struct LogFiles {
@@ -61,6 +64,32 @@ impl LogFiles {
         txns.sort_by_key(|txn| txn.zxid);
         Ok(txns)
     }
+
+    /// Which of these transactions the server would start without, and not ask for: they are in neither its log nor a snapshot, and a later
+    /// one is.
+    pub(crate) fn holes(mut self, committed: impl Iterator<Item = Zxid>) -> io::Result<Vec<Zxid>> {
+        let logged: Vec<Zxid> = self.rest()?.iter().map(|txn| txn.zxid).collect();
+        let files = fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        let snapshots = files.filter_map(|file| snapshot_of(&file.path()));
+        let (snapshot, last) = (snapshots.max(), logged.last().copied());
+        let due = committed.filter(|zxid| snapshot < Some(*zxid) && Some(*zxid) < last);
+        Ok(due
+            .filter(|zxid| logged.binary_search(zxid).is_err())
+            .collect())
+    }
+}
+
+/// The last transaction that a file holds for sure, if it is a snapshot and has its end. One that is packed is taken to have it.
+fn snapshot_of(file: &Path) -> Option<Zxid> {
+    let rest = file.file_name()?.to_str()?.strip_prefix("snapshot.")?;
+    let number = match rest.split_once('.') {
+        Some((number, _packing)) => number,
+        None => fs::read(file)
+            .ok()?
+            .ends_with(SNAPSHOT_END)
+            .then_some(rest)?,
+    };
+    u64::from_str_radix(number, 16).ok().map(Zxid)
 }
 
 /// The first record, and what is behind it. Nothing where it is not whole; zeros follow the last one.
@@ -106,5 +135,23 @@ mod tests {
         assert_eq!(zxids(log.up_to("log.1", HEADER + 60)), [1]);
         assert_eq!(zxids(log.rest()), [2]);
         assert_eq!(zxids(log.rest()), [0; 0]);
+    }
+
+    #[test]
+    fn a_hole_is_what_neither_log_nor_snapshot_has_before_the_logs_end() {
+        let folder = Folder::take().expect("a folder");
+        let files = || LogFiles::new(folder.path());
+        let holes = || files().holes((1..=9).map(Zxid)).expect("files");
+        let write = |name: &str, bytes: &[u8]| fs::write(files().folder.join(name), bytes);
+        assert_eq!(holes(), []);
+        fs::create_dir_all(files().folder).expect("it is ours");
+        let bytes = [&[1; 16][..], &logged(1), &logged(4), &logged(6)].concat();
+        write("log.1", &bytes).expect("it is ours");
+        assert_eq!(holes(), [2, 3, 5].map(Zxid));
+        write("snapshot.3.gz", b"").expect("it is ours");
+        write("snapshot.6", b"torn").expect("it is ours");
+        assert_eq!(holes(), [Zxid(5)]);
+        write("snapshot.6", SNAPSHOT_END).expect("it is ours");
+        assert_eq!(holes(), []);
     }
 }

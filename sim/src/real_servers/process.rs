@@ -151,6 +151,12 @@ impl Process {
             .unwrap_or_default()
     }
 
+    /// Which of these its files lack, although they have later ones.
+    pub(crate) fn holes(&self, committed: impl Iterator<Item = Zxid>) -> Vec<Zxid> {
+        let files = LogFiles::new(&self.launch.folder);
+        files.holes(committed).unwrap_or_default()
+    }
+
     // ---- time ----
 
     /// The next thing that it did by now.

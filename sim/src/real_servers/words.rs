@@ -12,7 +12,16 @@ pub(crate) struct Words {
     log: Vec<u8>,
     /// Why it says that it ends: its last error, and the cause of that, as Java's programs write them.
     line: String,
-    cause: Option<String>,
+    cause: Option<(Time, String)>,
+}
+
+/// An exception that was printed longer before a line is not taken for its cause.
+const CAUSE_US: u64 = 100_000;
+
+/// The first line of a stack trace: the name of an exception, and perhaps its message.
+fn is_exception(line: &str) -> bool {
+    let name = line.split(": ").next().unwrap_or_default();
+    !name.contains(' ') && (name.ends_with("Exception") || name.ends_with("Error"))
 }
 
 impl Words {
@@ -30,9 +39,12 @@ impl Words {
         }
         let line = line.trim();
         if let Some(cause) = line.strip_prefix("Caused by: ") {
-            self.cause = Some(cause.to_string());
+            self.cause = Some((now, cause.to_string()));
+        } else if is_exception(line) && !self.line.is_empty() {
+            self.cause = Some((now, line.to_string()));
         } else if !line.is_empty() && !line.starts_with("at ") && !line.starts_with("... ") {
             self.line = line.to_string();
+            self.cause.take_if(|(at, _)| at.plus(CAUSE_US) < now);
         }
     }
 
@@ -44,7 +56,7 @@ impl Words {
     /// What it said last, if that may say why it ends.
     pub(crate) fn last(&self) -> String {
         match &self.cause {
-            Some(cause) => format!("{}, because of {cause}", self.line),
+            Some((_, cause)) => format!("{}, because of {cause}", self.line),
             None => self.line.clone(),
         }
     }
@@ -73,6 +85,18 @@ mod tests {
         }
         let told = "java.lang.RuntimeException: Unable to run quorum server, because of java.io.IOException: Unsupported Txn with type=%d13";
         assert_eq!(words.last(), told);
+    }
+
+    #[test]
+    fn an_exception_is_the_cause_of_what_follows_it_at_once() {
+        let mut words = Words::default();
+        words.hear(Time::ZERO, b"Unexpected exception");
+        words.hear(Time::ZERO, b"java.lang.IllegalStateException: out of order");
+        words.hear(Time(1), b"Exiting JVM");
+        let told = "Exiting JVM, because of java.lang.IllegalStateException: out of order";
+        assert_eq!(words.last(), told);
+        words.hear(Time(1_000_000), b"Exiting JVM");
+        assert_eq!(words.last(), "Exiting JVM");
     }
 
     #[test]

@@ -56,7 +56,7 @@ impl World {
             let process = |(server, launch)| {
                 let (data, kept) = folders(folder.path(), server);
                 let fate = Stream::new(self.seed, streams::FOREIGN_DISK, server as u64);
-                Process::new(launch, Disk::new(data, kept, fate))
+                Process::new(launch, Disk::new(data, kept, fate, foreign.directory_sync))
             };
             let processes = launches.into_iter().enumerate().map(process).collect();
             Ok(Foreign::new(processes, folder, foreign.speaks_zab))
@@ -125,8 +125,9 @@ impl World {
         if self.servers[server].incarnation > 0 {
             // It says nothing of itself, and would be shown in the role that it died in.
             self.foreign_role(server, NO_ROLE);
+            self.tell_of_holes(server);
         }
-        if self.servers.len() == 1 && !self.plan.ensemble.is_opaque() {
+        if (self.foreign.as_ref()).is_some_and(|all| all.lone_log.is_some()) {
             // What it finds in its log is committed, and so must not be lost any more.
             self.of_foreign(server).disk.flush();
             self.read_lone_log(LogFiles::rest);
@@ -563,22 +564,17 @@ impl World {
     fn foreign_accepts(&mut self, to: usize, link: u32, kind: LinkKind, from: Node) -> Input {
         let id = self.servers[to].id;
         let port = self.foreign.as_ref().and_then(|all| all.ports.get(&link));
-        let heard_as = self.heard_as(port.copied().unwrap_or(PORT));
+        // Clients open theirs without a word of the port.
+        let port = port.copied().unwrap_or(PORT);
+        let heard_as = self.heard_as(port);
         let foreign = self.foreign.as_mut().expect("there are such servers");
         // Each from a port of its own, as far as they go round.
         let from_port = 32_768 + (link % 28_000) as u16;
-        let (address, port, speaks) = match kind {
-            LinkKind::Stream => {
-                let port = foreign.ports[&link];
-                (
-                    foreign.processes[from as usize].address(),
-                    port,
-                    server(heard_as),
-                )
-            }
+        let (address, speaks) = match kind {
+            LinkKind::Stream => (foreign.processes[from as usize].address(), server(heard_as)),
             _ => {
                 let client = Box::new(ClientConnection::new(id));
-                (Ipv4Addr::LOCALHOST, PORT, Speaks::Client(client))
+                (Ipv4Addr::LOCALHOST, Speaks::Client(client))
             }
         };
         Input::Incoming {

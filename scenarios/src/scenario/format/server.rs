@@ -44,6 +44,7 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<ForeignServer>, FormatError
                 .collect::<Result<_, FormatError>>()?,
         },
         speaks_zab: table.get("zab").map_or(Ok(true), |zab| zab.bool())?,
+        directory_sync: (table.get("directory_sync")).map_or(Ok(false), |needed| needed.bool())?,
     };
     table.finish()?;
     Ok(Some(server))
@@ -78,6 +79,9 @@ pub(super) fn write(server: &ForeignServer) -> String {
     }
     if !server.speaks_zab {
         out.push_str("zab = false\n");
+    }
+    if server.directory_sync {
+        out.push_str("directory_sync = true\n");
     }
     out.push_str(&write_environment(&server.environment));
     if !server.configuration.is_empty() {

@@ -237,7 +237,7 @@ messages! {
         35 Removed { /// Which.
             path: Vec<u8>, /// Under which number it is kept.
             kept: u32 }
-        /// A file and all names are on the disk for good.
+        /// A file, or a directory, is on the disk for good.
         36 Synced { /// The file, by its inode.
             file: u64, /// Its name.
             name: String }

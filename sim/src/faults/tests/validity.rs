@@ -267,6 +267,18 @@ fn ensembles_that_cannot_be() {
         no_voters,
         "an ensemble needs at least one voter; 1 servers, no voter"
     );
+    if cfg!(all(
+        target_os = "linux",
+        target_arch = "x86_64",
+        target_env = "gnu"
+    )) {
+        let lone_voter = complaint(|p| {
+            let release = crate::plan::ServerProgram::ZooKeeper("3.9.5".into());
+            p.ensemble.foreign = Some(crate::plan::ForeignServer::new(release));
+            p.ensemble.voters = 1;
+        });
+        assert!(lone_voter.contains("one voter beside"), "{lone_voter}");
+    }
     let hundred = complaint(|p| p.ensemble.voters = 99);
     assert_eq!(hundred, "100 servers; at most 21 are allowed");
     assert_eq!(complaint(|p| p.ensemble.tick_ms = 0), "`tick` is zero");

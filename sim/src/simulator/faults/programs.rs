@@ -92,8 +92,14 @@ impl World {
                 return !open.is_empty();
             }
             ProgramFault::Expire => {
-                let sessions = self.sessions_of(place).into_iter();
-                let ended = sessions.filter(|id| self.expire_external(*id).is_some());
+                // Of servers with a protocol of their own no log tells which are open.
+                let sessions = match self.plan.ensemble.is_opaque() {
+                    true => self.sessions_ever_of(place),
+                    false => self.sessions_of(place),
+                };
+                let ended = sessions
+                    .into_iter()
+                    .filter(|id| self.expire_external(*id).is_some());
                 let has_ended = ended.count() > 0;
                 // It is told by the end of its connection; without one it cannot count on its session anyway.
                 if has_ended && !self.connections_of(place).is_empty() {
@@ -217,13 +223,16 @@ impl World {
 
     /// The sessions of a program that have not ended.
     pub(in crate::simulator) fn sessions_of(&mut self, place: usize) -> Vec<SessionId> {
+        let mut sessions = self.sessions_ever_of(place);
+        sessions.retain(|id| self.log.is_open(*id));
+        sessions
+    }
+
+    /// The same, open or not.
+    fn sessions_ever_of(&self, place: usize) -> Vec<SessionId> {
         let clients = self.clients_of(place).into_iter();
-        let sessions: Vec<SessionId> = clients
-            .map(|client| self.clients[client].session_id())
-            .collect();
-        let log = &mut self.log;
-        let is_open = |id: &SessionId| *id != SessionId::NONE && log.is_open(*id);
-        sessions.into_iter().filter(is_open).collect()
+        let sessions = clients.map(|client| self.clients[client].session_id());
+        sessions.filter(|id| *id != SessionId::NONE).collect()
     }
 
     /// Whether what comes by a connection is not to be answered.

@@ -3,7 +3,7 @@
 use super::name;
 use crate::environment::network::Node;
 use crate::environment::server_process::NO_ROLE;
-use crate::faults::EventKind;
+use crate::faults::{CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind};
 use crate::real_servers::{Candidate, End, LogFiles, Process, QUORUM_PORT, Speaks, brought_by};
 use crate::record::trace::{Entry, Place};
 use crate::simulator::World;
@@ -17,10 +17,6 @@ use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
 
 /// What is checked of the servers themselves.
 const DURABILITY: &str = "committed-durability";
-
-/// The notes of a server that learns of a configuration.
-const PENDING: &str = "configuration-pending";
-const ACTIVE: &str = "configuration-active";
 
 impl World {
     pub(super) fn foreign_role(&mut self, server: usize, role: Role) {
@@ -102,6 +98,24 @@ impl World {
         let zxid = zab::Zxid::new(epoch, 0);
         self.foreign_members(server, &Note::Committed { zxid });
         self.foreign_applies(server, history);
+    }
+
+    /// No packet shows a hole in a log, and clients may see it long after its cause, or never.
+    pub(super) fn tell_of_holes(&mut self, server: usize) {
+        let foreign = self.foreign.as_ref().expect("there are such servers");
+        let committed = self.log.so_far().txns.iter().map(|txn| txn.zxid);
+        let lacks = match foreign.processes[server].holes(committed)[..] {
+            [] => return,
+            [one] => format!("{one}, which was committed"),
+            ref all @ [first, .., last] => {
+                format!(
+                    "{} committed transactions, from {first} to {last}",
+                    all.len()
+                )
+            }
+        };
+        let what = format!("starts with a hole in its log: it lacks {lacks}");
+        self.tell(Topic::Process, self.servers[server].id, what);
     }
 
     /// Whether each leader had all that was committed before, where servers are programs; and what one of them lacked.
@@ -254,8 +268,12 @@ impl World {
         if self.memberships.observe(note) {
             self.electorate_changed(self.servers[server].id, note);
             match note {
-                Note::ConfigurationPending(_) => self.foreign_notes(server, None, PENDING),
-                Note::ConfigurationActive(_) => self.foreign_notes(server, None, ACTIVE),
+                Note::ConfigurationPending(_) => {
+                    self.foreign_notes(server, None, CONFIGURATION_PENDING)
+                }
+                Note::ConfigurationActive(_) => {
+                    self.foreign_notes(server, None, CONFIGURATION_ACTIVE)
+                }
                 _ => {}
             }
         }
@@ -299,12 +317,12 @@ impl World {
             Kind::Commit | Kind::Inform => self.foreign_applies(server, packet.zxid),
             Kind::CommitAndActivate | Kind::InformAndActivate => {
                 self.foreign_applies(server, packet.zxid);
-                self.foreign_notes(server, None, ACTIVE);
+                self.foreign_notes(server, None, CONFIGURATION_ACTIVE);
             }
             Kind::Proposal => {
                 let pending = self.memberships.present().nth(1);
                 if pending.is_some_and(|next| next.version().0 == packet.zxid.0) {
-                    self.foreign_notes(server, None, PENDING);
+                    self.foreign_notes(server, None, CONFIGURATION_PENDING);
                 }
             }
             _ => {}
