@@ -281,7 +281,7 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
         watches_survive_reconnect: recording.format == Format::Own,
         events_name_changes: name_changes(&recording.events),
         identities: address.into_iter().collect(),
-        leader_may_lag: !recording.is_of_run && !recording.alone,
+        leader_may_lag: recording.end.leader_may_lag || !recording.is_of_run && !recording.alone,
         own_writes_first: false,
         quiet_end: recording.end.quiet,
         staleness: recording.end.staleness.clone(),

@@ -80,16 +80,16 @@ impl Disk {
 
     /// Whether a change is on the disk once this file or directory is.
     fn is_synced_with(&self, change: &Output, inode: u64) -> bool {
+        let is_in_it = |path: &[u8]| {
+            let directory = self.path(path).parent().map(fs::metadata);
+            matches!(directory, Some(Ok(directory)) if directory.ino() == inode)
+        };
         match change {
             Output::Wrote { file, .. } => *file == inode,
-            Output::Made { path }
-            | Output::Moved { to: path, .. }
-            | Output::Removed { path, .. }
-                if self.directory_sync =>
-            {
-                let directory = self.path(path).parent().map(fs::metadata);
-                matches!(directory, Some(Ok(directory)) if directory.ino() == inode)
-            }
+            _ if !self.directory_sync => true,
+            // It is done whole or not at all, and the old name may be another file's by now.
+            Output::Moved { from, to, .. } => is_in_it(from) || is_in_it(to),
+            Output::Made { path } | Output::Removed { path, .. } => is_in_it(path),
             _ => true,
         }
     }
@@ -448,5 +448,24 @@ mod tests {
             let expected = is_there.then_some("one");
             assert_eq!(bench.read("log").as_deref(), expected, "{synced}");
         }
+    }
+
+    #[test]
+    fn a_log_that_was_put_aside_does_not_come_back_over_a_synced_one() {
+        let mut bench = Bench::new();
+        bench.disk.directory_sync = true;
+        bench.append("log", "old");
+        bench.disk.flush();
+        fs::rename(bench.path("log"), bench.path("../aside")).expect("it is ours");
+        bench.disk.happens(Output::Moved {
+            from: b"data/log".to_vec(),
+            to: b"aside".to_vec(),
+            kept: 0,
+        });
+        bench.append("log", "new");
+        bench.sync("log");
+        bench.sync(".");
+        bench.disk.crash(Unsynced::Lost).expect("files");
+        assert_eq!(bench.read("log").as_deref(), Some("new"));
     }
 }

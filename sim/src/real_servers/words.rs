@@ -21,7 +21,9 @@ const CAUSE_US: u64 = 100_000;
 /// The first line of a stack trace: the name of an exception, and perhaps its message.
 fn is_exception(line: &str) -> bool {
     let name = line.split(": ").next().unwrap_or_default();
-    !name.contains(' ') && (name.ends_with("Exception") || name.ends_with("Error"))
+    name.contains('.')
+        && !name.contains(' ')
+        && (name.ends_with("Exception") || name.ends_with("Error"))
 }
 
 impl Words {
@@ -97,6 +99,8 @@ mod tests {
         assert_eq!(words.last(), told);
         words.hear(Time(1_000_000), b"Exiting JVM");
         assert_eq!(words.last(), "Exiting JVM");
+        words.hear(Time(2_000_000), b"Error: of a program in Rust");
+        assert_eq!(words.last(), "Error: of a program in Rust");
     }
 
     #[test]

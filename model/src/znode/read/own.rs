@@ -25,6 +25,8 @@ pub(crate) struct End {
     pub staleness: Option<Staleness>,
     /// When holders of claims could not know what happened: [`Options::unaware`].
     pub unaware: Vec<Unaware>,
+    /// Whether its servers were real ones: [`Options::leader_may_lag`].
+    pub leader_may_lag: bool,
 }
 
 /// The type of the line that says what the servers were told.
@@ -43,6 +45,8 @@ pub(crate) struct SettingsLine {
     pub staleness: Option<Staleness>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unaware: Vec<Unaware>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub leader_may_lag: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<Recorded>,
 }
@@ -118,6 +122,7 @@ impl Beside {
             quiet: line.quiet_end,
             staleness: line.staleness,
             unaware: line.unaware,
+            leader_may_lag: line.leader_may_lag,
         };
         Ok(())
     }
@@ -212,6 +217,7 @@ impl<W: Write> Writer<W> {
             quiet_end: options.quiet_end,
             staleness: options.staleness.clone(),
             unaware: options.unaware.clone(),
+            leader_may_lag: options.leader_may_lag,
             recorded,
         };
         write_line(&mut out, &line)?;
@@ -261,4 +267,24 @@ impl<W: Write> Writer<W> {
 fn write_line(out: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
     serde_json::to_writer(&mut *out, line)?;
     out.write_all(b"\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::znode::{options_for, read};
+
+    #[test]
+    fn a_saved_run_excuses_a_leader_as_the_run_did() {
+        for leader_may_lag in [false, true] {
+            let options = Options {
+                leader_may_lag,
+                ..Options::default()
+            };
+            let mut file = Vec::new();
+            write(&mut file, &options, &[], None).expect("there is room");
+            let recording = read(&file[..], &mut |_| {}).expect("a history");
+            assert_eq!(options_for(&recording).leader_may_lag, leader_may_lag);
+        }
+    }
 }

@@ -30,6 +30,9 @@ const MAKE: usize = 0o100;
 const CUT: usize = 0o1000;
 const APPEND: i64 = 0o2000;
 
+/// How calls name a file: by an open directory, or [`HERE`], and the address of a path from there.
+type Named = (usize, usize);
+
 impl Turn {
     /// Answers a call that changes files or syncs them; nothing where it does not, or nobody wants to know.
     pub fn disk_call(self, call: i64, a: [usize; 6]) -> Option<Answer> {
@@ -44,14 +47,12 @@ impl Turn {
                 self.write_disk(a[0], all, Some(a[3] as u64), &through)
             }
             ftruncate => self.cut(a[0], a[1] as u64, &through),
-            open => self.open_file(a[0], a[1], &through),
-            openat if a[0] as i32 == HERE as i32 => self.open_file(a[1], a[2], &through),
-            rename => self.rename_file(a[0], a[1], &through),
-            renameat | renameat2 if a[0] as i32 == HERE as i32 => {
-                self.rename_file(a[1], a[3], &through)
-            }
-            unlink => self.remove(a[0], &through),
-            unlinkat if a[0] as i32 == HERE as i32 && a[2] == 0 => self.remove(a[1], &through),
+            open => self.open_file((HERE, a[0]), a[1], &through),
+            openat => self.open_file((a[0], a[1]), a[2], &through),
+            rename => self.rename_file((HERE, a[0]), (HERE, a[1]), &through),
+            renameat | renameat2 => self.rename_file((a[0], a[1]), (a[2], a[3]), &through),
+            unlink => self.remove((HERE, a[0]), &through),
+            unlinkat if a[2] == 0 => self.remove((a[0], a[1]), &through),
             fsync | fdatasync => self.sync_file(a[0], &through),
             _ => return None,
         })
@@ -108,12 +109,11 @@ impl Turn {
         Ok(0)
     }
 
-    fn open_file(mut self, path: usize, flags: usize, through: &dyn Fn() -> Answer) -> Answer {
+    fn open_file(mut self, file: Named, flags: usize, through: &dyn Fn() -> Answer) -> Answer {
         if flags & (MAKE | CUT) == 0 {
             return through();
         }
-        let name = user::text(path)?.to_vec();
-        let there = real(open, [path, 0, 0, 0, 0, 0]);
+        let there = real(openat, [file.0, file.1, 0, 0, 0, 0]);
         let known = if there < 0 {
             None
         } else {
@@ -128,7 +128,7 @@ impl Turn {
         }
         let opened = through()?;
         match known {
-            None if there < 0 => self.tell(&Output::Made { path: name }),
+            None if there < 0 => self.tell(&Output::Made { path: whole(file)? }),
             Some(known) if flags & CUT != 0 && known.size > 0 => self.tell(&Output::Wrote {
                 file: known.inode,
                 at: 0,
@@ -141,35 +141,36 @@ impl Turn {
         Ok(opened)
     }
 
-    fn rename_file(mut self, from: usize, to: usize, through: &dyn Fn() -> Answer) -> Answer {
+    fn rename_file(mut self, from: Named, to: Named, through: &dyn Fn() -> Answer) -> Answer {
         let kept = self.keep(to)?;
         through()?;
         self.tell(&Output::Moved {
-            from: user::text(from)?.to_vec(),
-            to: user::text(to)?.to_vec(),
+            from: whole(from)?,
+            to: whole(to)?,
             kept,
         });
         Ok(0)
     }
 
-    fn remove(mut self, path: usize, through: &dyn Fn() -> Answer) -> Answer {
-        let kept = self.keep(path)?;
+    fn remove(mut self, file: Named, through: &dyn Fn() -> Answer) -> Answer {
+        let kept = self.keep(file)?;
         through()?;
         self.tell(&Output::Removed {
-            path: user::text(path)?.to_vec(),
+            path: whole(file)?,
             kept,
         });
         Ok(0)
     }
 
     /// Gives what is there a second name, a number, under which the world finds it; 0 where nothing is.
-    fn keep(mut self, path: usize) -> Result<u32, Errno> {
+    fn keep(mut self, (directory, path): Named) -> Result<u32, Errno> {
         let folder = self.setup.disk.as_ref().map(|disk| disk.kept.clone());
         let folder = folder.unwrap_or_default();
         loop {
             self.disk.kept += 1;
             let name = format!("{folder}/{}\0", self.disk.kept);
-            match answer(real(link, [path, name.as_ptr() as usize, 0, 0, 0, 0])) {
+            let names = [directory, path, HERE, name.as_ptr() as usize, 0, 0];
+            match answer(real(linkat, names)) {
                 Ok(_) => return Ok(self.disk.kept),
                 // From an earlier life.
                 Err(EEXIST) => {}
@@ -257,22 +258,34 @@ fn content_anew(file: usize, at: u64, length: usize) -> Vec<u8> {
     old
 }
 
-/// The last part of an open file's path.
-fn name_of(file: usize) -> String {
-    let path = format!("/proc/self/fd/{file}\0");
-    let mut name = [0u8; 4096];
+/// A file's path from the root: the world does not know where the program stands.
+fn whole((directory, path): Named) -> Result<Vec<u8>, Errno> {
+    let path = user::text(path)?;
+    Ok(match path.starts_with(b"/") {
+        true => path.to_vec(),
+        false => [&path_of(directory)[..], b"/", path].concat(),
+    })
+}
+
+/// The path of an open file, or of [`HERE`].
+fn path_of(file: usize) -> Vec<u8> {
+    let leads_there = match file as i32 == HERE as i32 {
+        true => "/proc/self/cwd\0".to_owned(),
+        false => format!("/proc/self/fd/{file}\0"),
+    };
+    let mut path = vec![0u8; 4096];
+    let to = path.as_mut_ptr() as usize;
     let length = real(
         readlink,
-        [
-            path.as_ptr() as usize,
-            name.as_mut_ptr() as usize,
-            name.len(),
-            0,
-            0,
-            0,
-        ],
+        [leads_there.as_ptr() as usize, to, path.len(), 0, 0, 0],
     );
-    let name = &name[..length.max(0) as usize];
-    let last = name.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+    path.truncate(length.max(0) as usize);
+    path
+}
+
+/// The last part of an open file's path.
+fn name_of(file: usize) -> String {
+    let path = path_of(file);
+    let last = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
     String::from_utf8_lossy(last).into_owned()
 }

@@ -225,7 +225,7 @@ messages! {
             length: u64, /// How long it was.
             size: u64, /// What stood there, without the zeros at its end.
             old: Vec<u8> }
-        /// It has made a file.
+        /// It has made a file. Paths begin at the root, here and below.
         33 Made { /// Which.
             path: Vec<u8> }
         /// It has given a file another name.

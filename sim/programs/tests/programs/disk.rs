@@ -36,7 +36,9 @@ fn changes(folder: &std::path::Path, script: &str) -> Vec<Output> {
 #[test]
 fn files_that_are_made_written_renamed_and_removed_are_told_and_kept() {
     let folder = tempfile::tempdir().expect("a folder");
-    let told = changes(folder.path(), "printf one >a; printf two >>a; mv a b; rm b");
+    // `rm -r` names a file by its open directory.
+    let script = "mkdir in; cd in; printf one >a; printf two >>a; mv a b; cd ..; rm -r in";
+    let told = changes(folder.path(), script);
     let [
         Output::Made { path },
         Output::Wrote {
@@ -62,10 +64,9 @@ fn files_that_are_made_written_renamed_and_removed_are_told_and_kept() {
     else {
         panic!("{told:?}");
     };
-    assert_eq!(
-        (path, from, to, removed),
-        (&b"a".to_vec(), &b"a".to_vec(), &b"b".to_vec(), to)
-    );
+    let root = folder.path().canonicalize().expect("it is there");
+    let [a, b] = ["in/a", "in/b"].map(|name| root.join(name).into_os_string().into_encoded_bytes());
+    assert_eq!((path, from, to, removed), (&a, &a, &b, &b));
     assert_eq!(file, again);
     let content = std::fs::read_to_string(folder.path().join("kept").join(kept.to_string()));
     assert_eq!(content.expect("it is kept"), "onetwo");
