@@ -167,7 +167,9 @@ impl<'a> Output<'a> {
     fn print_json(&mut self, json: &str) -> bool {
         let mut text = String::with_capacity(json.len() + 1);
         for letter in json.chars() {
-            match visible(letter.encode_utf8(&mut [0; 4])).starts_with(letter) {
+            // Nearly all are plain, and asking about one costs an allocation.
+            let is_plain = matches!(letter, ' '..='~');
+            match is_plain || visible(letter.encode_utf8(&mut [0; 4])).starts_with(letter) {
                 true => text.push(letter),
                 // Outside of texts, JSON has none of these but tabs.
                 false if letter == '\t' => text.push(letter),
