@@ -12,6 +12,16 @@ permissions:
   contents: read
   issues: write
 jobs:
+  # What takes too long for every change, and every example of the manual.
+  long:
+    runs-on: ubuntu-latest
+    timeout-minutes: 355
+    steps:
+      - uses: actions/checkout@v4
+      - uses: dtolnay/rust-toolchain@stable
+      - uses: Swatinem/rust-cache@v2
+      - run: .ci/nightly
+
   shard:
     runs-on: ubuntu-latest
     timeout-minutes: 355
