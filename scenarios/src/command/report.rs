@@ -45,7 +45,7 @@ fn part_named(name: &str) -> Result<Scene, String> {
 pub(super) enum Format {
     /// A page for a browser, in one file that needs no network
     Html,
-    /// Tables for SQL: runs, violations, probes, operations, znodes, events; and views that answer common questions
+    /// Tables for SQL: runs, violations, probes, waits, operations, znodes, events; and views that answer common questions
     Sqlite,
     /// Of a run: a trace that Perfetto opens (ui.perfetto.dev), and Chrome's own viewer
     Chrome,
