@@ -44,6 +44,10 @@ impl World {
             let standing = standing.unwrap_or_else(|| self.checks.standing(server.id));
             recorder.state(self.now, server.id, standing);
         }
+        // Looking at all ways would cost each event more than all else, with many clients.
+        if !self.net.take_cuts_changed() {
+            return;
+        }
         let servers = self.servers.len() as Node;
         let nodes = servers + self.clients.len() as Node;
         let pairs = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));

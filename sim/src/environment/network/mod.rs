@@ -38,6 +38,8 @@ pub(crate) struct Net {
     paths: Paths,
     connections: Connections,
     datagrams: Datagrams,
+    /// Whether a way may have been cut or opened since somebody asked.
+    cuts_changed: bool,
 }
 
 impl Net {
@@ -53,6 +55,7 @@ impl Net {
             paths: Paths::new(seed, servers, climate),
             connections: Connections::new(seed, servers, connect_timeout_us),
             datagrams: Datagrams::new(seed),
+            cuts_changed: false,
         };
         for _ in 0..clients {
             net.add_client();
@@ -75,11 +78,13 @@ impl Net {
 
     /// Cuts the way from one process to another; cuts add up.
     pub(crate) fn block(&mut self, from: Node, to: Node) {
+        self.cuts_changed = true;
         self.paths.between(from, to).blocked += 1;
     }
 
     /// Takes one cut back.
     pub(crate) fn unblock(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
+        self.cuts_changed = true;
         let blocked = &mut self.paths.between(from, to).blocked;
         assert!(*blocked > 0, "no cut to take back");
         *blocked -= 1;
@@ -88,11 +93,13 @@ impl Net {
 
     /// Holds back what goes from one process to another; stalls add up.
     pub(crate) fn stall(&mut self, from: Node, to: Node) {
+        self.cuts_changed = true;
         self.paths.between(from, to).stalled += 1;
     }
 
     /// Takes one stall back.
     pub(crate) fn unstall(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
+        self.cuts_changed = true;
         let stalled = &mut self.paths.between(from, to).stalled;
         assert!(*stalled > 0, "no stall to take back");
         *stalled -= 1;
@@ -102,6 +109,11 @@ impl Net {
     /// Whether nothing arrives by the way from one process to another.
     pub(crate) fn is_cut(&self, from: Node, to: Node) -> bool {
         !self.paths.is_open(from, to)
+    }
+
+    /// Whether [`is_cut`](Net::is_cut) may answer otherwise than when this was last asked.
+    pub(crate) fn take_cuts_changed(&mut self) -> bool {
+        std::mem::take(&mut self.cuts_changed)
     }
 
     /// What faults have left here, in words.
