@@ -93,6 +93,11 @@ fn kind(change: Change) -> TxnKind {
         Change::SetData { path, data } => TxnKind::SetData { path, data },
         Change::SetAcl { path, acl } => TxnKind::SetAcl { path, acl },
         Change::Check { path } => TxnKind::Check { path },
+        // A server that applies a failed multi marks the sound parts as errors, and leaves their bytes. 3.8 hands that on to those who catch
+        // up: where the code would be, the length of a path stands.
+        Change::Error(1..) => TxnKind::Error {
+            code: ErrorCode::Ok,
+        },
         Change::Error(code) => TxnKind::Error { code: error(code) },
         Change::Multi(parts) => multi(parts.into_iter().map(kind).collect()),
     }
@@ -165,5 +170,13 @@ mod tests {
         let committed = log.establish(3, at(2, 1));
         let zxids: Vec<Zxid> = committed.iter().map(|txn| txn.zxid).collect();
         assert_eq!(zxids, [at(2, 1)]);
+    }
+
+    #[test]
+    fn a_part_that_was_marked_as_failed_afterwards_is_not_why_a_multi_failed() {
+        let failed = Change::Error(ErrorCode::NoNode.code());
+        let parts = vec![Change::Error("/path".len() as i32), failed];
+        let code = ErrorCode::NoNode;
+        assert_eq!(kind(Change::Multi(parts)), TxnKind::Error { code });
     }
 }
