@@ -56,7 +56,7 @@ pub use page::{RunPage, run_page};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
 pub use text::{RECORD, render};
-pub use visible::{shown, visible};
+pub use visible::{is_visible, shown, visible};
 pub use waits::{in_words, reason};
 
 /// What the last hunt for injected bugs found (`zabsim bugs hunt`), as JSON.

@@ -24,6 +24,11 @@ pub fn shown(text: &str) -> String {
     out
 }
 
+/// Whether [`visible`] leaves it as it is.
+pub fn is_visible(c: char) -> bool {
+    sign(c) == c
+}
+
 fn sign(c: char) -> char {
     match c {
         '\n' => c,

@@ -36,7 +36,7 @@ use std::io::{self, Write};
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
-use zabsim_reports::{shown, visible};
+use zabsim_reports::{is_visible, shown};
 
 /// What a run may ask the system for, in MiB, where nothing else is said.
 const MEMORY_MIB: u64 = 2_048;
@@ -167,9 +167,7 @@ impl<'a> Output<'a> {
     fn print_json(&mut self, json: &str) -> bool {
         let mut text = String::with_capacity(json.len() + 1);
         for letter in json.chars() {
-            // Nearly all are plain, and asking about one costs an allocation.
-            let is_plain = matches!(letter, ' '..='~');
-            match is_plain || visible(letter.encode_utf8(&mut [0; 4])).starts_with(letter) {
+            match is_visible(letter) {
                 true => text.push(letter),
                 // Outside of texts, JSON has none of these but tabs.
                 false if letter == '\t' => text.push(letter),
