@@ -3,8 +3,8 @@
 //! Held is what is claimed by its name, and a lock or an election at its path. That somebody holds it is a promise of calm alone: while a
 //! fault is at work, and for a while after, there may be no holder.
 
-use std::collections::BTreeMap;
 use std::fmt;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::text::quoted;
 use zabsim_types::{HistoryEvent, HistoryKind, RecipeStep, SessionChange, Time};
 
@@ -23,7 +23,7 @@ pub struct Term {
 pub fn terms(history: &[HistoryEvent], what: &str) -> Vec<Term> {
     let mut terms: Vec<Term> = Vec::new();
     // Of each holder the last term, and whether it is of a recipe.
-    let mut open: BTreeMap<String, (usize, bool)> = BTreeMap::new();
+    let mut open: Lookup<String, (usize, bool)> = Lookup::new();
     for event in history {
         let client = || format!("client {}", event.process.0);
         let (who, begins, lasts_us, is_recipe) = match &event.kind {
@@ -75,7 +75,7 @@ pub fn terms(history: &[HistoryEvent], what: &str) -> Vec<Term> {
 /// The stretches of time between faults, up to `end`. `unrest` has when faults were at work.
 pub fn calm(unrest: &[(Time, Time)], end: Time) -> Vec<(Time, Time)> {
     let mut spans = unrest.to_vec();
-    spans.sort_unstable();
+    spans.compact_sort();
     let (mut calm, mut from) = (Vec::new(), Time::ZERO);
     for (begins, ends) in spans {
         if begins > from {

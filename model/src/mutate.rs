@@ -14,6 +14,7 @@ mod watches;
 use crate::checks::replay::history::{Call, History, Outcome};
 use crate::checks::stat_of;
 use std::collections::BTreeMap;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryEvent, HistoryKind, Op, Reply, Stat, Zxid, parent_of};
 
 /// What is done to a history.
@@ -109,7 +110,7 @@ pub struct Mutator<'a> {
     /// Zxids of answered updates, with their calls.
     updates: Vec<(Zxid, u32)>,
     /// The last transaction that anybody names in each epoch.
-    named: BTreeMap<u32, Zxid>,
+    named: Lookup<u32, Zxid>,
     /// Nodes that updates of unknown outcome may have made, set or removed, and their parents.
     doubtful: Vec<&'a str>,
 }
@@ -144,7 +145,7 @@ impl<'a> Mutator<'a> {
             history,
             reads: BTreeMap::new(),
             updates: Vec::new(),
-            named: BTreeMap::new(),
+            named: Lookup::new(),
             doubtful: Vec::new(),
         };
         for at in &mutator.answers {
@@ -159,10 +160,10 @@ impl<'a> Mutator<'a> {
             let last = mutator.named.entry(call.zxid.epoch()).or_default();
             *last = call.zxid.max(*last);
         }
-        mutator.updates.sort_unstable();
+        mutator.updates.compact_sort();
         let calls = &mutator.history.calls;
         for reads in mutator.reads.values_mut() {
-            reads.sort_by_key(|at| calls[*at as usize].zxid);
+            reads.compact_sort_by_key(|at| calls[*at as usize].zxid);
         }
         for call in calls
             .iter()

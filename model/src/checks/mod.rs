@@ -36,7 +36,7 @@ use crate::reference::{Model, Settings};
 use replay::Replay;
 use replay::history::{At, History};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use zabsim_collections::LookupSet;
 use zabsim_types::run::{CheckReport, Violation};
 use zabsim_types::{HistoryEvent, Id, Reply, SessionId, Stat, Time, Unaware, Zxid};
 
@@ -304,7 +304,7 @@ impl<'a> Evidence<'a> {
             });
             return Err(Box::new(finding));
         }
-        let made: Option<BTreeSet<SessionId>> = witness.map(|witness| {
+        let made: Option<LookupSet<SessionId>> = witness.map(|witness| {
             let txns = witness.txns.iter();
             txns.filter(|txn| matches!(txn.what, TxnKind::CreateSession { .. }))
                 .map(|txn| txn.session)

@@ -29,13 +29,12 @@ pub(crate) mod judge;
 pub(crate) mod node_lifetimes;
 
 use crate::committed_log::{CommittedLog, CommittedTxn, TxnKind};
-use crate::reference::{
-    Lookup, Model, Rights, Settings, Stamp, Trigger, WatchList, grants, watch_of,
-};
+use crate::reference::{Model, Rights, Settings, Stamp, Trigger, WatchList, grants, watch_of};
 use contenders::{Contended, Contender};
 use effects::{as_asked, as_request, has_effect, is_failure, is_turned_away, same_error};
 use history::{Call, History, Outcome};
 use judge::{Mismatch, could_answer, probe_judged, sweep, write_judged};
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::text::{self, contrast, differences};
 use zabsim_types::{
     Acl, AddWatchMode, HistoryKind, Id, Op, OpResult, Perms, SessionChange, SessionId, Time,
@@ -288,7 +287,7 @@ impl<'a> Replay<'a> {
             .filter(|(_, at)| history.calls[*at as usize].is_read())
             .collect();
         // By and large they are in order.
-        reads.sort();
+        reads.compact_sort();
         let call = |(_, at): &(Zxid, u32)| &history.calls[*at as usize];
         let few = reads.chunks(fetch::AT_ONCE);
         let fetched = few.inspect(|few| fetch::calls(few.iter().map(call)));

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{
     AclEntry, Data, ErrorCode, Op, OpResult, Reply, SessionId, Stat, WatchEvent, WatchKind, Zxid,
     text,
@@ -38,9 +39,9 @@ pub struct Comparison {
     events_name_changes: bool,
     /// Recorded zxid to ours, kept strictly increasing both ways.
     ranks: BTreeMap<u64, Zxid>,
-    sessions: BTreeMap<String, SessionId>,
+    sessions: Lookup<String, SessionId>,
     /// When each transaction was, exactly.
-    times: BTreeMap<Zxid, i64>,
+    times: Lookup<Zxid, i64>,
 }
 
 impl Comparison {
@@ -50,8 +51,8 @@ impl Comparison {
             exact: true,
             events_name_changes: true,
             ranks: BTreeMap::new(),
-            sessions: BTreeMap::new(),
-            times: BTreeMap::from([(Zxid::ZERO, 0)]),
+            sessions: Lookup::new(),
+            times: Lookup::from_iter([(Zxid::ZERO, 0)]),
         }
     }
 
@@ -62,8 +63,8 @@ impl Comparison {
             events_name_changes: true,
             // Only the initial tree has zxid 0, and it has it everywhere.
             ranks: BTreeMap::from([(0, Zxid::ZERO)]),
-            sessions: BTreeMap::new(),
-            times: BTreeMap::new(),
+            sessions: Lookup::new(),
+            times: Lookup::new(),
         }
     }
 
@@ -255,9 +256,9 @@ impl Comparison {
                     .as_array()
                     .cloned()
                     .unwrap_or_default();
-                expected.sort_by_key(Value::to_string);
+                expected.compact_sort_by_key(Value::to_string);
                 let mut got: Vec<Value> = ids.iter().map(|id| json!([id.scheme, id.id])).collect();
-                got.sort_by_key(Value::to_string);
+                got.compact_sort_by_key(Value::to_string);
                 same(&under(at, "clientInfo"), &Value::from(expected), got)?;
                 &["clientInfo"]
             }
@@ -270,9 +271,9 @@ impl Comparison {
                     .as_array()
                     .cloned()
                     .unwrap_or_default();
-                expected.sort_by_key(Value::to_string);
+                expected.compact_sort_by_key(Value::to_string);
                 let mut got: Vec<Value> = paths.iter().map(|path| json!(path)).collect();
-                got.sort_by_key(Value::to_string);
+                got.compact_sort_by_key(Value::to_string);
                 same(&under(at, "ephemerals"), &Value::from(expected), got)?;
                 &["ephemerals"]
             }

@@ -8,6 +8,7 @@ use crate::reference::{Notice, Service, Settings};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;
+use zabsim_collections::CompactSort;
 use zabsim_types::{ErrorCode, Op, OpResult, SessionId, Zxid};
 
 /// One step that went otherwise than recorded.
@@ -337,7 +338,7 @@ impl Play {
             conns.any(|conn| conn.open && conn.session == *session)
         };
         over.retain(|session| !heard(session));
-        over.sort_unstable();
+        over.compact_sort();
         over.dedup();
         for session in over {
             self.tick();
@@ -391,7 +392,7 @@ impl Play {
         };
         let mut sent: Vec<(&str, &Request)> = step.sent().collect();
         if self.race == Race::AuthFirst {
-            sent.sort_by_key(|(_, sent)| !matches!(sent, Request::Op(Op::AddAuth { .. })));
+            sent.compact_sort_by_key(|(_, sent)| !matches!(sent, Request::Op(Op::AddAuth { .. })));
         }
         let mut streams = Streams::of(step);
         let (mut over, mut silent) = (None, self.race.silent());

@@ -6,8 +6,8 @@ use super::{
 };
 use crate::checks::replay::history::{Call, Outcome};
 use crate::checks::stat_of;
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{ErrorCode, HistoryKind, Op, Reply, SessionId, Stat, Zxid};
 
 impl<'a> Mutator<'a> {
@@ -176,7 +176,7 @@ impl<'a> Mutator<'a> {
         } else {
             let phantom: Arc<str> = format!("{}0", names.first().map_or("x", |name| name)).into();
             names.push(phantom);
-            names.sort_unstable();
+            names.compact_sort();
             names.dedup();
         }
         let reply = Reply::Children { names, stat: *stat };
@@ -226,7 +226,7 @@ impl<'a> Mutator<'a> {
     /// A later read is asked of an ephemeral whose session had been closed, and answered as when it was there.
     pub(super) fn resurrected(&self, dice: &mut Dice) -> Option<Corrupted> {
         let calls = || self.answers.iter().map(|at| self.call(*at));
-        let closed: BTreeMap<SessionId, Zxid> = calls()
+        let closed: Lookup<SessionId, Zxid> = calls()
             .filter(|call| *call.op() == Op::CloseSession)
             .map(|call| (call.session, call.zxid))
             .collect();

@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha1::{Digest, Sha1};
 use std::net::IpAddr;
+use zabsim_collections::CompactSort;
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms, Zxid};
 
 /// By whose rights a request is judged.
@@ -96,7 +97,7 @@ pub(super) fn is_same(one: &Acl, other: &Acl) -> bool {
         let of_one =
             |a: &AclEntry, b: &AclEntry| a.perms == b.perms && is_proven(a) && is_proven(b);
         for identities in entries.chunk_by_mut(of_one) {
-            identities.sort_by(|a, b| a.id.id.cmp(&b.id.id));
+            identities.compact_sort_by(|a, b| a.id.id.cmp(&b.id.id));
         }
         entries
     };

@@ -15,7 +15,7 @@ impl Model {
             hasher.finish()
         };
         let sessions = self.sessions.keys().map(|session| session.0 as u64);
-        let nodes = self.nodes.iter().map(one);
+        let nodes = self.nodes.in_any_order().map(one);
         nodes.chain(sessions).fold(0, u64::wrapping_add)
     }
 }

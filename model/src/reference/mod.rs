@@ -29,7 +29,7 @@ pub(crate) use service::makes_ephemeral;
 pub use service::{Notice, Served, Service, WatchesToSet};
 pub use settings::Settings;
 pub use size::frame_len;
+pub(crate) use tree::Fnv;
 pub use tree::Life;
-pub(crate) use tree::{Fnv, Lookup};
 pub use watches::WatchTable;
 pub(crate) use watches::watch_of;

@@ -8,6 +8,7 @@ use super::settings::Settings;
 use super::tree::{Life, Node, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{
     Acl, CONFIG_NODE, Data, ErrorCode, Op, OpResult, Perms, Reply, SessionId, WatchKind, ZPath,
     Zxid,
@@ -54,13 +55,13 @@ pub struct Model {
     /// Open sessions and the ephemerals of each.
     pub(super) sessions: BTreeMap<SessionId, BTreeSet<ZPath>>,
     /// Those of them that only their server knows.
-    pub(super) local: BTreeSet<SessionId>,
+    pub(super) local: LookupSet<SessionId>,
     /// The nodes that the sweep looks at.
     pub(super) swept: BTreeMap<ZPath, Life>,
     /// The paths with a quota.
     pub(super) limited: BTreeSet<ZPath>,
     /// The counts under a quota before the transaction in hand, where it changes them.
-    pub(super) counts_before: BTreeMap<ZPath, Data>,
+    pub(super) counts_before: Lookup<ZPath, Data>,
     pub(super) last: Zxid,
     pub(super) triggers: Vec<Trigger>,
     /// Whether a list was ever replaced or a session's end took a node: until then no former state could have judged anybody.
@@ -153,10 +154,10 @@ impl Model {
             settings,
             nodes,
             sessions: BTreeMap::new(),
-            local: BTreeSet::new(),
+            local: LookupSet::new(),
             swept: BTreeMap::new(),
             limited: BTreeSet::new(),
-            counts_before: BTreeMap::new(),
+            counts_before: Lookup::new(),
             last: Zxid::ZERO,
             triggers: Vec::new(),
             judged_late: false,

@@ -6,7 +6,7 @@ use super::model::{Model, Stamp, WatchList};
 use super::settings::Settings;
 use super::size::frame_len;
 use super::watches::WatchTable;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{
     AddWatchMode, ErrorCode, Id, Op, OpResult, Perms, Reply, SessionId, WatchEvent, WatchKind,
     ZPath, Zxid,
@@ -44,9 +44,9 @@ pub type WatchesToSet = zabsim_types::NamedWatches;
 pub struct Service {
     model: Model,
     watches: WatchTable,
-    timeouts: BTreeMap<SessionId, u32>,
+    timeouts: Lookup<SessionId, u32>,
     /// The identities of each session's connection.
-    ids: BTreeMap<SessionId, Vec<Id>>,
+    ids: Lookup<SessionId, Vec<Id>>,
     read_only: bool,
     now_ms: i64,
 }

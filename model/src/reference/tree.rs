@@ -1,10 +1,10 @@
 //! The nodes of the tree and how a client sees each.
 
-use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::hash::Hasher;
 use std::sync::Arc;
+use zabsim_collections::Lookup;
 use zabsim_types::{Acl, Data, SessionId, Stat, ZPath, Zxid};
 
 /// What the servers' sweep does with a node without children.
@@ -99,10 +99,6 @@ impl Node {
         }
     }
 }
-
-/// For lookup only, never iterated; the same in every process. Its hasher takes sixteen bytes of a path at once: the replay
-/// does little else than look paths up.
-pub(crate) type Lookup<K, V> = hashbrown::HashMap<K, V, FxBuildHasher>;
 
 /// The nodes by path.
 pub(crate) type Nodes = Lookup<ZPath, Node>;

@@ -2,8 +2,8 @@
 //! for a whole subtree.
 
 use super::model::{Trigger, WatchList};
-use super::tree::Lookup;
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{
     Acl, AddWatchMode, Op, OpResult, SessionId, WatchEvent, WatchKind, WatcherType, ZPath,
     parent_of,
@@ -190,7 +190,7 @@ impl WatchTable {
 
     /// Forgets the watches of a session that is gone. Rare: it looks at all of them.
     pub fn forget(&mut self, session: SessionId) {
-        for watchers in self.data.values_mut().chain(self.child.values_mut()) {
+        for watchers in (self.data.values_in_any_order()).chain(self.child.values_in_any_order()) {
             let modes = watchers.remove(&session).unwrap_or_default();
             self.recursive -= usize::from(modes.recursive);
         }

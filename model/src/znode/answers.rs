@@ -14,6 +14,7 @@
 
 use super::conflict::{Conflict, Scene};
 use crate::checks::replay::history::Step;
+use zabsim_collections::CompactSort;
 use zabsim_types::{HistoryKind, Op, SessionChange, WatchEvent, Zxid};
 
 impl Scene<'_, '_> {
@@ -32,7 +33,7 @@ impl Scene<'_, '_> {
         let mut zxids: Vec<(Zxid, u32)> = updates
             .map(|at| (self.history.calls[*at as usize].zxid, *at))
             .collect();
-        zxids.sort_unstable();
+        zxids.compact_sort();
         zxids
     }
 

@@ -13,6 +13,7 @@ use crate::checks::replay::history::{Call, History, Outcome};
 use crate::committed_log::CommittedLog;
 use std::collections::BTreeSet;
 use std::fmt;
+use zabsim_collections::CompactSort;
 use zabsim_types::text::{self, Difference, short};
 use zabsim_types::{
     ErrorCode, HistoryKind, Op, OpResult, ProcessId, Reply, SessionChange, SessionId, WatchKind,
@@ -275,7 +276,7 @@ impl Scene<'_, '_> {
     }
 
     pub(super) fn in_order(self, mut parts: Vec<Operation>) -> Vec<Operation> {
-        parts.sort_by_key(|part| (part.line, part.answer_line));
+        parts.compact_sort_by_key(|part| (part.line, part.answer_line));
         parts.dedup();
         parts
     }

@@ -9,6 +9,7 @@ use crate::checks::stat_of;
 use crate::reference::Settings;
 use local_sessions::SessionLifetime;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{
     HistoryEvent, HistoryKind, Op, Reply, SessionChange, SessionId, Stat, WatchKind, ZPath, Zxid,
 };
@@ -61,11 +62,11 @@ pub(super) struct Constraints {
     /// Transactions that replies answer and that are about nodes outside of the part of the tree that is looked at.
     pub foreign: Vec<Zxid>,
     /// The ephemerals that each session made, or may have made.
-    pub ephemerals: BTreeMap<SessionId, Vec<ZPath>>,
+    pub ephemerals: Lookup<SessionId, Vec<ZPath>>,
     /// Whether this is a part of a history: then a transaction that no reply names may be about other nodes.
     pub is_part: bool,
     /// The leader's clock at transactions whose nodes were seen.
-    pub times: BTreeMap<Zxid, i64>,
+    pub times: Lookup<Zxid, i64>,
     /// Updates of unknown outcome, by session and in its order.
     pub loose: Vec<UnansweredUpdate>,
     /// The sessions, those that were made first before the others.
@@ -86,9 +87,9 @@ impl Constraints {
             traces: Vec::new(),
             told: Vec::new(),
             foreign: Vec::new(),
-            ephemerals: BTreeMap::new(),
+            ephemerals: Lookup::new(),
             is_part: false,
-            times: BTreeMap::new(),
+            times: Lookup::new(),
             loose: Vec::new(),
             lives: Vec::new(),
             without_session: Vec::new(),
@@ -98,17 +99,17 @@ impl Constraints {
             let call = &history.calls[*at as usize];
             known.answer(call, *at);
         }
-        known.updates.sort_unstable();
+        known.updates.compact_sort();
         known.updates.dedup_by_key(|(zxid, _)| *zxid);
-        known.reads.sort_unstable();
+        known.reads.compact_sort();
         known.events(history, from_start);
         let updates = &known.updates;
         let is_known = |zxid: Zxid| updates.binary_search_by_key(&zxid, |(z, _)| *z).is_ok();
         known.told.retain(|trace| is_known(trace.zxid));
-        known.told.sort_unstable();
+        known.told.compact_sort();
         known.told.dedup();
         known.traces.retain(|trace| !is_known(trace.zxid));
-        known.traces.sort_unstable();
+        known.traces.compact_sort();
         known.traces.dedup();
         known.fill_spans(history);
         for call in &history.calls {
@@ -213,7 +214,7 @@ impl Constraints {
     }
 
     fn events(&mut self, history: &History<'_>, from_start: bool) {
-        let mut without: BTreeMap<u32, Option<u32>> = BTreeMap::new();
+        let mut without: Lookup<u32, Option<u32>> = Lookup::new();
         for (at, event) in history.events.iter().enumerate() {
             let process = without
                 .entry(event.process.0)
@@ -335,7 +336,7 @@ impl Constraints {
             }
         }
         self.lives
-            .sort_by_key(|life| (life.made_by, life.connected, life.session));
+            .compact_sort_by_key(|life| (life.made_by, life.connected, life.session));
     }
 
     fn unanswered(&mut self, history: &History<'_>) {
@@ -347,7 +348,7 @@ impl Constraints {
         let told = history.told();
         let told = told.filter_map(|(at, event)| Some((at as u32, shown_by(event)?)));
         let mut seen: Vec<(u32, Zxid)> = answered.chain(told).collect();
-        seen.sort_unstable();
+        seen.compact_sort();
         let mut seen = seen.into_iter().peekable();
         let mut newest = Zxid::ZERO;
         let mut shown = Vec::with_capacity(history.calls.len());
@@ -403,7 +404,7 @@ impl Constraints {
         let mut from = 0;
         for of_session in self.loose.chunk_by_mut(|one, other| one.slot == other.slot) {
             let end = from + of_session.len() as u32;
-            let mut last: BTreeMap<u32, u32> = BTreeMap::new();
+            let mut last: Lookup<u32, u32> = Lookup::new();
             for (at, loose) in (from..).zip(of_session) {
                 loose.session_end = end;
                 let session = history.calls[loose.call as usize].session;
@@ -428,7 +429,7 @@ impl Constraints {
         let told = history.told();
         let told = told.filter_map(|(at, event)| Some((shown_by(event)?, 0, at as u32)));
         self.spans = answers.chain(told).collect();
-        self.spans.sort_unstable();
+        self.spans.compact_sort();
         let mut latest = 0;
         for (_, invoked, _) in &mut self.spans {
             latest = latest.max(*invoked);
@@ -486,7 +487,7 @@ fn shown_by(event: &HistoryEvent) -> Option<Zxid> {
     }
 }
 
-fn provisional(history: &History<'_>) -> BTreeSet<SessionId> {
+fn provisional(history: &History<'_>) -> LookupSet<SessionId> {
     let made = history.events.iter().filter(|event| {
         matches!(
             event.kind,
@@ -509,9 +510,9 @@ fn at(traces: &[ObservedChange], zxid: Zxid) -> &[ObservedChange] {
 }
 
 /// The connection of each call that was lost: the one that its client had when it learned so.
-fn connections(history: &History<'_>) -> BTreeMap<u32, u32> {
-    let mut now: BTreeMap<u32, u32> = BTreeMap::new();
-    let mut conns = BTreeMap::new();
+fn connections(history: &History<'_>) -> Lookup<u32, u32> {
+    let mut now: Lookup<u32, u32> = Lookup::new();
+    let mut conns = Lookup::new();
     for event in history.events {
         match &event.kind {
             HistoryKind::Session {

@@ -58,7 +58,8 @@ use crate::checks::Options;
 use crate::checks::replay::history::History;
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use crate::reference::Settings;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{Xid, ZPath, Zxid, parent_of};
 
 /// Why no other guess makes the history legal.
@@ -103,7 +104,7 @@ impl Filled {
         let answered = history.answered.iter();
         let named = answered.map(|at| &history.calls[*at as usize]);
         let named = named.filter(|call| call.is_update() && call.names_state());
-        let named: BTreeSet<Zxid> = named.map(|call| call.zxid).collect();
+        let named: LookupSet<Zxid> = named.map(|call| call.zxid).collect();
         let (mut gaps, mut happened) = (0, 0);
         for txn in witness.txns.iter().filter(|txn| !named.contains(&txn.zxid)) {
             gaps += 1;
@@ -181,7 +182,7 @@ pub(super) fn fill(
         },
         limit,
         effort: 0,
-        tried: BTreeMap::new(),
+        tried: Lookup::new(),
     };
     let mut proof = Proof::None;
     let mut found = None;
@@ -259,7 +260,7 @@ struct Parts<'p, 'a> {
     limit: u64,
     effort: u64,
     /// Each node that was looked at with its effort; none where it was explained.
-    tried: BTreeMap<ZPath, Option<u64>>,
+    tried: Lookup<ZPath, Option<u64>>,
 }
 
 impl Parts<'_, '_> {

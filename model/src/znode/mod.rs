@@ -62,10 +62,11 @@ pub use fill::SearchResult as Fill;
 use crate::checks::replay::history::{History, Outcome};
 use crate::checks::{Options, Report};
 use crate::intake::Fault;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Read;
 use std::path::Path;
+use zabsim_collections::LookupSet;
 use zabsim_types::run::{Verdict, Violation};
 use zabsim_types::{HistoryEvent, HistoryKind, Id, SessionChange, SessionId, Time};
 
@@ -327,8 +328,8 @@ fn understood(recording: &Recording, history: &History<'_>) -> Understood {
             _ => understood.void += 1,
         }
     }
-    let mut processes = BTreeSet::new();
-    let mut sessions = BTreeSet::new();
+    let mut processes = LookupSet::new();
+    let mut sessions = LookupSet::new();
     let is_claim = |event: &&HistoryEvent| matches!(event.kind, HistoryKind::Claim(_));
     for event in events.iter().filter(|event| !is_claim(event)) {
         processes.insert(event.process);

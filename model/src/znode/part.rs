@@ -24,7 +24,7 @@ use crate::checks::{Options, accepts};
 use crate::committed_log::CommittedLog;
 use crate::reference::Settings;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{
     Acl, AddWatchMode, CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult,
     Reply, SyncMode, ZPath, Zxid, parent_of,
@@ -173,7 +173,7 @@ impl Part {
             }
             kept.push((op, reply));
         }
-        part.foreign.sort_unstable();
+        part.foreign.compact_sort();
         part.foreign.dedup();
         for event in history.events {
             let index = |id: &CallId| history.index(*id).expect("it was looked at");
@@ -477,7 +477,7 @@ impl Constraints {
         let inside = |trace: &&ObservedChange| part.has(&trace.path);
         self.traces = whole.traces.iter().filter(inside).cloned().collect();
         self.told = whole.told.iter().filter(inside).cloned().collect();
-        let places: BTreeMap<u64, &UnansweredUpdate> = whole
+        let places: Lookup<u64, &UnansweredUpdate> = whole
             .loose
             .iter()
             .map(|loose| (history_of_whole.calls[loose.call as usize].id().0, loose))

@@ -25,13 +25,14 @@ use crate::committed_log::CommittedLog;
 use crate::intake::json_lines::is_around;
 use crate::intake::source::Source;
 use crate::intake::{Fault, json, said_of_json};
-use crate::reference::{Lookup, Settings};
+use crate::reference::Settings;
 use arrange::arrange;
 use fields::Fields;
 use own::{Beside, END, End, SETTINGS, TXN};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::Read;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{
     Acl, CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, ServerId,
     SessionChange, SessionId, Time, WatchEvent, Xid, Zxid,
@@ -151,9 +152,9 @@ struct Reader {
     /// The words that a recorder has for operations, so far.
     words: Vec<String>,
     /// Every session that a process had.
-    sessions: BTreeSet<(ProcessId, SessionId)>,
+    sessions: LookupSet<(ProcessId, SessionId)>,
     /// The session that each process has, and its connection.
-    conns: BTreeMap<ProcessId, (SessionId, u32)>,
+    conns: Lookup<ProcessId, (SessionId, u32)>,
     /// The number that the recorder gave the last line.
     index: Option<u64>,
     /// The first time and the latest so far, in the format's own unit.
@@ -679,7 +680,7 @@ impl Reader {
             log: self.beside.log,
             lines_of: self
                 .calls
-                .into_iter()
+                .into_any_order()
                 .map(|(id, open)| (id, (open.line, open.ended)))
                 .collect(),
         })

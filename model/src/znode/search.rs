@@ -21,6 +21,7 @@ use quiet::Quiet;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
+use zabsim_collections::LookupSet;
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 
 /// What came of the attempt.
@@ -75,7 +76,7 @@ enum Move {
 }
 
 /// Where in the taking of a transaction a state is remembered: one that comes by two of them has not been there twice.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 enum Place {
     Answered,
     Gap,
@@ -107,7 +108,7 @@ pub(super) struct Search<'h, 'a> {
     choices: Vec<Choice>,
     /// How often it failed at each node.
     failures: BTreeMap<ZPath, u64>,
-    seen: BTreeSet<(Place, Zxid, u32, u64)>,
+    seen: LookupSet<(Place, Zxid, u32, u64)>,
     pub effort: u64,
     limit: u64,
     worst: Option<Worst>,
@@ -166,7 +167,7 @@ impl<'h, 'a> Search<'h, 'a> {
             state: None,
             choices: Vec::new(),
             failures: BTreeMap::new(),
-            seen: BTreeSet::new(),
+            seen: LookupSet::new(),
             effort: 0,
             limit,
             worst: None,

@@ -1,12 +1,12 @@
 //! The plan's explicit operations as programs see them: when a client asks for one, and what comes of it. So a program can go by what
 //! a script does beside it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use zabsim_client::Outcome;
+use zabsim_collections::{Lookup, LookupSet};
 
 /// What has become of the operations by now. Clones are the same.
 #[derive(Clone, Default, Debug)]
@@ -14,8 +14,8 @@ pub(crate) struct ScriptedOps(Arc<Mutex<Inner>>);
 
 #[derive(Default, Debug)]
 struct Inner {
-    asked: BTreeSet<usize>,
-    outcomes: BTreeMap<usize, Outcome>,
+    asked: LookupSet<usize>,
+    outcomes: Lookup<usize, Outcome>,
     /// What was not asked for by now never is.
     is_over: bool,
     waiting: Vec<Waker>,

@@ -18,6 +18,7 @@ use crate::plan::streams;
 use crate::plan::{Action, Fault, Plan, Target, Trigger, Unsynced};
 use templates::{KINDS, Template};
 use xxhash_rust::xxh3::xxh3_64;
+use zabsim_collections::CompactSort;
 use zabsim_types::{ServerId, Time};
 
 /// The profiles of random faults, each with one sentence.
@@ -128,7 +129,7 @@ fn draw(
         let clients = (plan, programs);
         draw_kind(seed, template, &rates, clients, &bursts, &mut faults);
     }
-    faults.sort_by_key(|(at, _)| *at);
+    faults.compact_sort_by_key(|(at, _)| *at);
     faults.into_iter().map(|(_, fault)| fault).collect()
 }
 

@@ -35,6 +35,7 @@ use crate::plan::fields::{Field, Unnamed};
 use crate::plan::{EventPattern, Fault, Plan, Target, Trigger};
 use pattern::{CLASSES, class_of, names_match};
 use target::Resolver;
+use zabsim_collections::CompactSort;
 use zabsim_types::{ServerId, Time};
 
 /// A fault, by its place in the plan.
@@ -168,7 +169,7 @@ impl Nemesis {
             }
             !struck
         });
-        strike.sort_unstable();
+        strike.compact_sort();
         strike
     }
 

@@ -9,6 +9,7 @@ use crate::plan::streams;
 use crate::plan::{Action, Fault, Target};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
+use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
 /// What the nemesis sees of the world.
@@ -125,9 +126,9 @@ impl Resolver {
     /// Draws so many of them, in order of number; first from those whom the fault can do something to.
     fn draw(&mut self, count: u8, mut from: Vec<ServerId>, view: &dyn View) -> Vec<ServerId> {
         self.stream.shuffle(&mut from);
-        from.sort_by_key(|&server| view.is_up(server) == self.wants_down);
+        from.compact_sort_by_key(|&server| view.is_up(server) == self.wants_down);
         from.truncate(usize::from(count));
-        from.sort_unstable();
+        from.compact_sort();
         from
     }
 
@@ -135,7 +136,7 @@ impl Resolver {
     fn majority(&self, view: &dyn View) -> BTreeSet<ServerId> {
         let mut voters = view.voters().to_vec();
         Stream::new(self.seed, streams::NEMESIS_MAJORITY, self.name).shuffle(&mut voters);
-        voters.sort_by_key(|&voter| (view.leader() != Some(voter), !view.is_up(voter)));
+        voters.compact_sort_by_key(|&voter| (view.leader() != Some(voter), !view.is_up(voter)));
         let mut majority = BTreeSet::new();
         for voter in voters {
             if view.is_quorum(&majority) {

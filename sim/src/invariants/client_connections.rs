@@ -2,6 +2,7 @@
 //! both ways; the checks of what clients are owed read it.
 
 use std::collections::{BTreeMap, VecDeque};
+use zabsim_collections::Lookup;
 use zabsim_server::ConnId;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Time, Xid};
 
@@ -45,7 +46,7 @@ pub(super) struct Connection {
 pub(super) struct ClientConnections {
     connections: BTreeMap<ConnId, Connection>,
     /// How often each session was asked for by a connection which ended without an answer. Each of those requests may still reach the leader.
-    asked_in_vain: BTreeMap<SessionId, u32>,
+    asked_in_vain: Lookup<SessionId, u32>,
 }
 
 impl ClientConnections {

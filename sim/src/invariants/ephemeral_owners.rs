@@ -10,6 +10,7 @@
 use super::CheckId::EphemeralOwners as ID;
 use super::check_log::CheckLog;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::Lookup;
 use zabsim_server::{Owner, Txn, TxnBody};
 use zabsim_types::{SessionId, ZPath};
 
@@ -19,7 +20,7 @@ pub(super) const ABOUT: &str = "the owner of every ephemeral is in the session t
 #[derive(Default)]
 pub(super) struct EphemeralOwners {
     /// The session table, with the ephemerals of each.
-    sessions: BTreeMap<SessionId, BTreeSet<ZPath>>,
+    sessions: Lookup<SessionId, BTreeSet<ZPath>>,
     owners: BTreeMap<ZPath, SessionId>,
 }
 

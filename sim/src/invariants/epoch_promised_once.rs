@@ -17,8 +17,8 @@
 use super::CheckId::EpochPromisedOnce as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::BTreeMap;
 use zab::{Epoch, Message};
+use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
 
 pub(super) const NAME: &str = "epoch-promised-once";
@@ -36,7 +36,7 @@ struct Promise {
 
 #[derive(Default)]
 pub(super) struct EpochPromisedOnce {
-    promised: BTreeMap<ServerId, Promise>,
+    promised: Lookup<ServerId, Promise>,
 }
 
 impl EpochPromisedOnce {

@@ -16,8 +16,8 @@ use super::CheckId::Leadership as ID;
 use super::check_log::CheckLog;
 use super::decode::Record;
 use super::observed_ensemble::{Joint, ObservedEnsemble, Server};
-use std::collections::BTreeMap;
 use zab::{Epoch, Message, PeerId, PeerSet};
+use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
 
 pub(super) const NAME: &str = "leadership";
@@ -26,9 +26,9 @@ pub(super) const ABOUT: &str =
 
 #[derive(Default)]
 pub(super) struct Leadership {
-    claims: BTreeMap<Epoch, (ServerId, u32)>,
+    claims: Lookup<Epoch, (ServerId, u32)>,
     /// By leader: who has answered it, in its last term of office.
-    answers: BTreeMap<ServerId, Answers>,
+    answers: Lookup<ServerId, Answers>,
 }
 
 #[derive(Default)]

@@ -9,8 +9,8 @@
 use super::CheckId::LocalPrimaryOrder as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::BTreeMap;
 use zab::{Epoch, Zxid};
+use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
 
 pub(super) const NAME: &str = "local-primary-order";
@@ -20,7 +20,7 @@ pub(super) const ABOUT: &str =
 #[derive(Default)]
 pub(super) struct LocalPrimaryOrder {
     /// The last broadcast of each epoch. A deposed leader may go on beside the new one.
-    last: BTreeMap<Epoch, Zxid>,
+    last: Lookup<Epoch, Zxid>,
 }
 
 impl LocalPrimaryOrder {

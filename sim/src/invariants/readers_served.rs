@@ -8,8 +8,8 @@
 use super::CheckId::ReadersServed as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::BTreeMap;
 use zab::{Phase, Role};
+use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
 
 pub(super) const NAME: &str = "readers-served";
@@ -19,7 +19,7 @@ pub(super) const ABOUT: &str =
 #[derive(Default)]
 pub(super) struct ReadersServed {
     /// The servers that owe that, each with the last step in which it named a reason to close a connection.
-    owing: BTreeMap<ServerId, Option<u64>>,
+    owing: Lookup<ServerId, Option<u64>>,
 }
 
 impl ReadersServed {

@@ -19,8 +19,9 @@ use super::CheckId::SessionTimeout as ID;
 use super::check_log::CheckLog;
 use super::client_connections::{ClientConnections, Connection};
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use zab::{PeerState, Phase, Role, Time, Txn};
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_server::{ConnId, SessionStep};
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, SessionId};
 
@@ -62,7 +63,7 @@ struct Office {
     began: Time,
     /// Whose learner it is; `None`: it leads.
     leader: Option<ServerId>,
-    heard: BTreeMap<SessionId, Heard>,
+    heard: Lookup<SessionId, Heard>,
     /// Ends that were judged when their time had come, and whose transactions follow.
     expiring: Vec<SessionId>,
     /// The session whose frame it reads.
@@ -75,9 +76,9 @@ struct Office {
 
 pub(super) struct SessionTimeout {
     tick_us: u64,
-    sessions: BTreeMap<SessionId, Granted>,
+    sessions: Lookup<SessionId, Granted>,
     /// The sessions that a leader has proposed to make.
-    global: BTreeSet<SessionId>,
+    global: LookupSet<SessionId>,
     /// By server.
     offices: BTreeMap<ServerId, Office>,
 }
@@ -86,8 +87,8 @@ impl SessionTimeout {
     pub(super) fn new(tick_us: u64) -> SessionTimeout {
         SessionTimeout {
             tick_us,
-            sessions: BTreeMap::new(),
-            global: BTreeSet::new(),
+            sessions: Lookup::new(),
+            global: LookupSet::new(),
             offices: BTreeMap::new(),
         }
     }
@@ -103,7 +104,7 @@ impl SessionTimeout {
         self.offices.entry(server).or_insert_with(|| Office {
             began: m.server(server).clock,
             leader: leader.map(|leader| ServerId(leader.0)),
-            heard: BTreeMap::new(),
+            heard: Lookup::new(),
             expiring: Vec::new(),
             reads: SessionId::NONE,
             ends_local: None,

@@ -11,8 +11,8 @@ use crate::environment::real_processes::PORT;
 use crate::{
     ConnectionId, ExternalInput, ExternalOutput, Live, ProgramEnd, ProgramEvent, ProgramOrder,
 };
-use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
+use zabsim_collections::Lookup;
 use zabsim_programs::{Input, Output};
 use zabsim_types::{ProgramId, Time};
 
@@ -45,7 +45,7 @@ pub(super) fn run(live: &mut Live<'_>, processes: Processes, until: Until, are_s
         way_us: processes.way_us,
         are_struck,
         actors: Vec::new(),
-        by_id: BTreeMap::new(),
+        by_id: Lookup::new(),
     };
     let folder = processes.folder;
     for (id, start) in (1..).map(ProgramId).zip(processes.starts) {
@@ -74,7 +74,7 @@ struct Stage {
     are_struck: bool,
     actors: Vec<Actor>,
     /// The actor and its number of each connection.
-    by_id: BTreeMap<ConnectionId, (usize, u32)>,
+    by_id: Lookup<ConnectionId, (usize, u32)>,
 }
 
 impl Stage {

@@ -4,10 +4,10 @@
 //! Source: `FileTxnLog` and `FileSnap` of ZooKeeper 3.9.
 
 use super::log::in_the_models_words;
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_model::CommittedTxn;
 use zabsim_types::Zxid;
 use zabsim_wire::Txn;
@@ -23,7 +23,7 @@ const SNAPSHOT_END: &[u8] = b"\0\0\0\x01/";
 pub(crate) struct LogFiles {
     folder: PathBuf,
     /// Up to where each file was read.
-    read: BTreeMap<String, u64>,
+    read: Lookup<String, u64>,
 }
 
 impl LogFiles {
@@ -31,7 +31,7 @@ impl LogFiles {
     pub(crate) fn new(folder: &Path) -> LogFiles {
         LogFiles {
             folder: folder.join("data/version-2"),
-            read: BTreeMap::new(),
+            read: Lookup::new(),
         }
     }
 
@@ -61,7 +61,7 @@ impl LogFiles {
         for entry in fs::read_dir(&self.folder).into_iter().flatten() {
             txns.extend(self.up_to(&entry?.file_name().to_string_lossy(), u64::MAX)?);
         }
-        txns.sort_by_key(|txn| txn.zxid);
+        txns.compact_sort_by_key(|txn| txn.zxid);
         Ok(txns)
     }
 

@@ -27,7 +27,7 @@ pub(crate) use process::{Doing, End, Process, Speaks, server};
 pub use release::find_servers;
 
 use crate::environment::real_processes::Folder;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::run::Violation;
 use zabsim_types::{ServerId, Zxid};
 
@@ -39,11 +39,11 @@ pub(crate) struct Foreign {
     /// In its place, where there is one server alone.
     pub(crate) lone_log: Option<LogFiles>,
     /// The port that each connection between servers was opened to, by its link.
-    pub(crate) ports: BTreeMap<u32, u16>,
+    pub(crate) ports: Lookup<u32, u16>,
     /// What the first leader lacked that had been committed before.
     pub(crate) lost: Option<Violation>,
     /// What servers that lead and have no quorum yet have sent and heard, by their places.
-    pub(crate) candidates: BTreeMap<usize, Candidate>,
+    pub(crate) candidates: Lookup<usize, Candidate>,
     /// Where they write. Taken away when this is dropped, behind the processes.
     _folder: Folder,
 }
@@ -55,9 +55,9 @@ impl Foreign {
             lone_log: is_alone.then(|| LogFiles::new(&folders(folder.path(), 0).0)),
             processes,
             log: ForeignLog::default(),
-            ports: BTreeMap::new(),
+            ports: Lookup::new(),
             lost: None,
-            candidates: BTreeMap::new(),
+            candidates: Lookup::new(),
             _folder: folder,
         }
     }

@@ -6,9 +6,10 @@ use super::members;
 use super::words::Words;
 use crate::environment::external::ProgramEnd;
 use crate::environment::real_processes::{due, in_words, nanoseconds, next_address, time};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::net::Ipv4Addr;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_model::CommittedTxn;
 use zabsim_programs::{Error, Input, Launch, Output, Program};
 use zabsim_types::{Time, Zxid};
@@ -38,11 +39,11 @@ pub(crate) struct Process {
     wake: Option<Time>,
     /// When the world looks at it next.
     pub(crate) scheduled: Option<Time>,
-    connections: BTreeMap<u32, End>,
-    by_link: BTreeMap<u32, u32>,
+    connections: Lookup<u32, End>,
+    by_link: Lookup<u32, u32>,
     accepted: u32,
     /// Where it listens.
-    pub(crate) ports: BTreeSet<u16>,
+    pub(crate) ports: LookupSet<u16>,
     pub(crate) words: Words,
 }
 
@@ -89,10 +90,10 @@ impl Process {
             notes: Vec::new(),
             wake: None,
             scheduled: None,
-            connections: BTreeMap::new(),
-            by_link: BTreeMap::new(),
+            connections: Lookup::new(),
+            by_link: Lookup::new(),
             accepted: 0,
-            ports: BTreeSet::new(),
+            ports: LookupSet::new(),
             words: Words::default(),
         }
     }

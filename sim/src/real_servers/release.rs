@@ -4,6 +4,7 @@ use crate::environment::real_processes::command;
 use crate::plan::{ForeignServer, ServerProgram};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
+use zabsim_collections::CompactSort;
 
 /// Whether there is something to start.
 ///
@@ -112,7 +113,7 @@ fn jars(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let paths = entries.map(|entry| entry.path().display().to_string());
     let mut jars: Vec<String> = paths.filter(|path| path.ends_with(".jar")).collect();
-    jars.sort_unstable();
+    jars.compact_sort();
     jars
 }
 

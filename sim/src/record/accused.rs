@@ -3,6 +3,7 @@
 
 use crate::record::client_timeline::{in_words, is_scripted, of_reply};
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::run::{TimelineEntry, Topic, Violation};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, Time, ZPath, Zxid,
@@ -29,7 +30,7 @@ pub(crate) fn lines(
     if !violation.message.contains('⟨') {
         return Vec::new();
     }
-    let mut asked: BTreeMap<CallId, (Time, &Op)> = BTreeMap::new();
+    let mut asked: Lookup<CallId, (Time, &Op)> = Lookup::new();
     let mut writes: BTreeMap<&ZPath, BTreeMap<Zxid, Write<'_>>> = BTreeMap::new();
     for event in history {
         let (id, zxid, answer) = match &event.kind {

@@ -1,6 +1,6 @@
 //! Claims as lines of the timeline: who held what, and for how long; and where two did at once that could not know.
 
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_model::checks::excused_overlaps;
 use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::text::quoted;
@@ -9,7 +9,7 @@ use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Time, Unaware};
 /// The lines, made from the history after the run, when the end of everything is known.
 pub(crate) fn lines(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<TimelineEntry> {
     let mut lines: Vec<TimelineEntry> = Vec::new();
-    let mut open: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    let mut open: Lookup<(&str, &str), usize> = Lookup::new();
     for event in history {
         let HistoryKind::Claim(claim) = &event.kind else {
             continue;

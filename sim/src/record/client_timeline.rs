@@ -9,6 +9,7 @@
 
 use crate::plan::SCRIPTED;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::run::{LONE_CHECK, TimelineEntry, Topic};
 use zabsim_types::{
@@ -38,7 +39,7 @@ pub(crate) fn told_with(
             }
         )
     });
-    let over: BTreeSet<SessionId> = over.map(|event| event.session).collect();
+    let over: LookupSet<SessionId> = over.map(|event| event.session).collect();
     let expired = timeline.iter().filter_map(|line| {
         let session = session_of(line.what.strip_prefix(EXPIRES)?)?;
         over.contains(&session).then_some((session, line.at))
@@ -63,7 +64,7 @@ pub(crate) fn told_with(
         }
     }
     timeline.extend(story.finished());
-    timeline.sort_by_key(|line| line.at);
+    timeline.compact_sort_by_key(|line| line.at);
     timeline
 }
 
@@ -83,21 +84,21 @@ struct Story<'a> {
     lines: Vec<TimelineEntry>,
     clients: BTreeMap<ProcessId, Client>,
     /// Requests of the script that wait for their answer.
-    asked: BTreeMap<CallId, (Time, &'a Op)>,
+    asked: Lookup<CallId, (Time, &'a Op)>,
     /// Whose session each is.
-    sessions: BTreeMap<SessionId, ProcessId>,
+    sessions: Lookup<SessionId, ProcessId>,
     /// When each client first heard of a session, and of which.
     heard: BTreeMap<ProcessId, Vec<(Time, SessionId)>>,
     /// Changes that the script asked for, when they were answered: whose they are, and what was asked.
     written: Vec<(Time, Zxid, ProcessId, &'a Op)>,
     /// When a leader ended the sessions that expired.
-    expired: BTreeMap<SessionId, Time>,
+    expired: Lookup<SessionId, Time>,
     /// Checks outside of a transaction: no server supports them.
-    checks: BTreeSet<CallId>,
+    checks: LookupSet<CallId>,
     /// Creations and deletions that have no answer yet, since when, and what each asks for.
-    changes: BTreeMap<CallId, (Time, &'a Op)>,
+    changes: Lookup<CallId, (Time, &'a Op)>,
     /// Who made each node, and whether it lasts as long as a session.
-    makers: BTreeMap<ZPath, (ProcessId, bool)>,
+    makers: Lookup<ZPath, (ProcessId, bool)>,
     /// Who claims what, by name.
     claims: BTreeSet<(String, &'a str)>,
 }

@@ -5,9 +5,10 @@
 //! carries leads back to what was committed before. A step check decodes every committed transaction anyway; what it has
 //! decoded is taken from there.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use zab::{Note, Zxid};
+use zabsim_collections::Lookup;
 use zabsim_model::{CommittedLog, CommittedTxn, Life, TxnKind};
 use zabsim_server::{Owner, Txn, TxnBody};
 use zabsim_types::{CONFIG_NODE, ErrorCode, SessionId};
@@ -16,7 +17,7 @@ use zabsim_types::{CONFIG_NODE, ErrorCode, SessionId};
 #[derive(Debug, Default)]
 pub(crate) struct Log {
     /// Proposed and not known to be committed.
-    proposed: BTreeMap<Zxid, Proposal>,
+    proposed: Lookup<Zxid, Proposal>,
     /// In the words of the model.
     committed: CommittedLog,
     /// The first that could not be decoded, and why.

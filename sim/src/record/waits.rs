@@ -3,6 +3,7 @@
 
 use crate::record::client_timeline::in_words;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, RecipeEvent, RecipeStep, Reply,
     SessionChange, Time, ZPath,
@@ -35,11 +36,11 @@ struct Waits<'a> {
     /// What it watches, and has not heard of since.
     watched: BTreeMap<&'a ZPath, Time>,
     /// Who has what others want.
-    holders: BTreeMap<&'a ZPath, (ProcessId, Time)>,
+    holders: Lookup<&'a ZPath, (ProcessId, Time)>,
     /// Who made a node, and when.
-    makers: BTreeMap<ZPath, (ProcessId, Time)>,
+    makers: Lookup<ZPath, (ProcessId, Time)>,
     /// Nodes that somebody is about to make.
-    making: BTreeSet<CallId>,
+    making: LookupSet<CallId>,
 }
 
 impl<'a> Waits<'a> {
@@ -201,7 +202,7 @@ pub(crate) fn longest_first(message: &str) -> String {
         }
     }
     // Who watches something may also have nothing else to do.
-    clients.sort_by_key(|(_, what)| (what[0].starts_with(WATCHES), since(what[0])));
+    clients.compact_sort_by_key(|(_, what)| (what[0].starts_with(WATCHES), since(what[0])));
     let Some(((who, what), others)) = clients.split_first() else {
         return message.to_string();
     };

@@ -2,6 +2,7 @@
 
 use crate::invariants::STEP_CHECKS;
 use crate::record::coverage::HISTORY_MARKS;
+use zabsim_collections::CompactSort;
 
 /// Marks that the world itself sets, beside [`zab::MARKS`].
 const WORLD_MARKS: &[(&str, &str)] = &[
@@ -140,7 +141,7 @@ pub fn marks() -> Vec<(&'static str, &'static str)> {
         .chain(HISTORY_MARKS)
         .copied()
         .collect();
-    marks.sort_unstable();
+    marks.compact_sort();
     marks
 }
 

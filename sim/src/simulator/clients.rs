@@ -11,6 +11,7 @@ use crate::plan::FIRST_REAL_VERSION;
 use crate::plan::{SCRIPTED, scripted_call};
 use crate::record::trace::{Entry, Place, ProcessEvent};
 use zabsim_client::{Command, Effect, Input, Outcome as Answered};
+use zabsim_collections::CompactSort;
 use zabsim_types::{
     CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerId,
     SessionChange, SessionId, SyncMode, Time,
@@ -567,8 +568,8 @@ const REOPEN: u32 = u32::MAX;
 /// Puts lists in order that ZooKeeper gives in none.
 pub fn put_in_order(result: &mut OpResult) {
     match result {
-        Ok(Reply::Children { names, .. }) => names.sort_unstable(),
-        Ok(Reply::Ephemerals { paths }) => paths.sort_unstable(),
+        Ok(Reply::Children { names, .. }) => names.compact_sort(),
+        Ok(Reply::Ephemerals { paths }) => paths.compact_sort(),
         Ok(Reply::MultiRead { results }) => results.iter_mut().for_each(put_in_order),
         _ => {}
     }

@@ -11,6 +11,7 @@ use crate::environment::external::{
 };
 use std::collections::{BTreeMap, VecDeque};
 use zab::PeerState;
+use zabsim_collections::Lookup;
 use zabsim_server::{ConnId, Monitor, Serves};
 use zabsim_types::run::Topic;
 use zabsim_types::{
@@ -22,9 +23,9 @@ pub(crate) struct External {
     pub(super) settings: ExternalSettings,
     /// Those that are open at the client's end.
     pub(super) connections: BTreeMap<ConnectionId, Connection>,
-    by_link: BTreeMap<u32, ConnectionId>,
+    by_link: Lookup<u32, ConnectionId>,
     /// The client of each session that may go on.
-    pub(super) by_session: BTreeMap<SessionId, usize>,
+    pub(super) by_session: Lookup<SessionId, usize>,
     /// Clients whose connection ended before they had a session: the next one is theirs.
     unused: Vec<usize>,
     opened: u32,
@@ -93,8 +94,8 @@ impl External {
         External {
             settings,
             connections: BTreeMap::new(),
-            by_link: BTreeMap::new(),
-            by_session: BTreeMap::new(),
+            by_link: Lookup::new(),
+            by_session: Lookup::new(),
             unused: Vec::new(),
             opened: 0,
             faults: 0,

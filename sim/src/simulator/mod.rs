@@ -59,6 +59,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use test_driver::{TEST_EVENT, TestDriver};
 use zab::QuorumConfig;
 use zabsim_client::{Calling, Port, Session};
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::{ConnectRequest, HistoryEvent, ProcessId, ServerId, SessionId, Time};
 
@@ -108,7 +109,7 @@ pub(crate) struct World {
     /// Faults that have found nobody to strike yet, and since when.
     waits_since: BTreeMap<usize, Time>,
     /// Faults that did something.
-    done: BTreeSet<usize>,
+    done: LookupSet<usize>,
     /// The safety phase is over: no fault strikes any more.
     pub(crate) healed: bool,
     /// When.
@@ -146,7 +147,7 @@ pub(crate) struct World {
     /// A test's connections by hand, by their links.
     pub(crate) wires: BTreeMap<u32, Mailbox>,
     /// Second connections that are to end a session at a real server, with what they take it up by.
-    session_closers: BTreeMap<u32, ConnectRequest>,
+    session_closers: Lookup<u32, ConnectRequest>,
     test_driver: Option<TestDriver>,
     /// Whether what happens is recorded and checked.
     pub(crate) is_recorded: bool,
@@ -214,7 +215,7 @@ impl World {
             others,
             active_faults: Vec::new(),
             waits_since: BTreeMap::new(),
-            done: BTreeSet::new(),
+            done: LookupSet::new(),
             healed: false,
             healed_at: Time::ZERO,
             disturbed_at: Time::ZERO,
@@ -239,7 +240,7 @@ impl World {
             is_recorded: true,
             external: None,
             wires: BTreeMap::new(),
-            session_closers: BTreeMap::new(),
+            session_closers: Lookup::new(),
             foreign: None,
             awake: false,
             plan,

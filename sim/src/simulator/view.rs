@@ -5,6 +5,7 @@ use crate::environment::server_process::ServerProcess;
 use crate::faults::View;
 use std::collections::BTreeSet;
 use zab::PeerState;
+use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
 /// The parts of the world that the nemesis may look at while it is asked itself.
@@ -66,7 +67,7 @@ impl View for Sight<'_> {
             .iter()
             .flat_map(|server| server.synchronizing.iter().copied())
             .collect();
-        learners.sort_unstable();
+        learners.compact_sort();
         learners.dedup();
         learners
     }

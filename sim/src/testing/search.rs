@@ -9,6 +9,7 @@ use std::ops::RangeInclusive;
 use std::sync::mpsc::sync_channel;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use zabsim_collections::CompactSort;
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::Verdict;
 
@@ -100,7 +101,7 @@ impl Found {
 
     fn conclude(self, told: &Told) {
         let mut kinds: Vec<(u64, Failure)> = self.kinds.into_values().collect();
-        kinds.sort_by_key(|(_, failure)| failure.seed);
+        kinds.compact_sort_by_key(|(_, failure)| failure.seed);
         let Some((_, first)) = kinds.first() else {
             told.passed(self.runs);
             return;

@@ -4,12 +4,12 @@ use super::assertions::{judges_no_client, source};
 use crate::plan::seed::{parse_seed, short_seed};
 use crate::record::waits::longest_first;
 use crate::run::RunOutcome;
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::panic::Location;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use zabsim_collections::Lookup;
 use zabsim_model::znode;
 use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, fault_in_words, judges_holders};
 use zabsim_types::text::by_name;
@@ -253,8 +253,8 @@ pub fn unjudged_lock(report: &RunReport, history: &[HistoryEvent]) -> Option<Str
 
 /// An ephemeral node that somebody found taken, or a node below which several stand in line.
 fn contended(history: &[HistoryEvent]) -> Option<String> {
-    let mut asked: BTreeMap<(ProcessId, CallId), &ZPath> = BTreeMap::new();
-    let mut lines: BTreeMap<&str, ProcessId> = BTreeMap::new();
+    let mut asked: Lookup<(ProcessId, CallId), &ZPath> = Lookup::new();
+    let mut lines: Lookup<&str, ProcessId> = Lookup::new();
     history.iter().find_map(|event| match &event.kind {
         HistoryKind::Invoke {
             id,

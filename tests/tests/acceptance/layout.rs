@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// Crates without a circle, by their folders.
-const IN_ORDER: [&str; 11] = [
+const IN_ORDER: [&str; 12] = [
     "model",
+    "model/collections",
     "model/histories",
     "model/types",
     "reports",

@@ -14,6 +14,7 @@ use crate::linear::Position;
 use crate::linear::models::{Bank, BankAction};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::CompactSort;
 
 /// How many answers there may be to what the accounts held at first.
 const FIRST_MAX: usize = 4_096;
@@ -105,7 +106,7 @@ fn first_balances(actions: &[IndexedCall<'_>], accounts: usize) -> Result<Vec<Ve
             BankAction::Transfer { .. } => None,
         });
     let mut reads: Vec<(&CallInput<'_>, _)> = reads.collect();
-    reads.sort_by_key(|(call, _)| call.ret);
+    reads.compact_sort_by_key(|(call, _)| call.ret);
     let Some((first, seen)) = reads.first() else {
         return Ok(vec![vec![0; accounts]]);
     };

@@ -14,6 +14,7 @@ use crate::linear::models::{
 };
 use serde_json::Value;
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 
 pub use super::object::Object;
 pub use super::parts::{Bound, Part};
@@ -151,7 +152,7 @@ fn stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
     for (key, group) in groups {
         // What a key holds at first: nothing, which stores show as nil or as an empty text.
         let mut strings = vec![Box::<str>::default()];
-        let mut names = BTreeMap::from([(String::new(), 0)]);
+        let mut names = Lookup::from_iter([(String::new(), 0)]);
         let mut name = |value: &Value| {
             let text = match value {
                 Value::Null => String::new(),

@@ -11,6 +11,7 @@ use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 use std::sync::Arc;
+use zabsim_collections::CompactSort;
 
 /// What became of a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -255,7 +256,7 @@ impl Calls {
                 true => self.calls[at].ret = position,
             }
         }
-        self.calls.sort_unstable_by_key(|call| call.call);
+        self.calls.compact_sort_by_key(|call| call.call);
         const UNIT: i128 = 1_000_000_000;
         let moments = || {
             wholes

@@ -7,6 +7,7 @@ use super::parts::{IndexedCall, ModelAction, Part};
 use crate::linear::models::{ANY, DrainAction, Drained, QueueAction};
 use crate::linear::{Call, History, NEVER, Position, Spec};
 use serde_json::Value;
+use zabsim_collections::CompactSort;
 
 /// What a call comes to in the queue's words.
 type Acts<'a, A> = (u32, CallInput<'a>, Vec<ModelAction<A>>);
@@ -53,7 +54,7 @@ pub(super) fn all_drained<'a>(
         };
         all.push((*at, *call, taken));
     }
-    all.sort_by_key(|(place, ..)| *place);
+    all.compact_sort_by_key(|(place, ..)| *place);
     spread(key, Drained::new(enqueued, drains as usize), all)
 }
 
@@ -79,7 +80,7 @@ fn history<A>(all: Vec<Acts<'_, A>>) -> Result<History<A>, Fault> {
     let mut widths: Vec<(Position, usize)> = (all.iter())
         .flat_map(|(_, call, acts)| ends(call).map(|end| (end, acts.len())))
         .collect();
-    widths.sort_unstable();
+    widths.compact_sort();
     let mut starts = Vec::with_capacity(widths.len());
     let mut next: usize = 0;
     for (position, width) in widths.into_iter().filter(|(end, _)| *end != NEVER) {

@@ -10,7 +10,7 @@ use super::bind::Object;
 use super::calls::{Calls, Fate};
 use super::keys::{self, Group};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 
 /// What the last drain of one queue left behind.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -39,7 +39,7 @@ pub fn left_behind(calls: &Calls, object: Object) -> Result<Vec<Left>, Fault> {
 fn of_queue(part: String, group: &Group<'_>) -> Option<Left> {
     let completed = (group.iter()).filter(|(_, call)| call.f == "drain" && call.fate == Fate::Ok);
     let (drain, last) = completed.max_by_key(|(_, call)| call.call)?;
-    let mut taken: BTreeMap<String, usize> = BTreeMap::new();
+    let mut taken: Lookup<String, usize> = Lookup::new();
     let mut unknown = 0;
     for (_, call) in group.iter().filter(|(_, call)| call.f != "enqueue") {
         let values = match (call.fate, call.result.as_array()) {

@@ -9,6 +9,7 @@ use super::parts::{Bound, ModelAction, Part, change, each, part};
 use crate::linear::models::{ANY, Bag, BagAction, Queue, QueueAction};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use zabsim_collections::CompactSort;
 
 pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
     let drains = (groups.values().flatten()).any(|(_, call)| call.f == "drain");
@@ -142,7 +143,7 @@ fn bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(),
             let take = merged.map(|element| (BagAction::Take(element), false));
             all.push((place, call, take.into_iter().cycle().take(most).collect()));
         }
-        all.sort_by_key(|(place, ..)| *place);
+        all.compact_sort_by_key(|(place, ..)| *place);
         parts.push(spread(key, Bag::new(counts.len()), all)?);
         return Ok(());
     }

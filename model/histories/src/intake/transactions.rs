@@ -13,8 +13,9 @@ use super::object::Object;
 use super::parts::{Bound, change, each, part};
 use crate::linear::models::registers::{Access, Lists, NOTHING, Registers};
 use serde_json::{Map, Value};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 
 fn steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fault> {
     let steps = value.as_array().map(Vec::as_slice).unwrap_or_default();
@@ -176,7 +177,7 @@ pub fn held_at_first(calls: &Calls) -> Vec<(String, Value)> {
         let steps = group
             .iter()
             .flat_map(|(_, call)| done(call).unwrap_or_default());
-        let written: BTreeSet<String> = steps
+        let written: LookupSet<String> = steps
             .filter(|step| step.kind == Kind::Write)
             .filter(|step| first.get(&step.register.to_string()) == Some(step.value))
             .map(|step| step.register.to_string())
@@ -197,7 +198,7 @@ pub(super) fn first_values(
         other => other.to_string(),
     };
     // When each value was written first, and what was read when, of what returned.
-    let mut written: BTreeMap<(String, String), u32> = BTreeMap::new();
+    let mut written: Lookup<(String, String), u32> = Lookup::new();
     let mut reads = Vec::new();
     let mut first = BTreeMap::new();
     for (_, call) in group {
@@ -225,7 +226,7 @@ pub(super) fn first_values(
             }
         }
     }
-    reads.sort_by_key(|(ret, ..)| *ret);
+    reads.compact_sort_by_key(|(ret, ..)| *ret);
     for (ret, register, value) in reads {
         let begun = written.get(&(register.clone(), value.to_string()));
         if begun.is_none_or(|begun| *begun > ret) {

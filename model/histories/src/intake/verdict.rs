@@ -10,6 +10,7 @@ use crate::linear::{
     self, Core, Effort, History, Limit, Others, Outcome, Prefix, Refutation, Spec, check_parts,
     told_by,
 };
+use zabsim_collections::CompactSort;
 
 /// Whether a history is linearizable.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -264,7 +265,7 @@ fn shown(calls: &Calls, contradicting: &[u32], told: &Told<'_>) -> Vec<u32> {
     }
     let mut shown = contradicting.to_vec();
     if shown.len() > MANY {
-        shown.sort_by_key(|at| call(at).ret);
+        shown.compact_sort_by_key(|at| call(at).ret);
         shown.drain(..shown.len() - LAST);
         shown.sort_unstable();
     }

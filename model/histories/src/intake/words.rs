@@ -9,6 +9,7 @@ use super::json::integer;
 use super::keys::{self, CallInput, Group};
 use crate::linear::Position;
 use serde_json::Value;
+use zabsim_collections::CompactSort;
 
 mod amounts;
 mod between;
@@ -73,7 +74,7 @@ pub(super) fn sentence<'a>(calls: &'a Calls, object: Object, core: &[u32]) -> Op
         .filter(of_core)
         .map(|(_, call)| *call)
         .collect();
-    core.sort_by_key(|call| call.ret);
+    core.compact_sort_by_key(|call| call.ret);
     let initial = calls.initial.as_ref().unwrap_or(&Value::Null);
     let scene = Scene {
         group,
@@ -248,7 +249,7 @@ impl<'a> Scene<'a> {
             taken.any(|(by, element)| *element == put.argument && by.call < call.ret)
         };
         let mut left: Vec<CallInput<'a>> = put.filter(|put| !is_taken(put)).collect();
-        left.sort_by_key(|put| put.call);
+        left.compact_sort_by_key(|put| put.call);
         let perhaps = self
             .all()
             .filter(|by| by.f != "enqueue" && by.fate == Fate::Unknown && by.call < call.ret);

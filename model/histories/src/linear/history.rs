@@ -1,5 +1,7 @@
 //! A history as the search sees it: calls with an interval of real time each.
 
+use zabsim_collections::CompactSort;
+
 /// A place in the order of all calls and returns of a history.
 pub type Position = u32;
 
@@ -53,7 +55,7 @@ impl<A> History<A> {
             );
         }
         if !calls.is_sorted_by_key(|call| call.call) {
-            calls.sort_unstable_by_key(|call| call.call);
+            calls.compact_sort_by_key(|call| call.call);
         }
         let events = in_order(&calls);
         for (position, event) in events.iter().enumerate() {

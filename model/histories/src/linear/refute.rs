@@ -19,6 +19,7 @@
 
 use super::history::{History, NEVER, Position};
 use super::spec::{NONE, Spec, Value};
+use zabsim_collections::CompactSort;
 
 /// A few calls, by their index in the history, that contradict each other whatever the other calls did.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -331,7 +332,7 @@ fn interleaved(clusters: &[Cluster], start: Value) -> Option<Certificate> {
     let is_zone = |cluster: &&Cluster| cluster.returned_at < cluster.called_at;
     let mut zones: Vec<&Cluster> = contiguous().filter(is_zone).collect();
     if !zones.is_sorted_by_key(|zone| zone.returned_at) {
-        zones.sort_unstable_by_key(|zone| zone.returned_at);
+        zones.compact_sort_by_key(|zone| zone.returned_at);
     }
     for pair in zones.windows(2) {
         if pair[1].returned_at < pair[0].called_at {

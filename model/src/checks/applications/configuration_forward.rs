@@ -9,7 +9,7 @@
 
 use super::workflows::{Plan, Workflows};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::workflow::TaskPath;
 use zabsim_types::{RecipeStep, Zxid};
 
@@ -27,7 +27,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // By client: one configuration is enough for a client.
-    let mut followed: BTreeMap<u32, Zxid> = BTreeMap::new();
+    let mut followed: Lookup<u32, Zxid> = Lookup::new();
     for deed in &history.recipes {
         let client = history.clients()[deed.client as usize].0;
         let object = history.objects[deed.object as usize];

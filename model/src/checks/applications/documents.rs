@@ -10,6 +10,7 @@ use crate::checks::replay::history::{At, NEVER};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, Zxid, parent_of};
 
 pub(crate) const CHECK: Check = Check {
@@ -22,7 +23,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // By document, its version and where it was stored.
-    let mut stored: BTreeMap<&str, (Zxid, At)> = BTreeMap::new();
+    let mut stored: Lookup<&str, (Zxid, At)> = Lookup::new();
     for deed in &history.recipes {
         let RecipeStep::Stored { version } = deed.step else {
             continue;

@@ -8,7 +8,7 @@
 
 use super::workflows::effects;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 
 pub(crate) const CHECK: Check = Check {
     name: "effective-once",
@@ -19,7 +19,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    let mut first = BTreeMap::new();
+    let mut first = Lookup::new();
     for (deed, token) in effects(&history.recipes) {
         finding.examined += 1;
         let (before, its_token) = *first.entry(deed.object).or_insert((deed, token));

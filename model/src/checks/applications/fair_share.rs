@@ -9,7 +9,7 @@
 
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::Zxid;
 use zabsim_types::routing::Routing;
 
@@ -25,7 +25,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Err(why) => return Finding::nothing(&why),
     };
     let mut finding = evidence.finding();
-    let mut tables: BTreeMap<&str, Routing> = BTreeMap::new();
+    let mut tables: Lookup<&str, Routing> = Lookup::new();
     for txn in &replay.witness.txns {
         let (TxnKind::Create { path, data, .. } | TxnKind::SetData { path, data }) = &txn.what
         else {

@@ -9,7 +9,8 @@
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::replay::node_lifetimes::lives_of;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use zabsim_collections::LookupSet;
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -44,7 +45,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     if evidence.options.quiet_end && !installed.is_empty() {
         // Who was killed has no last word.
-        let mut ended: BTreeSet<ProcessId> = BTreeSet::new();
+        let mut ended: LookupSet<ProcessId> = LookupSet::new();
         for (_, event) in history.told() {
             if let HistoryKind::Session { change } = &event.kind {
                 match change {

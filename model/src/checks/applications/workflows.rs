@@ -3,7 +3,8 @@
 use crate::checks::replay::history::{At, Deed};
 use crate::checks::{Evidence, NO_WITNESS};
 use crate::committed_log::TxnKind;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::workflow::Workflow;
 use zabsim_types::{RecipeStep, Zxid, parent_of};
 
@@ -14,7 +15,7 @@ pub(crate) struct Workflows<'a> {
     /// By the path of a run.
     pub plans: BTreeMap<&'a str, Plan>,
     /// By the path of a task, when it took effect first.
-    pub effects: BTreeMap<&'a str, At>,
+    pub effects: Lookup<&'a str, At>,
 }
 
 /// How a run came to be.
@@ -34,7 +35,7 @@ impl<'a> Workflows<'a> {
         let mut all = Workflows {
             known: BTreeMap::new(),
             plans: BTreeMap::new(),
-            effects: BTreeMap::new(),
+            effects: Lookup::new(),
         };
         let history = &evidence.history;
         for (deed, _) in effects(&history.recipes) {
@@ -45,7 +46,7 @@ impl<'a> Workflows<'a> {
         if !history.recipes.iter().any(is_of_workflows) {
             return Ok(all);
         }
-        let configurations: BTreeSet<&str> = history
+        let configurations: LookupSet<&str> = history
             .recipes
             .iter()
             .filter(|deed| matches!(deed.step, RecipeStep::Follows { .. }))

@@ -8,7 +8,7 @@
 
 use super::elements::{What, each_change};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -24,8 +24,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     // By queue and element, who was through with it, and from when on.
-    let mut done: BTreeMap<(u32, Zxid), Vec<(u32, u32)>> = BTreeMap::new();
-    let mut queues: BTreeSet<u32> = BTreeSet::new();
+    let mut done: Lookup<(u32, Zxid), Vec<(u32, u32)>> = Lookup::new();
+    let mut queues: LookupSet<u32> = LookupSet::new();
     for deed in &history.recipes {
         if let RecipeStep::ItemDone { item } = deed.step {
             let of_item = done.entry((deed.object, item)).or_default();

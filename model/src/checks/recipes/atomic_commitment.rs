@@ -6,7 +6,8 @@
 //! Source: Bernstein, Hadzilacos and Goodman, "Concurrency control and recovery in database systems" (1987), AC1 to AC3.
 
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, parent_of};
 
 pub(crate) const CHECK: Check = Check {
@@ -19,8 +20,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // By transaction, who voted for it; and the first word of its outcome, with who had it.
-    let mut votes: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    let mut outcomes: BTreeMap<&str, (bool, u32)> = BTreeMap::new();
+    let mut votes: Lookup<&str, BTreeSet<&str>> = Lookup::new();
+    let mut outcomes: Lookup<&str, (bool, u32)> = Lookup::new();
     for deed in &history.recipes {
         let path = history.objects[deed.object as usize];
         match deed.step {

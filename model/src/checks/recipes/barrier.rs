@@ -13,6 +13,7 @@ use super::claims::{Hold, Recipe, ends, holds};
 use crate::checks::replay::contenders::Contender;
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -39,7 +40,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if entries.is_empty() {
         return finding.with_detail("clients that went on behind a barrier".into());
     }
-    let mut rounds: BTreeMap<Zxid, u32> = BTreeMap::new();
+    let mut rounds: Lookup<Zxid, u32> = Lookup::new();
     let mut nodes: BTreeMap<u32, Vec<&Contender>> = BTreeMap::new();
     for entry in &entries {
         rounds.insert(entry.hold.token, entry.round);
@@ -100,7 +101,7 @@ fn entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a>> {
 
 /// How many stood beside each other at most, this one among them, from when it came to what it knew. Their number grows when one
 /// comes.
-fn most_at_once(entry: &Entry<'_>, nodes: &[&Contender], rounds: &BTreeMap<Zxid, u32>) -> usize {
+fn most_at_once(entry: &Entry<'_>, nodes: &[&Contender], rounds: &Lookup<Zxid, u32>) -> usize {
     let (token, known) = (entry.hold.token, entry.hold.known);
     let is_late = |node: &&&Contender| {
         let round = rounds.get(&node.made);

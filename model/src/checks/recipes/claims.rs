@@ -10,6 +10,7 @@ use crate::checks::replay::history::{At, BySession, History};
 use crate::checks::{Evidence, Finding};
 use crate::committed_log::{CommittedLog, TxnKind};
 use std::collections::BTreeMap;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId, Time, Zxid};
 
 /// Which recipe's steps to look at.
@@ -79,8 +80,8 @@ pub(crate) struct Hold<'a> {
 }
 
 /// By which transaction each session ended that did.
-pub(crate) fn ends(replay: &Replay<'_>) -> BTreeMap<SessionId, Zxid> {
-    let mut ends = BTreeMap::new();
+pub(crate) fn ends(replay: &Replay<'_>) -> Lookup<SessionId, Zxid> {
+    let mut ends = Lookup::new();
     let txns = replay.witness.txns.iter();
     for close in txns.filter(|txn| txn.what == TxnKind::CloseSession) {
         ends.entry(close.session).or_insert(close.zxid);
@@ -234,7 +235,7 @@ impl<'a> Field<'a> {
                 .find(|deed| deed.object == hold.place && recipe.won(&deed.step) == Some(*zxid));
             about.extend(claim.map(|deed| deed.at));
         }
-        about.sort_unstable();
+        about.compact_sort();
         about
     }
 

@@ -12,6 +12,7 @@
 use crate::checks::replay::node_lifetimes::{Life, lives_of};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -25,9 +26,9 @@ struct View<'a> {
     root: &'a str,
     levels: u32,
     /// What it shows, by path; 0 for a node that it shows no longer.
-    shown: BTreeMap<&'a str, Zxid>,
+    shown: Lookup<&'a str, Zxid>,
     /// The newest version in which it has shown each node.
-    newest: BTreeMap<&'a str, Zxid>,
+    newest: Lookup<&'a str, Zxid>,
     /// The newest state that anybody had been answered when it was asked.
     asked: Zxid,
 }
@@ -39,7 +40,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    let mut views: BTreeMap<(u32, u64), View<'_>> = BTreeMap::new();
+    let mut views: Lookup<(u32, u64), View<'_>> = Lookup::new();
     let mut lives = None;
     for (deed, answered) in history.deeds() {
         let object = history.objects[deed.object as usize];
@@ -49,8 +50,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 let begun = View {
                     root: object,
                     levels,
-                    shown: BTreeMap::new(),
-                    newest: BTreeMap::new(),
+                    shown: Lookup::new(),
+                    newest: Lookup::new(),
                     asked: Zxid::ZERO,
                 };
                 views.insert((deed.client, view), begun);

@@ -4,7 +4,7 @@ use crate::checks::Evidence;
 use crate::checks::replay::call::Call;
 use crate::checks::replay::{Claim, Replay};
 use crate::committed_log::TxnKind;
-use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{Zxid, parent_of};
 
 /// An element that comes or goes.
@@ -27,14 +27,14 @@ pub(crate) enum What<'a> {
 pub(crate) fn each_change<'a>(
     evidence: &'a Evidence<'a>,
     replay: &'a Replay<'a>,
-    queues: &BTreeSet<u32>,
+    queues: &LookupSet<u32>,
     mut visit: impl FnMut(Change<'a>),
 ) {
     if queues.is_empty() {
         return;
     }
     let history = &evidence.history;
-    let mut items: BTreeMap<&str, Zxid> = BTreeMap::new();
+    let mut items: Lookup<&str, Zxid> = Lookup::new();
     for (txn, claim) in replay.witness.txns.iter().zip(&replay.claims) {
         txn.what.each_part(&mut |part| {
             let (TxnKind::Create { path, .. } | TxnKind::Delete { path }) = part else {

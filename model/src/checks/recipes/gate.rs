@@ -8,7 +8,7 @@
 use crate::checks::replay::history::At;
 use crate::checks::replay::node_lifetimes::lives_of;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{Data, GATE_CLOSED, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -25,7 +25,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // By client and visit, when it came, and the newest state that anybody had been answered then.
-    let mut reached: BTreeMap<(u32, u64), (At, Zxid)> = BTreeMap::new();
+    let mut reached: Lookup<(u32, u64), (At, Zxid)> = Lookup::new();
     let mut lives = None;
     for (deed, answered) in history.deeds() {
         match deed.step {

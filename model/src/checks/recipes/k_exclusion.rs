@@ -15,6 +15,7 @@ use super::claims::{Hold, Recipe, ends, holds, removal};
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, NO_WITNESS};
 use std::collections::BTreeMap;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -43,7 +44,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let holds = holds(evidence, Recipe::Share);
     let ends = match holds.is_empty() {
-        true => BTreeMap::new(),
+        true => Lookup::new(),
         false => ends(replay),
     };
     let mut finding = evidence.finding();
@@ -68,7 +69,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             let by = gone.filter_map(|zxid| replay.author(&evidence.history, zxid));
             let mut about: Vec<At> = by.map(|call| call.invoked).collect();
             about.extend(claims.map(|hold| hold.first as At));
-            about.sort_unstable();
+            about.compact_sort();
             finding.fail_about(hold.from, &about, || {
                 let clients = crowd.iter().map(|claim| claim.hold.process.0.to_string());
                 format!(

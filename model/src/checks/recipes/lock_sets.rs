@@ -7,7 +7,7 @@
 
 use crate::checks::replay::history::Deed;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -24,8 +24,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         return Finding::nothing("no set of locks was held");
     }
     // Tokens by client and lock; and the last lock of each set, by client.
-    let mut held: BTreeMap<(u32, u32), Zxid> = BTreeMap::new();
-    let mut last: BTreeMap<(u32, u64), (&Deed, Zxid)> = BTreeMap::new();
+    let mut held: Lookup<(u32, u32), Zxid> = Lookup::new();
+    let mut last: Lookup<(u32, u64), (&Deed, Zxid)> = Lookup::new();
     for deed in &history.recipes {
         let hold = (deed.client, deed.object);
         let (set, token) = match deed.step {

@@ -10,7 +10,7 @@ use crate::checks::replay::Claim;
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{Data, RecipeStep, ZPath};
 
 pub(crate) const CHECK: Check = Check {
@@ -37,7 +37,7 @@ struct Counter {
 }
 
 /// By client and counter, in order.
-type Wishes = BTreeMap<(u32, u32), Vec<Wish>>;
+type Wishes = Lookup<(u32, u32), Vec<Wish>>;
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.whole_replay() {
@@ -45,8 +45,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Err(why) => return Finding::nothing(&why),
     };
     let history = &evidence.history;
-    let mut wishes: Wishes = BTreeMap::new();
-    let mut counters: BTreeMap<&str, Counter> = BTreeMap::new();
+    let mut wishes: Wishes = Lookup::new();
+    let mut counters: Lookup<&str, Counter> = Lookup::new();
     for deed in &history.recipes {
         if let RecipeStep::AddWanted { by } = deed.step {
             let (at, came_to) = (deed.at, None);

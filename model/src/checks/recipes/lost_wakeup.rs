@@ -11,8 +11,8 @@
 use super::claims::{Field, Recipe};
 use crate::checks::replay::history::NEVER;
 use crate::checks::{Check, Evidence, Finding};
-use crate::reference::Lookup;
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId};
 
 pub(crate) const CHECK: Check = Check {
@@ -40,8 +40,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     // By name, with its place.
     let mut stands: BTreeMap<(&str, u32), BTreeMap<ProcessId, Stand>> = BTreeMap::new();
-    let mut owners: BTreeMap<SessionId, ProcessId> = BTreeMap::new();
-    let mut connected: BTreeMap<ProcessId, bool> = BTreeMap::new();
+    let mut owners: Lookup<SessionId, ProcessId> = Lookup::new();
+    let mut connected: Lookup<ProcessId, bool> = Lookup::new();
     for (_, event) in history.told() {
         if let HistoryKind::Session { change } = &event.kind {
             match change {
@@ -68,7 +68,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         last.insert((deed.object, deed.client), stand);
     }
-    for ((object, client), stand) in last {
+    for ((object, client), stand) in last.into_any_order() {
         let of_object = stands
             .entry((history.objects[object as usize], object))
             .or_default();

@@ -8,7 +8,7 @@
 
 use crate::checks::replay::contenders::Contender;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -25,7 +25,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let nodes = replay.contenders.iter();
-    let nodes: BTreeMap<(u32, Zxid), &Contender> =
+    let nodes: Lookup<(u32, Zxid), &Contender> =
         nodes.map(|node| ((node.object, node.made), node)).collect();
     for (deed, answered) in history.deeds() {
         let (token, has_left) = match deed.step {

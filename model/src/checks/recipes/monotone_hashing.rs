@@ -7,7 +7,8 @@
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity.
 
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, Zxid, parent_of};
 
 pub(crate) const CHECK: Check = Check {
@@ -30,8 +31,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // By client and view, the members' nodes.
-    let mut views: BTreeMap<(u32, u64), BTreeSet<&str>> = BTreeMap::new();
-    let mut routes: BTreeMap<(&str, u64), Vec<Route<'_>>> = BTreeMap::new();
+    let mut views: Lookup<(u32, u64), BTreeSet<&str>> = Lookup::new();
+    let mut routes: Lookup<(&str, u64), Vec<Route<'_>>> = Lookup::new();
     for deed in &history.recipes {
         let path = history.objects[deed.object as usize];
         let Some((_, member)) = path.split_once(MARKER) else {

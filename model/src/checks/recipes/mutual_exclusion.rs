@@ -17,6 +17,7 @@
 use super::claims::{Field, Hold, Recipe, holds, judge};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 
 pub(crate) const CHECK: Check = Check {
     name: "mutual-exclusion",
@@ -49,7 +50,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 }
 
 fn same_token(claims: &[&Hold<'_>], field: &Field<'_>, finding: &mut Finding) {
-    let mut owners = BTreeMap::new();
+    let mut owners = Lookup::new();
     for hold in claims {
         let owner = *owners.entry(hold.token).or_insert(hold.session);
         if owner != hold.session {

@@ -9,8 +9,8 @@
 
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
 use std::fmt;
+use zabsim_collections::Lookup;
 use zabsim_types::text::{quoted, short};
 use zabsim_types::{ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, Time, Unaware};
 
@@ -138,7 +138,7 @@ fn each_overlap<'a>(
 ) -> u64 {
     let stands = stands(events);
     let unaware = Spans::new(unaware);
-    let mut by_object: BTreeMap<&str, Vec<&Stand<'a>>> = BTreeMap::new();
+    let mut by_object: Lookup<&str, Vec<&Stand<'a>>> = Lookup::new();
     for newer in &stands {
         let open = by_object.entry(&newer.claim.what).or_default();
         open.retain(|older| older.until > newer.from);
@@ -175,7 +175,7 @@ fn each_overlap<'a>(
 /// The claims, in order. Whoever claims again what it holds goes on with it.
 fn stands<'a>(events: impl Iterator<Item = (At, &'a HistoryEvent)>) -> Vec<Stand<'a>> {
     let mut stands: Vec<Stand<'a>> = Vec::new();
-    let mut last: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    let mut last: Lookup<(&str, &str), usize> = Lookup::new();
     for (at, event) in events {
         let HistoryKind::Claim(claim) = &event.kind else {
             continue;
@@ -204,11 +204,11 @@ fn stands<'a>(events: impl Iterator<Item = (At, &'a HistoryEvent)>) -> Vec<Stand
 }
 
 /// The times in which holders could not know what happened: of each, and of everybody.
-struct Spans<'a>(BTreeMap<Option<&'a str>, Vec<(Time, Time)>>);
+struct Spans<'a>(Lookup<Option<&'a str>, Vec<(Time, Time)>>);
 
 impl<'a> Spans<'a> {
     fn new(unaware: &'a [Unaware]) -> Spans<'a> {
-        let mut spans: BTreeMap<_, Vec<(Time, Time)>> = BTreeMap::new();
+        let mut spans: Lookup<_, Vec<(Time, Time)>> = Lookup::new();
         for one in unaware {
             let own = spans.entry(one.who.as_deref()).or_default();
             own.push((one.from, one.until));

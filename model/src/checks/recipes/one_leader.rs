@@ -12,7 +12,7 @@
 
 use super::claims::{Field, Recipe, holds, judge};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 
 pub(crate) const CHECK: Check = Check {
     name: "one-leader-per-term",
@@ -27,10 +27,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let field = Field::new(&evidence.history, replay);
     let mut finding = evidence.finding();
-    let mut leaders = BTreeMap::new();
-    let mut terms = BTreeMap::new();
+    let mut leaders = Lookup::new();
+    let mut terms = Lookup::new();
     let mut late = 0;
-    let mut newest = BTreeMap::new();
+    let mut newest = Lookup::new();
     for hold in holds(evidence, Recipe::Election) {
         judge(&hold, &field, Recipe::Election, &mut finding);
         let (object, term) = (hold.object, hold.token);

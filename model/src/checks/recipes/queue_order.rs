@@ -10,6 +10,7 @@
 use super::elements::{What, each_change};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -35,14 +36,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => None,
         })
     };
-    let queues: BTreeSet<u32> = taken().map(|(deed, ..)| deed.object).collect();
+    let queues: LookupSet<u32> = taken().map(|(deed, ..)| deed.object).collect();
     let mut finding = evidence.finding();
     let seen = taken().map(|(deed, item, seen)| ((deed.client, deed.object, item), seen));
     let ends = match ends(evidence, &queues, &seen.collect()) {
         Ok(ends) => ends,
         Err(why) => return Finding::nothing(&why),
     };
-    let mut takers: BTreeMap<(u32, Zxid), u32> = BTreeMap::new();
+    let mut takers: Lookup<(u32, Zxid), u32> = Lookup::new();
     for (deed, item, _) in taken() {
         finding.examined += 1;
         let queue = history.objects[deed.object as usize];
@@ -75,11 +76,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// How the elements of these queues went. `seen`: by client, queue and element, the state that its taker chose it in.
 fn ends(
     evidence: &Evidence<'_>,
-    queues: &BTreeSet<u32>,
-    seen: &BTreeMap<(u32, u32, Zxid), Zxid>,
-) -> Result<BTreeMap<(u32, Zxid), Gone>, String> {
+    queues: &LookupSet<u32>,
+    seen: &Lookup<(u32, u32, Zxid), Zxid>,
+) -> Result<Lookup<(u32, Zxid), Gone>, String> {
     let replay = evidence.whole_replay()?;
-    let mut ends = BTreeMap::new();
+    let mut ends = Lookup::new();
     // By queue, in the order in which they are to be taken.
     let mut waiting: BTreeMap<u32, BTreeSet<(u32, Zxid)>> = BTreeMap::new();
     each_change(evidence, replay, queues, |change| {

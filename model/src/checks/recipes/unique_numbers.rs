@@ -5,7 +5,7 @@
 //! Source: Lamport, "A new solution of Dijkstra's concurrent programming problem" (CACM 1974), the numbers of a bakery.
 
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::RecipeStep;
 
 pub(crate) const CHECK: Check = Check {
@@ -17,8 +17,8 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    let mut owners: BTreeMap<(u32, i64), u32> = BTreeMap::new();
-    let mut last: BTreeMap<(u32, u64), i64> = BTreeMap::new();
+    let mut owners: Lookup<(u32, i64), u32> = Lookup::new();
+    let mut last: Lookup<(u32, u64), i64> = Lookup::new();
     for deed in &history.recipes {
         let RecipeStep::NumberDrawn { source, number } = deed.step else {
             continue;

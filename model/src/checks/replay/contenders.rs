@@ -2,7 +2,8 @@
 
 use super::history::History;
 use crate::committed_log::{CommittedTxn, TxnKind};
-use crate::reference::{Lookup, Model, Trigger, WatchList};
+use crate::reference::{Model, Trigger, WatchList};
+use zabsim_collections::Lookup;
 use zabsim_types::{SessionId, WatchKind, ZPath, Zxid, parent_of};
 
 /// An ephemeral node's life.

@@ -2,9 +2,10 @@
 
 pub(crate) use super::call::{At, Call, NEVER, Outcome, Shown};
 use super::index::{ById, Clients};
-use crate::reference::{Lookup, digest};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::reference::digest;
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{
     CallId, HistoryEvent, HistoryKind, Id, Op, ProcessId, RecipeStep, SessionChange, SessionId,
     Time, Xid, Zxid,
@@ -168,7 +169,7 @@ impl<'a> History<'a> {
     }
 
     /// The connections whose clients were told that the server only reads: by client, and its count of them.
-    pub fn read_only_connections(&self) -> BTreeSet<(ProcessId, u32)> {
+    pub fn read_only_connections(&self) -> LookupSet<(ProcessId, u32)> {
         let connections = self.told().filter_map(|(_, event)| match event.kind {
             HistoryKind::Session {
                 change:

@@ -1,6 +1,6 @@
 //! Where the calls and the clients of a history stand in its lists.
 
-use crate::reference::Lookup;
+use zabsim_collections::Lookup;
 use zabsim_types::{CallId, ProcessId};
 
 /// Each client's place, in order of first appearance.

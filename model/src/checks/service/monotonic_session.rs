@@ -16,7 +16,7 @@
 
 use crate::checks::replay::history::{BySession, Step};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, ProcessId, SessionChange, SessionId, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -45,7 +45,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut seen: BySession<Seen> = BySession::new(history);
-    let mut provisional: BTreeMap<ProcessId, SessionId> = BTreeMap::new();
+    let mut provisional: Lookup<ProcessId, SessionId> = Lookup::new();
     for (at, step) in history.steps() {
         let (what, seen, zxid) = match step {
             Step::Done(call) => {

@@ -14,7 +14,7 @@ use super::linearizable_writes::said;
 use crate::checks::replay::history::{Outcome, Shown};
 use crate::checks::{Check, Evidence, Finding, stat_of};
 use crate::committed_log::TxnKind;
-use crate::reference::Lookup;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{ErrorCode, Op, Reply, Stat, Zxid, text};
 
 pub(crate) const CHECK: Check = Check {
@@ -46,7 +46,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         done.push((call.zxid, ops, reply));
     }
     let multis = done.len();
-    done.sort_by_key(|(zxid, ..)| *zxid);
+    done.compact_sort_by_key(|(zxid, ..)| *zxid);
     let mut touched: Touched<'_> = Lookup::default();
     for (zxid, ops, reply) in done {
         let Reply::Multi { results } = reply else {

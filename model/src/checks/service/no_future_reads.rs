@@ -11,6 +11,7 @@ use crate::checks::replay::Claim;
 use crate::checks::replay::history::{At, Call};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
+use zabsim_collections::CompactSort;
 use zabsim_types::{HistoryKind, SessionChange, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -105,7 +106,7 @@ fn updates_in_order(evidence: &Evidence<'_>) -> Vec<(Zxid, u32)> {
         .map(|at| (history.calls[*at as usize].zxid, *at))
         .filter(|(_, at)| history.calls[*at as usize].is_update())
         .collect();
-    updates.sort_unstable();
+    updates.compact_sort();
     updates
 }
 

@@ -20,6 +20,7 @@ use super::linearizable_writes::said;
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
+use zabsim_collections::CompactSort;
 use zabsim_types::{Xid, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -53,7 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if lost.is_empty() {
             continue;
         }
-        lost.sort_unstable();
+        lost.compact_sort();
         let mut behind = lost.iter().peekable();
         // The newest of each epoch.
         let mut newest: BTreeMap<u32, (Zxid, u32)> = BTreeMap::new();

@@ -13,8 +13,7 @@ use crate::checks::replay::fetch;
 use crate::checks::replay::history::{Call, Outcome};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::{TxnKind, sequence_of};
-use crate::reference::Lookup;
-use std::collections::BTreeSet;
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{Op, Reply, Zxid, parent_of};
 
 pub(crate) const CHECK: Check = Check {
@@ -61,7 +60,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if named.is_empty() {
         return evidence.finding().with_detail("no sequential nodes".into());
     }
-    named.sort_by_key(|node| (node.zxid, node.part));
+    named.compact_sort_by_key(|node| (node.zxid, node.part));
     let mut parents = Parents::default();
     let above: Vec<usize> = named
         .iter()
@@ -174,7 +173,7 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
         }
         return made;
     }
-    let mut doubtful = BTreeSet::new();
+    let mut doubtful = LookupSet::new();
     for call in &evidence.history.calls {
         let parts = match call.op() {
             Op::Multi { ops } => ops.as_slice(),
@@ -195,7 +194,7 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
     for (place, made) in made.iter_mut().enumerate() {
         match made {
             Some(_) if doubtful.contains(&place) => *made = None,
-            Some(made) => made.sort_unstable(),
+            Some(made) => made.compact_sort(),
             None => {}
         }
     }

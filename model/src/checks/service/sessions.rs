@@ -25,8 +25,7 @@ use super::linearizable_writes::said;
 use crate::checks::replay::history::{Shown, Step};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::{CommittedLog, TxnKind};
-use crate::reference::Lookup;
-use std::collections::{BTreeMap, BTreeSet};
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{
     ErrorCode, HistoryKind, Op, ProcessId, ServerId, SessionChange, SessionId, Zxid,
 };
@@ -62,7 +61,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let lives = lives(evidence, replay.witness, &told, &mut finding);
     answers(evidence, &lives, &told, &mut finding);
     news(evidence, &lives, &told, &mut finding);
-    let closed = lives.values().filter(|life| life.closed.is_some()).count();
+    let closed = (lives.in_any_order()).filter(|(_, life)| life.closed.is_some());
+    let closed = closed.count();
     let detail = format!(
         "things of {} sessions, {closed} of them closed",
         lives.len()
@@ -73,17 +73,17 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// What clients were told when they were connected.
 struct Told {
     /// The timeout granted with each new session.
-    timeouts_ms: BTreeMap<SessionId, u32>,
+    timeouts_ms: Lookup<SessionId, u32>,
     /// Sessions made by servers without a quorum.
-    provisional: BTreeSet<SessionId>,
+    provisional: LookupSet<SessionId>,
     local_sessions: bool,
 }
 
 impl Told {
     fn new(evidence: &Evidence<'_>) -> Told {
         let mut told = Told {
-            timeouts_ms: BTreeMap::new(),
-            provisional: BTreeSet::new(),
+            timeouts_ms: Lookup::new(),
+            provisional: LookupSet::new(),
             local_sessions: evidence.options.settings.local_sessions,
         };
         for (_, event) in evidence.history.told() {
@@ -250,8 +250,8 @@ fn answers(evidence: &Evidence<'_>, lives: &Lives, told: &Told, finding: &mut Fi
 
 /// What clients were told of their sessions.
 fn news(evidence: &Evidence<'_>, lives: &Lives, told: &Told, finding: &mut Finding) {
-    let mut homes: BTreeMap<SessionId, ServerId> = BTreeMap::new();
-    let mut reading: BTreeSet<ProcessId> = BTreeSet::new();
+    let mut homes: Lookup<SessionId, ServerId> = Lookup::new();
+    let mut reading: LookupSet<ProcessId> = LookupSet::new();
     let history = &evidence.history;
     for (now, step) in history.steps() {
         let event = match step {

@@ -16,8 +16,7 @@
 
 use super::linearizable_writes::said;
 use crate::checks::{Check, Evidence, Finding};
-use crate::reference::Lookup;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, Op, ProcessId, ServerId, SessionChange, SyncMode, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -36,8 +35,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut floors = vec![(Zxid::ZERO, None); history.sessions.len()];
     let (mut deposed, mut lagging) = (0, 0);
     // The server that each client is connected to, and the leader of each epoch as far as it has shown itself by lagging.
-    let mut servers: BTreeMap<ProcessId, ServerId> = BTreeMap::new();
-    let mut leaders: BTreeMap<u32, ServerId> = BTreeMap::new();
+    let mut servers: Lookup<ProcessId, ServerId> = Lookup::new();
+    let mut leaders: Lookup<u32, ServerId> = Lookup::new();
     let mut told = history.told().peekable();
     for at in &history.answered {
         let call = &history.calls[*at as usize];

@@ -10,6 +10,7 @@
 
 use super::linearizable_writes::said;
 use crate::checks::{Check, Evidence, Finding};
+use zabsim_collections::CompactSort;
 use zabsim_types::{Time, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -33,7 +34,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         .peekable();
     let mut newest = Zxid::ZERO;
     let mut unrest = staleness.unrest.clone();
-    unrest.sort_unstable();
+    unrest.compact_sort();
     let mut unrest = unrest.into_iter().peekable();
     let mut calm_from = Time::ZERO;
     for at in &history.answered {

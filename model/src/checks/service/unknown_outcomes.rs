@@ -20,6 +20,7 @@ use crate::checks::replay::history::{At, Call, History, NEVER};
 use crate::checks::replay::{Blame, Claim, Replay, Unanswered};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryKind, ProcessId, SessionChange};
 
 pub(crate) const CHECK: Check = Check {
@@ -105,15 +106,15 @@ fn prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding)
 }
 
 /// The connection on which each update without a reply was sent; `Info` names none, but it is the one that just broke.
-fn connections(history: &History<'_>) -> BTreeMap<u32, u32> {
+fn connections(history: &History<'_>) -> Lookup<u32, u32> {
     // In order of the losses, and with them what happened to the connections.
     let calls = (0..).zip(&history.calls);
     let lost = calls.filter(|(_, call)| call.is_unknown() && call.done != NEVER);
     let mut lost: Vec<(At, u32)> = lost.map(|(at, call)| (call.done, at)).collect();
-    lost.sort_unstable();
+    lost.compact_sort();
     let mut told = history.told().peekable();
-    let mut now: BTreeMap<ProcessId, u32> = BTreeMap::new();
-    let mut conns = BTreeMap::new();
+    let mut now: Lookup<ProcessId, u32> = Lookup::new();
+    let mut conns = Lookup::new();
     for (done, at) in lost {
         while let Some((_, event)) = told.next_if(|(place, _)| *place < done as usize) {
             if let HistoryKind::Session {
@@ -147,7 +148,7 @@ fn open_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
 /// told so, which is not among the calls.
 fn can_be(
     calls: &[u32],
-    conns: &BTreeMap<u32, u32>,
+    conns: &Lookup<u32, u32>,
     txns: &[&Unanswered],
     replay: &Replay<'_>,
 ) -> bool {
@@ -187,7 +188,7 @@ fn skipped<'h, 'a>(
     history: &'h History<'a>,
     replay: &Replay<'_>,
     calls: &[u32],
-    conns: &BTreeMap<u32, u32>,
+    conns: &Lookup<u32, u32>,
 ) -> Option<(&'h Call<'a>, &'h Call<'a>, zabsim_types::Zxid)> {
     let taken = |at: &u32| replay.txn_of[*at as usize];
     calls.windows(2).find_map(|pair| {

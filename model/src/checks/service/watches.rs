@@ -43,7 +43,7 @@ use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
 use crate::reference::{WatchList, grants, watch_of};
 use client::{Client, Due, Key, Kind, Watch, keys_of};
-use std::collections::BTreeSet;
+use zabsim_collections::LookupSet;
 use zabsim_types::{
     AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, NamedWatches, Op, Perms, ProcessId, Reply,
     SessionChange, SessionId, Time, WatchEvent, WatchKind, Zxid,
@@ -70,7 +70,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         left: 0,
         events: 0,
         since: evidence.since,
-        wrong: BTreeSet::new(),
+        wrong: LookupSet::new(),
     };
     let wrong = replay.wrong_reads.iter().filter_map(|wrong| wrong.call);
     scan.wrong.extend(wrong);
@@ -129,7 +129,7 @@ struct Scan<'r, 'a> {
     /// What was wrong before is known: from here on nobody is blamed for it.
     since: Time,
     /// The reads whose answers are wrong.
-    wrong: BTreeSet<u32>,
+    wrong: LookupSet<u32>,
 }
 
 impl<'a> Scan<'_, 'a> {

@@ -5,7 +5,8 @@
 
 use crate::checks::replay::history::{Call, History};
 use crate::reference::makes_ephemeral;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{Op, SessionId, Zxid};
 
 /// A session and what the history says of its life.
@@ -55,15 +56,15 @@ pub(crate) fn mark_closes(history: &mut History<'_>) {
         .answered
         .iter()
         .map(|at| &history.calls[*at as usize]);
-    let mut zxids: BTreeMap<Zxid, u32> = BTreeMap::new();
-    let mut closes: BTreeMap<SessionId, Zxid> = BTreeMap::new();
+    let mut zxids: Lookup<Zxid, u32> = Lookup::new();
+    let mut closes: Lookup<SessionId, Zxid> = Lookup::new();
     for call in answered {
         *zxids.entry(call.zxid).or_default() += 1;
         if *call.op() == Op::CloseSession {
             closes.insert(call.session, call.zxid);
         }
     }
-    let logged: BTreeSet<SessionId> = upgrades
+    let logged: LookupSet<SessionId> = upgrades
         .into_iter()
         .filter(|(session, by)| {
             let alone = closes.get(session).is_some_and(|zxid| zxids[zxid] == 1);

@@ -6,11 +6,11 @@
 
 use super::{Constraints, UnansweredUpdate};
 use crate::checks::replay::history::{History, Outcome};
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{Data, Op, Reply, WatchKind, ZPath, Zxid};
 
 /// What nodes held from a transaction on, where a read says so.
-type Contents<'a> = BTreeMap<(&'a ZPath, Zxid), &'a Data>;
+type Contents<'a> = Lookup<(&'a ZPath, Zxid), &'a Data>;
 
 /// Narrows the bounds of the updates that are bound to one transaction.
 pub(super) fn pin(known: &mut Constraints, history: &History<'_>) {

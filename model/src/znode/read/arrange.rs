@@ -7,7 +7,7 @@
 //! notification that is moved forward was received before the reply that it now stands before.
 
 use crate::intake::Fault;
-use crate::reference::Lookup;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, SessionChange};
 
 /// Brings the events into order, and their lines with them. `numbers` has each event's `rseq`, 0 where it has none; a client has each
@@ -36,7 +36,7 @@ pub(crate) fn arrange(
         let moved_here = !list.is_sorted_by_key(|at| numbers[*at as usize]);
         if moved_here {
             moved = true;
-            list.sort_by_key(|at| numbers[*at as usize]);
+            list.compact_sort_by_key(|at| numbers[*at as usize]);
         }
         let twice = |pair: &&[u32]| numbers[pair[0] as usize] == numbers[pair[1] as usize];
         if let Some(pair) = list.windows(2).find(twice) {
@@ -57,7 +57,7 @@ pub(crate) fn arrange(
     }
     let things = events.into_iter().zip(lines);
     let mut placed: Vec<_> = places.into_iter().zip(things).collect();
-    placed.sort_by_key(|(place, _)| *place);
+    placed.compact_sort_by_key(|(place, _)| *place);
     let mut last = Default::default();
     let in_time = placed.into_iter().map(|(_, (mut event, line))| {
         event.time = event.time.max(last);

@@ -4,6 +4,7 @@ use super::fields::{Fields, brief};
 use crate::intake::Fault;
 use serde_json::Value;
 use std::sync::Arc;
+use zabsim_collections::CompactSort;
 use zabsim_types::{
     Acl, AclEntry, AddWatchMode, ClaimEvent, CreateMode, Data, ErrorCode, Id, Op, OpResult, Perms,
     ProcessId, Reply, SessionId, Stat, SyncMode, WatchKind, WatcherType, ZPath,
@@ -524,7 +525,7 @@ fn sorted<T: From<ZPath> + Ord>(result: &Fields<'_>, name: &str) -> Result<Vec<T
         )),
     });
     let mut all: Vec<T> = texts.collect::<Result<_, _>>()?;
-    all.sort_unstable();
+    all.compact_sort();
     Ok(all)
 }
 

@@ -11,10 +11,10 @@
 
 use crate::checks::replay::history::{Call, History, Outcome};
 use crate::checks::stat_of;
-use crate::reference::{Life, Lookup, Model, Trigger, WatchList};
+use crate::reference::{Life, Model, Trigger, WatchList};
 use crate::znode::constraints::UnansweredUpdate;
-use std::collections::BTreeSet;
 use std::sync::Arc;
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{ErrorCode, Op, Reply, SessionId, Stat, WatchKind, ZPath, Zxid, parent_of};
 
 /// What is known of one path.
@@ -58,7 +58,7 @@ impl Ahead {
             courses: Lookup::default(),
             first_sequence,
         };
-        let passing: BTreeSet<&ZPath> = history
+        let passing: LookupSet<&ZPath> = history
             .calls
             .iter()
             .filter_map(|call| match (call.op(), call.outcome()) {
@@ -74,7 +74,7 @@ impl Ahead {
             .iter()
             .map(|at| &history.calls[*at as usize])
             .collect();
-        calls.sort_by_key(|call| call.zxid);
+        calls.compact_sort_by_key(|call| call.zxid);
         for call in calls {
             match call.outcome() {
                 Outcome::Ok(reply) => {
@@ -98,10 +98,10 @@ impl Ahead {
         for loose in loose.iter().filter(|loose| !loose.refused) {
             ahead.loose(history.calls[loose.call as usize].op());
         }
-        for course in ahead.courses.values_mut() {
-            course.counts.sort_unstable();
-            course.versions.sort_unstable();
-            course.there.sort_unstable();
+        for course in ahead.courses.values_in_any_order() {
+            course.counts.compact_sort();
+            course.versions.compact_sort();
+            course.there.compact_sort();
         }
         ahead
     }
@@ -188,7 +188,7 @@ impl Ahead {
         parent: &str,
         (from, before): (Zxid, &[Arc<str>]),
         (to, after): (Zxid, &[Arc<str>]),
-        passing: &BTreeSet<&ZPath>,
+        passing: &LookupSet<&ZPath>,
     ) {
         let base = if parent == "/" { "" } else { parent };
         let (mut old, mut new) = (before.iter().peekable(), after.iter().peekable());

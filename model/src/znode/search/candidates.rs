@@ -6,6 +6,7 @@ use crate::reference::{Rights, Stamp, Trigger};
 use crate::znode::constraints::ObservedChange;
 use crate::znode::constraints::local_sessions::SessionLifetime;
 use std::borrow::Cow;
+use zabsim_collections::CompactSort;
 use zabsim_types::{CONFIG_NODE, ErrorCode, Op, OpResult, Reply, SessionId, Xid, ZPath, Zxid};
 
 /// What lies in a gap.
@@ -124,7 +125,7 @@ impl<'h, 'a> Search<'h, 'a> {
         }
         if self.ahead.is_some() {
             // The sort is stable: of those that need not be soon the likeliest stays first.
-            fitting.sort_by_key(|(turn, _)| *turn);
+            fitting.compact_sort_by_key(|(turn, _)| *turn);
         }
         fitting
             .into_iter()

@@ -3,6 +3,7 @@
 use super::candidates::Candidate;
 use super::{Choice, Move, Search};
 use crate::znode::constraints::ObservedChange;
+use zabsim_collections::CompactSort;
 use zabsim_types::{Op, OpResult, SessionId, ZPath, Zxid, parent_of};
 
 /// Why there can be no such log.
@@ -129,7 +130,7 @@ impl Search<'_, '_> {
     /// The nodes at which it failed, that of the latest failure first, then by how often.
     pub fn suspects(&self) -> Vec<ZPath> {
         let mut all: Vec<(&ZPath, &u64)> = self.failures.iter().collect();
-        all.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+        all.compact_sort_by_key(|(_, count)| std::cmp::Reverse(**count));
         let latest = self.worst.as_ref();
         let latest = latest.and_then(|worst| self.about(&worst.failure));
         let others = all.into_iter().map(|(path, _)| path.clone());

@@ -6,8 +6,9 @@
 //! was not, and then the check of the watches says so.
 
 use crate::checks::replay::history::{Call, History, Step};
-use crate::reference::{Lookup, Trigger, WatchList, grants, watch_of};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::reference::{Trigger, WatchList, grants, watch_of};
+use std::collections::BTreeMap;
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{
     AddWatchMode, ErrorCode, HistoryKind, Op, Perms, ProcessId, Reply, SessionChange, WatchEvent,
     WatchKind, WatcherType, ZPath, Zxid, parent_of,
@@ -49,7 +50,7 @@ pub(crate) struct Quiet {
     spans: Lookup<ZPath, Vec<(Kind, Zxid, Zxid)>>,
     /// Nodes that not everybody may always read, or whose names begin so. A watch of one may be used up unheard, and what fires
     /// behind that is for none.
-    guarded: BTreeSet<ZPath>,
+    guarded: LookupSet<ZPath>,
     guarded_begin: Vec<ZPath>,
 }
 
@@ -95,8 +96,8 @@ impl Quiet {
         for client in clients.values_mut() {
             quiet.detach(client);
         }
-        for spans in quiet.spans.values_mut() {
-            spans.sort_unstable();
+        for spans in quiet.spans.values_in_any_order() {
+            spans.compact_sort();
             // From here on the end says up to where any span that begins no later goes.
             let mut before: Option<(Kind, Zxid)> = None;
             for (kind, _, to) in spans {

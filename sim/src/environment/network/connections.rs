@@ -5,6 +5,7 @@ use crate::environment::event_queue::{Event, Queue};
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use std::collections::VecDeque;
+use zabsim_collections::CompactSort;
 use zabsim_types::{ClientFrame, ServerFrame, Time};
 
 /// What travels on a connection.
@@ -488,7 +489,7 @@ impl Net {
         // A connection that neither end believes in any more has nothing to deliver.
         let mut links = self.connections.live[from as usize].clone();
         links.extend_from_slice(&self.connections.live[to as usize]);
-        links.sort_unstable();
+        links.compact_sort();
         links.dedup();
         for link in links {
             let state = &self.connections.links[link as usize];

@@ -5,8 +5,8 @@ use super::words::{client_frame, server_frame};
 use super::{Awaited, Recorder, RecorderLinks};
 use crate::plan::history_id;
 use crate::record::client_timeline::in_words;
-use std::collections::{BTreeMap, BTreeSet};
 use zabsim_client::{Effect, Input};
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::recording::{
     Connection, Cut, Evidence, Hold, Lane, Operation, OperationOutcome, Place, Recording, StepInput,
 };
@@ -127,7 +127,7 @@ impl Recorder {
                 until: end,
             });
         }
-        self.picture.cuts.sort_by_key(|cut| cut.since);
+        self.picture.cuts.compact_sort_by_key(|cut| cut.since);
         for fault in &mut self.picture.faults {
             fault.until = fault.until.min(end);
         }
@@ -136,7 +136,7 @@ impl Recorder {
             seen.take(event, &self.calls);
         }
         let calls = &seen.calls;
-        let mut told = BTreeSet::new();
+        let mut told = LookupSet::new();
         let evidence = about
             .iter()
             .filter_map(|place| history.get(*place as usize))
@@ -171,13 +171,13 @@ fn trial_of(ends: &RecorderLinks) -> Option<u32> {
 #[derive(Default)]
 struct Seen {
     operations: Vec<Operation>,
-    calls: BTreeMap<CallId, Place>,
+    calls: Lookup<CallId, Place>,
     holds: Vec<Hold>,
     connections: Vec<Connection>,
 }
 
 impl Seen {
-    fn take(&mut self, event: &HistoryEvent, steps: &BTreeMap<CallId, (Place, Option<Place>)>) {
+    fn take(&mut self, event: &HistoryEvent, steps: &Lookup<CallId, (Place, Option<Place>)>) {
         let (at, client) = (event.time, event.process);
         match &event.kind {
             HistoryKind::Invoke { id, request } => {
@@ -317,7 +317,7 @@ fn news(change: &SessionChange) -> String {
 }
 
 /// An event that a check speaks of.
-fn evidence(event: &HistoryEvent, calls: &BTreeMap<CallId, Place>) -> Evidence {
+fn evidence(event: &HistoryEvent, calls: &Lookup<CallId, Place>) -> Evidence {
     let (operation, text) = match &event.kind {
         HistoryKind::Invoke { id, .. }
         | HistoryKind::Ok { id, .. }

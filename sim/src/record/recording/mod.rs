@@ -17,6 +17,7 @@ use crate::record::trace::{Entry, Place as Where, ProcessEvent, program_words};
 pub use saved::picture_of_saved;
 use std::collections::{BTreeMap, VecDeque};
 use words::Said;
+use zabsim_collections::Lookup;
 use zabsim_types::recording::{
     Cut, DiskWork, FaultSpan, Lane, Life, Liveness, Message, Place, Recording, RoleChange,
     ServerState, StateChange, Step, StepInput, Word,
@@ -52,7 +53,7 @@ pub(crate) fn lane_of(node: Node, servers: u32) -> Lane {
 }
 
 /// Something that a process waits for, and that will be the cause of a later step.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Awaited {
     Timer(usize),
     Stage(usize),
@@ -65,23 +66,23 @@ enum Awaited {
 pub(crate) struct Recorder {
     picture: Recording,
     /// The step that each process is in.
-    current: BTreeMap<Lane, Place>,
-    awaited: BTreeMap<(Lane, Awaited), Place>,
+    current: Lookup<Lane, Place>,
+    awaited: Lookup<(Lane, Awaited), Place>,
     /// Messages under way on each connection, by their sender.
-    under_way: BTreeMap<(u32, Lane), VecDeque<Place>>,
+    under_way: Lookup<(u32, Lane), VecDeque<Place>>,
     /// Election messages that have reached a server and wait for it to look.
-    votes: BTreeMap<Lane, VecDeque<Place>>,
+    votes: Lookup<Lane, VecDeque<Place>>,
     /// Disk operations that will be answered.
     disk: BTreeMap<(Lane, zab::Ticket), Place>,
     /// Appends to a file since its last sync: how many, and their bytes.
-    appended: BTreeMap<(Lane, zab::FileName), (u32, usize)>,
+    appended: Lookup<(Lane, zab::FileName), (u32, usize)>,
     /// The step that closed a connection.
-    closed: BTreeMap<u32, Place>,
-    states: BTreeMap<ServerId, ServerState>,
+    closed: Lookup<u32, Place>,
+    states: Lookup<ServerId, ServerState>,
     /// The ways that are cut, and since when.
     cut: BTreeMap<(Node, Node), Time>,
     /// The steps that began and ended a call.
-    calls: BTreeMap<CallId, (Place, Option<Place>)>,
+    calls: Lookup<CallId, (Place, Option<Place>)>,
 }
 
 impl Recorder {

@@ -2,6 +2,7 @@
 //! neither, and of the servers' roles only what the story names.
 
 use super::Recorder;
+use zabsim_collections::CompactSort;
 use zabsim_types::recording::{Lane, Life, Liveness, Recording, RoleChange};
 use zabsim_types::run::{ELECTED, RunReport, Topic};
 use zabsim_types::{HistoryEvent, ServerId, Time};
@@ -41,7 +42,7 @@ fn lives(report: &RunReport) -> Vec<Life> {
             }
         }
     }
-    lives.sort_by_key(|life| life.at);
+    lives.compact_sort_by_key(|life| life.at);
     lives
 }
 

@@ -2,6 +2,7 @@
 
 use super::shared;
 use crate::record::trace::{message_words, notification_words};
+use zabsim_collections::CompactSort;
 use zabsim_server::describe;
 use zabsim_types::recording::{Lane, Word};
 use zabsim_types::{ClientFrame, ProcessId, ServerFrame, ServerId, Zxid, text};
@@ -168,7 +169,7 @@ pub(super) fn lanes_in(words: &str) -> Vec<Lane> {
             _ => None,
         })
         .collect();
-    lanes.sort_unstable();
+    lanes.compact_sort();
     lanes.dedup();
     lanes
 }

@@ -5,6 +5,7 @@ use super::FaultContext;
 use crate::environment::network::Node;
 use crate::plan::Target;
 use crate::record::client_timeline::span;
+use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
 impl World {
@@ -46,7 +47,7 @@ impl World {
         let (from, to) = self.resolve_ends(context, between, and);
         let mut both: Vec<(Node, Node)> = ways(&from, &to);
         both.extend(ways(&to, &from));
-        both.sort_unstable();
+        both.compact_sort();
         both.dedup();
         let words = format!("{} – {}", self.names(&from), self.names(&to));
         (!both.is_empty()).then_some((both, words))

@@ -5,7 +5,7 @@
 
 use super::RawCall;
 use crate::intake::Fault;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 
 /// When an operation was called and when it ended, in billionths of whatever the history counts in.
 type Moments = (i128, Option<i128>);
@@ -37,7 +37,7 @@ pub(super) fn check(calls: &[RawCall], moments: &[Moments]) -> Result<(), Fault>
     if !is_shown && !all(|(all, told)| all > KEPT && told <= KEPT) {
         return Ok(());
     }
-    let mut begun: BTreeMap<(i64, i128), u64> = BTreeMap::new();
+    let mut begun: Lookup<(i64, i128), u64> = Lookup::new();
     for (call, (start, end)) in calls.iter().zip(moments) {
         let what = match begun.insert((call.process, *start), call.line) {
             Some(line) => format!(

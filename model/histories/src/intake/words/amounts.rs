@@ -9,6 +9,7 @@ use crate::intake::json::integer;
 use crate::intake::keys::CallInput;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
+use zabsim_collections::CompactSort;
 
 /// With how many reads before a wrong one it is compared.
 const READS_BEFORE: usize = 8;
@@ -80,7 +81,7 @@ impl<'a> Scene<'a> {
             towards(was.amount.saturating_sub(read)),
             i64::saturating_add,
         );
-        done.sort_by_key(|(_, amount)| towards(*amount));
+        done.compact_sort_by_key(|(_, amount)| towards(*amount));
         let mut calls = vec![*call];
         calls.extend(was.by);
         let few = calls.clone();
@@ -139,7 +140,7 @@ impl<'a> Scene<'a> {
             .all()
             .filter(|call| call.fate == Fate::Ok)
             .collect::<Vec<_>>();
-        first.sort_by_key(|call| call.ret);
+        first.compact_sort_by_key(|call| call.ret);
         let (before, of_first) = first.iter().find_map(|call| Some((*call, total(call)?)))?;
         // Whichever order was tried: no beginning makes up for it. Who was told of some accounts alone has another total.
         let accounts = |call: &CallInput<'a>| {
@@ -267,7 +268,7 @@ impl<'a> Scene<'a> {
         let is_read = |call: &CallInput<'a>| call.f == "read" && call.result.is_object();
         let mut reads: Vec<CallInput<'a>> = self.happened().filter(is_read).collect();
         // The first to be wrong is the one to be blamed.
-        reads.sort_by_key(|read| read.ret);
+        reads.compact_sort_by_key(|read| read.ret);
         let mut found = None;
         for read in &reads {
             // The last of them leaves the least to explain. One before it may show what is missing, where the last lacks it too.
@@ -302,7 +303,7 @@ impl<'a> Scene<'a> {
             .map(|account| integer(&read.result[account.as_str()]));
         let is: Balances = is.collect::<Option<_>>()?;
         let mut ways: Vec<Balances> = ways(&due, &perhaps)?.into_iter().collect();
-        ways.sort_by_key(|way| {
+        ways.compact_sort_by_key(|way| {
             way.iter()
                 .zip(&is)
                 .map(|(one, other)| one.abs_diff(*other))

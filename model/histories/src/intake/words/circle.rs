@@ -15,6 +15,7 @@ use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 use std::collections::{BTreeMap, VecDeque};
+use zabsim_collections::CompactSort;
 
 /// Those that are looked at: a bit each.
 type Set = u128;
@@ -382,7 +383,7 @@ impl<'a> Scene<'a> {
                 left.entry(one).or_default().push(*call);
             }
         }
-        calls.sort_by_key(|call| (!self.has(call), call.call.abs_diff(last)));
+        calls.compact_sort_by_key(|call| (!self.has(call), call.call.abs_diff(last)));
         calls.truncate(MOST);
         let reads = |call: &CallInput<'a>| match call.fate {
             Fate::Ok => read_by(*call),

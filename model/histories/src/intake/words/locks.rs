@@ -4,6 +4,7 @@ use super::{LOOKED_AT_MAX, Scene, Told, is_before, times, who};
 use crate::intake::calls::Fate;
 use crate::intake::keys::CallInput;
 use crate::linear::Position;
+use zabsim_collections::CompactSort;
 
 /// Any two of them, in their order.
 fn pairs_of<'c, 'a>(
@@ -115,7 +116,7 @@ impl<'a> Scene<'a> {
         };
         let happened = self.happened().filter(|call| call.f == "acquire");
         let mut all: Vec<CallInput<'a>> = happened.take(LOOKED_AT_MAX).collect();
-        all.sort_by_key(|call| call.ret);
+        all.compact_sort_by_key(|call| call.ret);
         let (first, second) = (pairs_of(&self.known("acquire")).find(is_back))
             .or_else(|| pairs_of(&all).find(is_back))?;
         let reason = format!(

@@ -9,6 +9,7 @@ use crate::intake::keys::CallInput;
 use crate::linear::Position;
 use serde_json::Value;
 use std::cell::LazyCell;
+use zabsim_collections::CompactSort;
 
 /// A change of a register that was seen, and that none of those who saw it made.
 struct Change<'v> {
@@ -90,7 +91,7 @@ impl<'a> Scene<'a> {
             if count == 0 || all.len() <= count {
                 return None;
             }
-            all.sort_by_key(|call| call.ret);
+            all.compact_sort_by_key(|call| call.ret);
             let who: Vec<String> = all.iter().map(|call| who(call)).collect();
             let reason = format!(
                 "{} each replaced {}, which was there only {}",

@@ -7,6 +7,7 @@ use crate::intake::json::integer;
 use crate::intake::keys::CallInput;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use zabsim_collections::CompactSort;
 
 /// So many sums are named; of more only those next to what was read.
 const NAMED_MAX: usize = 4;
@@ -99,7 +100,7 @@ impl<'a> Scene<'a> {
         });
         let mut stands: Vec<Stand<'a>> = known.chain([first]).collect();
         // The latest leave the least to add up.
-        stands.sort_by_key(|stand| std::cmp::Reverse(stand.by.map_or(0, |by| by.ret)));
+        stands.compact_sort_by_key(|stand| std::cmp::Reverse(stand.by.map_or(0, |by| by.ret)));
         let changes = |stand: &Stand<'a>| {
             let Changes { sure, perhaps } = self.changes_since(stand, read);
             let added = sure
@@ -141,7 +142,7 @@ impl<'a> Scene<'a> {
         // No one read before shows it, and all of them together do.
         let (.., sums) = stands.iter().find_map(changes)?;
         let mut near: Vec<i64> = sums.into_iter().filter(|sum| *sum != amount).collect();
-        near.sort_by_key(|sum| sum.abs_diff(amount));
+        near.compact_sort_by_key(|sum| sum.abs_diff(amount));
         let can_be = self.can_be(Object::Counter, read, near.into_iter().map(Value::from));
         let can_be: BTreeSet<i64> = can_be.iter().filter_map(integer).collect();
         (!can_be.is_empty()).then(|| {

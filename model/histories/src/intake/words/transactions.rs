@@ -8,6 +8,7 @@ use crate::intake::keys::CallInput;
 use crate::intake::transactions::{done, first_values};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
+use zabsim_collections::CompactSort;
 
 /// What a transaction read of a register, and others had left there.
 #[derive(Clone, Copy)]
@@ -37,7 +38,7 @@ impl<'a> Scene<'a> {
         const NEAR: usize = 200;
         let last = self.core.last()?.call;
         let mut near: Vec<CallInput<'a>> = self.happened().collect();
-        near.sort_by_key(|call| call.call.abs_diff(last));
+        near.compact_sort_by_key(|call| call.call.abs_diff(last));
         near.truncate(NEAR);
         (self
             .plain(self.observers())
@@ -62,7 +63,7 @@ impl<'a> Scene<'a> {
             return Some(self.about(why, &[by]));
         }
         // What nothing says depends on what was there at first: let others speak before.
-        reads.sort_by_key(|seen| seen.value.is_null());
+        reads.compact_sort_by_key(|seen| seen.value.is_null());
         let all_read: Vec<Seen<'a>> = self.happened().flat_map(read_by).collect();
         let wrong = reads.iter().find_map(|seen| match self.listed(seen) {
             Some(listed) => self.told(listed.wrong(&self.appended_to(seen.register))),

@@ -2,6 +2,7 @@
 
 use super::super::history::{Call, History, NEVER, Position};
 use super::super::spec::{NONE, Spec, Value};
+use zabsim_collections::CompactSort;
 
 /// What is known of the history before the search begins.
 pub(super) struct Plan {
@@ -78,7 +79,7 @@ impl Plan {
             let makes = |at: &u32| spec.makes(&calls[*at as usize].action);
             plan.lasting_makers = plan.lasting.clone();
             plan.lasting_makers.retain(|at| makes(at) != NONE);
-            plan.lasting_makers.sort_by_key(makes);
+            plan.lasting_makers.compact_sort_by_key(makes);
             let starts = 0..=values as Value;
             let start = |value| plan.lasting_makers.partition_point(|at| makes(at) < value);
             plan.lasting_from = starts.map(|value| start(value) as u32).collect();

@@ -63,10 +63,12 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
                 && self.calls[*at as usize].known
                 && !self.spec.is_pure(&self.calls[*at as usize].action, true)
             {
-                changes.push(*at);
+                // They are few, and a sort would be compiled for each specification.
+                let ret = |at: &u32| self.calls[*at as usize].ret;
+                let place = changes.partition_point(|other| ret(other) < ret(at));
+                changes.insert(place, *at);
             }
         }
-        changes.sort_unstable_by_key(|at| self.calls[*at as usize].ret);
     }
 
     /// Whether what an operation needs is not in sight and nothing can make it.

@@ -7,6 +7,7 @@
 use super::super::history::{Call, History, NEVER, Position};
 use super::super::spec::{Became, Spec};
 use super::super::{Outcome, Refutation};
+use zabsim_collections::CompactSort;
 
 /// A history with fewer operations of unknown outcome, and where its calls and events stand in the whole one.
 pub(super) struct Settled<'a, A> {
@@ -74,7 +75,7 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         }
         places.sort_unstable();
         // A history has its calls in the order in which they are called.
-        kept.sort_unstable_by_key(|kept| kept.ends[0]);
+        kept.compact_sort_by_key(|kept| kept.ends[0]);
         let place = |of: (Position, u32)| match of.0 {
             NEVER => NEVER,
             _ => places.partition_point(|place| *place < of) as Position,

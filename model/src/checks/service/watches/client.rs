@@ -4,6 +4,7 @@ use crate::checks::replay::Replay;
 use crate::checks::replay::history::At;
 use crate::reference::WatchList;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use zabsim_collections::LookupSet;
 use zabsim_types::{ProcessId, SessionId, WatchEvent, WatchKind, WatcherType, Zxid};
 
 /// A watch: of which kind, and the place of its path among those that are watched.
@@ -50,7 +51,7 @@ pub(super) struct Client<'a> {
     /// These are watches that a client from outside has named.
     pub(super) is_named: bool,
     /// Places that it has named as there and as absent: that they are there is news of its own.
-    pub(super) named_twice: BTreeSet<u32>,
+    pub(super) named_twice: LookupSet<u32>,
 }
 
 #[derive(Clone)]

@@ -10,6 +10,7 @@
 
 use super::{ANY, QueueAction};
 use crate::linear::{Call, NEVER, Position};
+use zabsim_collections::CompactSort;
 
 /// What is known of one element.
 #[derive(Clone, Copy, Debug)]
@@ -124,7 +125,7 @@ impl Turns {
         // Whoever comes before something that was taken was taken before.
         let call = |element: &Element| calls[element.put as usize].call;
         let mut by_put: Vec<&Element> = self.singles().collect();
-        by_put.sort_unstable_by_key(|element| call(element));
+        by_put.compact_sort_by_key(|element| call(element));
         let mut taken_by = vec![(NEVER, 0); by_put.len() + 1];
         for (at, element) in by_put.iter().enumerate().rev() {
             let own = match element.takes {
@@ -157,7 +158,7 @@ impl Turns {
         let mut by_take: Vec<(Position, Position)> = (self.singles())
             .map(|element| (element.taken_by, calls[element.put as usize].call))
             .collect();
-        by_take.sort_unstable();
+        by_take.compact_sort();
         let mut latest = 0;
         for (_, call) in &mut by_take {
             latest = latest.max(*call);

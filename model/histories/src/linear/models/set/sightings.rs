@@ -7,6 +7,7 @@
 use super::SetAction;
 use crate::linear::trie::Arrays;
 use crate::linear::{Became, Call, NEVER, Position};
+use zabsim_collections::CompactSort;
 
 /// What is known of one element.
 #[derive(Clone, Copy, Debug)]
@@ -104,7 +105,7 @@ impl Sightings {
         }
         let mut in_order: Vec<Position> = there.clone();
         in_order.retain(|there| *there != NEVER);
-        in_order.sort_unstable();
+        in_order.compact_sort();
         for (at, call) in (0u32..).zip(calls).filter(|(_, call)| call.known) {
             let misses = match call.action {
                 SetAction::Contains(element, false) => there

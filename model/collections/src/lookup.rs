@@ -1,0 +1,233 @@
+//! Hash tables with a fixed hasher. Their order still differs between kinds of processors, and no run and no verdict may depend on it:
+//! whoever goes through one has to say `in_any_order`.
+//!
+//! What is left in one is dropped in any order, too. So values whose drop does something, such as wakers, belong in a `BTreeMap`.
+
+use hashbrown::HashMap;
+use hashbrown::hash_map::Entry;
+use rustc_hash::FxBuildHasher;
+use std::borrow::Borrow;
+use std::fmt;
+use std::hash::Hash;
+use std::ops::Index;
+
+/// A map for looking up. Its methods are those of the standard library's maps.
+#[derive(Clone)]
+pub struct Lookup<K, V>(HashMap<K, V, FxBuildHasher>);
+
+impl<K, V> Lookup<K, V> {
+    /// An empty one.
+    pub const fn new() -> Self {
+        Lookup(HashMap::with_hasher(FxBuildHasher))
+    }
+
+    /// How many keys it has.
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Whether it has none.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Forgets all.
+    pub fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    /// All pairs, for what does not depend on their order.
+    pub fn in_any_order(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.0.iter()
+    }
+
+    /// The same, taken out.
+    pub fn into_any_order(self) -> impl Iterator<Item = (K, V)> {
+        self.0.into_iter()
+    }
+
+    /// The values, to change each by itself.
+    pub fn values_in_any_order(&mut self) -> impl Iterator<Item = &mut V> {
+        self.0.values_mut()
+    }
+
+    /// Keeps those that pass the test, which cannot remember what it was asked before.
+    pub fn retain(&mut self, keeps: impl Fn(&K, &V) -> bool) {
+        self.0.retain(|key, value| keeps(key, value));
+    }
+}
+
+impl<K: Hash + Eq, V> Lookup<K, V> {
+    /// Sets a key's value, and returns the one before.
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
+        self.0.insert(key, value)
+    }
+
+    /// A key's place, whether it has a value or not.
+    pub fn entry(&mut self, key: K) -> Entry<'_, K, V, FxBuildHasher> {
+        self.0.entry(key)
+    }
+
+    /// A key's value.
+    pub fn get<Q: Hash + Eq + ?Sized>(&self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+    {
+        self.0.get(key)
+    }
+
+    /// The same, to change it.
+    pub fn get_mut<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    where
+        K: Borrow<Q>,
+    {
+        self.0.get_mut(key)
+    }
+
+    /// The same, with the key as it is kept.
+    pub fn get_key_value_mut<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<(&K, &mut V)>
+    where
+        K: Borrow<Q>,
+    {
+        self.0.get_key_value_mut(key)
+    }
+
+    /// Whether a key has a value.
+    pub fn contains_key<Q: Hash + Eq + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.get(key).is_some()
+    }
+
+    /// Takes a key's value out.
+    pub fn remove<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+    {
+        self.0.remove(key)
+    }
+}
+
+impl<K, V> Default for Lookup<K, V> {
+    fn default() -> Self {
+        Lookup::new()
+    }
+}
+
+impl<K, V> fmt::Debug for Lookup<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} keys", self.len())
+    }
+}
+
+impl<K: Hash + Eq, V: PartialEq> PartialEq for Lookup<K, V> {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl<K: Hash + Eq, V: Eq> Eq for Lookup<K, V> {}
+
+impl<K: Hash + Eq + Borrow<Q>, Q: Hash + Eq + ?Sized, V> Index<&Q> for Lookup<K, V> {
+    type Output = V;
+
+    fn index(&self, key: &Q) -> &V {
+        self.get(key).expect("the key has a value")
+    }
+}
+
+impl<K: Hash + Eq, V> Extend<(K, V)> for Lookup<K, V> {
+    fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, pairs: I) {
+        for (key, value) in pairs {
+            self.insert(key, value);
+        }
+    }
+}
+
+impl<K: Hash + Eq, V> FromIterator<(K, V)> for Lookup<K, V> {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
+        let mut all = Lookup::new();
+        all.extend(pairs);
+        all
+    }
+}
+
+/// A set for looking up. Its methods are those of the standard library's sets.
+#[derive(Clone, Debug)]
+pub struct LookupSet<T>(Lookup<T, ()>);
+
+impl<T> LookupSet<T> {
+    /// An empty one.
+    pub const fn new() -> Self {
+        LookupSet(Lookup::new())
+    }
+
+    /// How many members it has.
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Whether it has none.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Forgets all.
+    pub fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
+impl<T: Hash + Eq> LookupSet<T> {
+    /// Adds a member. False: it was one already.
+    pub fn insert(&mut self, member: T) -> bool {
+        self.0.insert(member, ()).is_none()
+    }
+
+    /// Whether it is a member.
+    pub fn contains<Q: Hash + Eq + ?Sized>(&self, member: &Q) -> bool
+    where
+        T: Borrow<Q>,
+    {
+        self.0.contains_key(member)
+    }
+
+    /// Takes a member out. False: it was none.
+    pub fn remove<Q: Hash + Eq + ?Sized>(&mut self, member: &Q) -> bool
+    where
+        T: Borrow<Q>,
+    {
+        self.0.remove(member).is_some()
+    }
+}
+
+impl<T> Default for LookupSet<T> {
+    fn default() -> Self {
+        LookupSet::new()
+    }
+}
+
+impl<T: Hash + Eq> PartialEq for LookupSet<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl<T: Hash + Eq> Eq for LookupSet<T> {}
+
+impl<T: Hash + Eq> Extend<T> for LookupSet<T> {
+    fn extend<I: IntoIterator<Item = T>>(&mut self, members: I) {
+        for member in members {
+            self.insert(member);
+        }
+    }
+}
+
+impl<T: Hash + Eq> FromIterator<T> for LookupSet<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(members: I) -> Self {
+        let mut all = LookupSet::new();
+        all.extend(members);
+        all
+    }
+}
