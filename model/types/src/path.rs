@@ -100,7 +100,7 @@ fn forbidden(c: char) -> bool {
 
 /// The path of the node above, `/` for a child of the root; `None` for the root and for a string without a slash.
 pub fn parent_of(path: &str) -> Option<&str> {
-    match path.rfind('/') {
+    match path.bytes().rposition(|byte| byte == b'/') {
         Some(0) if path.len() > 1 => Some("/"),
         Some(0) | None => None,
         Some(at) => Some(&path[..at]),

@@ -2,7 +2,7 @@
 //! of the same microsecond have one order, always.
 
 use std::cmp::Ordering;
-use std::collections::BinaryHeap;
+use std::collections::binary_heap::{BinaryHeap, PeekMut};
 use zabsim_types::Time;
 
 /// Something due at a time. Small and without payload: payloads wait where they belong (links, disks, ports).
@@ -100,48 +100,94 @@ impl PartialEq for Due {
 
 impl Eq for Due {}
 
-/// The event queue.
+/// The event queue. Most events are due within moments, while hundreds of timers and sleeps wait for much later: so the former have a short
+/// list of their own, and need not pass the latter in the heap.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
-    heap: BinaryHeap<Due>,
+    /// Sorted: the last is due first.
+    soon: Vec<Due>,
+    later: BinaryHeap<Due>,
+    /// The time of the event that was taken last.
+    now: Time,
     scheduled: u64,
 }
+
+/// What is due within so many microseconds is due soon, up to so many events. Any numbers give the same order.
+const SOON_US: u64 = 10_000;
+const SOON_MAX: usize = 64;
 
 impl Queue {
     /// Adds an event.
     #[inline]
     pub(crate) fn push(&mut self, at: Time, event: Event) {
         self.scheduled += 1;
-        self.heap.push(Due {
+        let due = Due {
             at,
             number: self.scheduled,
             event,
-        });
+        };
+        if at.0.saturating_sub(self.now.0) > SOON_US || self.soon.len() == SOON_MAX {
+            return self.later.push(due);
+        }
+        let mut place = self.soon.len();
+        self.soon.push(due);
+        while place > 0 && self.soon[place - 1].at <= at {
+            self.soon[place] = self.soon[place - 1];
+            place -= 1;
+        }
+        self.soon[place] = due;
     }
 
     /// All that are to come, in no order.
     pub(crate) fn events(&self) -> impl Iterator<Item = &Event> {
-        self.heap.iter().map(|due| &due.event)
+        self.soon.iter().chain(&self.later).map(|due| &due.event)
     }
 
     /// When the next event is due.
     pub(crate) fn next_at(&self) -> Option<Time> {
-        self.heap.peek().map(|due| due.at)
+        self.soon.last().max(self.later.peek()).map(|due| due.at)
     }
 
     /// Takes the next event that is due not later than `until`.
     #[inline]
     pub(crate) fn pop(&mut self, until: Time) -> Option<(Time, Event)> {
-        if self.next_at()? > until {
-            return None;
-        }
-        self.heap.pop().map(|due| (due.at, due.event))
+        let due = match self.soon.last() > self.later.peek() {
+            true => self.soon.pop_if(|due| due.at <= until)?,
+            false => PeekMut::pop(self.later.peek_mut().filter(|due| due.at <= until)?),
+        };
+        self.now = due.at;
+        Some((due.at, due.event))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        /// Delays on both sides of `SOON_US`, many of them equal, and more at once than `SOON_MAX`.
+        #[test]
+        fn the_short_list_changes_no_order(rounds in prop::collection::vec((prop::collection::vec(0..8u64, 0..150), 0..8u64), 1..8)) {
+            let (mut queue, mut expected) = (Queue::default(), Vec::new());
+            let (mut now, mut op) = (0, 0);
+            for (delays, wait) in rounds {
+                for delay in delays {
+                    op += 1;
+                    let at = Time(now + delay * SOON_US / 4);
+                    queue.push(at, Event::Op { op });
+                    expected.push((at, Event::Op { op }));
+                }
+                now += wait * SOON_US / 4;
+                expected.sort_by_key(|(at, _)| *at);
+                let due: Vec<_> = expected.extract_if(.., |(at, _)| at.0 <= now).collect();
+                let taken: Vec<_> = std::iter::from_fn(|| queue.pop(Time(now))).collect();
+                prop_assert_eq!(taken, due);
+                prop_assert_eq!(queue.next_at(), expected.first().map(|(at, _)| *at));
+                prop_assert_eq!(queue.events().count(), expected.len());
+            }
+        }
+    }
 
     #[test]
     fn events_come_by_time_and_then_in_the_order_of_their_scheduling() {

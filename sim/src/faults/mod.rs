@@ -47,12 +47,16 @@ pub const RANDOM_PREFIX: &str = "random-";
 /// After so long, in microseconds, the world tries a fault again that found nobody to strike.
 pub(crate) const RETRY_US: u64 = 20_000;
 
+const NEVER: Time = Time(u64::MAX);
+
 /// Says which fault strikes when, and whom.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
     faults: Vec<Entry>,
-    /// Patterns that are counting, by the class of event.
-    armed: [Vec<FaultIndex>; CLASSES],
+    /// Patterns that are counting, with the class of their events.
+    armed: Vec<(usize, FaultIndex)>,
+    /// For each class, the time before which none of them counts.
+    counts_from: [Time; CLASSES],
     /// The explicit operations: their place in the plan, and when each is handed over.
     ops: Vec<(usize, Trigger)>,
     clients: u32,
@@ -83,7 +87,8 @@ impl Nemesis {
         let ops = plan.ops.iter().map(|op| op.at.clone()).enumerate();
         let mut nemesis = Nemesis {
             faults,
-            armed: Default::default(),
+            armed: Vec::new(),
+            counts_from: [NEVER; CLASSES],
             ops: ops.collect(),
             clients: plan.clients,
         };
@@ -111,10 +116,17 @@ impl Nemesis {
 
     /// Begins to count for a fault that waits for an event, if its `after` is as asked.
     fn arm_if(&mut self, index: FaultIndex, wanted: impl Fn(Option<&str>) -> bool) {
-        if let Trigger::On { event, after, .. } = &self.faults[index].fault.trigger
+        if let Trigger::On {
+            event,
+            after,
+            not_before,
+            ..
+        } = &self.faults[index].fault.trigger
             && wanted(after.as_deref())
         {
-            self.armed[class_of(event)].push(index);
+            let class = class_of(event);
+            self.armed.push((class, index));
+            self.counts_from[class] = self.counts_from[class].min(*not_before);
         }
     }
 
@@ -147,7 +159,13 @@ impl Nemesis {
 
     /// Whether any event can matter now.
     pub(crate) fn interested(&self) -> bool {
-        self.armed.iter().any(|armed| !armed.is_empty())
+        !self.armed.is_empty()
+    }
+
+    /// Whether such an event can matter at that time.
+    #[inline]
+    pub(crate) fn waits_for(&self, kind: &EventKind<'_>, now: Time) -> bool {
+        now >= self.counts_from[kind.class()]
     }
 
     /// A protocol event. Returns the faults that strike now, in the order of the plan.
@@ -157,18 +175,22 @@ impl Nemesis {
         view: &dyn View,
     ) -> Vec<FaultIndex> {
         let class = event.kind.class();
-        if self.armed[class].is_empty() {
-            return Vec::new();
-        }
-        let faults = &mut self.faults;
-        let mut strike = Vec::new();
-        self.armed[class].retain(|&index| {
-            let struck = faults[index].counts_to_its_turn(event, view);
-            if struck {
-                strike.push(index);
+        let (mut strike, mut counts_from) = (Vec::new(), NEVER);
+        self.armed.retain(|&(of, index)| {
+            let entry = &mut self.faults[index];
+            if of != class {
+                return true;
             }
-            !struck
+            if entry.counts_to_its_turn(event, view) {
+                strike.push(index);
+                return false;
+            }
+            if let Trigger::On { not_before, .. } = entry.fault.trigger {
+                counts_from = counts_from.min(not_before);
+            }
+            true
         });
+        self.counts_from[class] = counts_from;
         strike.compact_sort();
         strike
     }

@@ -46,15 +46,16 @@ pub(crate) enum EventKind<'a> {
 }
 
 impl EventKind<'_> {
-    /// Patterns are kept apart by this, so that an event of another class costs nothing.
+    /// Patterns are kept apart by this, so that most events cost nothing.
+    #[inline]
     pub(super) fn class(&self) -> usize {
         match self {
-            EventKind::Send(_) => 0,
-            EventKind::Receive(_) => 1,
-            EventKind::Disk { .. } => 2,
-            EventKind::Note(_) => 3,
-            EventKind::Reply { .. } => 4,
-            EventKind::Told { .. } => 5,
+            EventKind::Send(name) => class(0, name),
+            EventKind::Receive(name) => class(1, name),
+            EventKind::Disk { op, .. } => class(2, op),
+            EventKind::Note(name) => class(3, name),
+            EventKind::Reply { .. } => class(4, ""),
+            EventKind::Told { .. } => class(5, ""),
         }
     }
 }
@@ -85,17 +86,24 @@ pub(crate) struct Ends {
 }
 
 /// The classes of patterns: see `EventKind::class`.
-pub(super) const CLASSES: usize = 6;
+pub(super) const CLASSES: usize = 6 * LENGTHS;
+const LENGTHS: usize = 16;
+
+/// The length of a name tells most of them apart, and is known without reading it.
+#[inline]
+const fn class(kind: usize, name: &str) -> usize {
+    kind * LENGTHS + name.len() % LENGTHS
+}
 
 /// Which class a pattern waits for.
 pub(super) fn class_of(pattern: &EventPattern) -> usize {
     match pattern {
-        EventPattern::Send { .. } => 0,
-        EventPattern::Receive { .. } => 1,
-        EventPattern::Disk { .. } => 2,
-        EventPattern::Note { .. } => 3,
-        EventPattern::Reply { .. } => 4,
-        EventPattern::Told { .. } => 5,
+        EventPattern::Send { message, .. } => class(0, message),
+        EventPattern::Receive { message, .. } => class(1, message),
+        EventPattern::Disk { op, .. } => class(2, op),
+        EventPattern::Note { note, .. } => class(3, note),
+        EventPattern::Reply { .. } => class(4, ""),
+        EventPattern::Told { .. } => class(5, ""),
     }
 }
 

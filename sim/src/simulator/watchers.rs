@@ -80,7 +80,15 @@ impl World {
         }
     }
 
+    #[inline]
     pub(super) fn triggered(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
+        if self.nemesis.waits_for(&kind, self.now) {
+            self.show_nemesis(server, peer, kind);
+        }
+    }
+
+    #[inline(never)]
+    fn show_nemesis(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
         let event = ProtocolEvent {
             at: self.now,
             server: self.servers[server].id,

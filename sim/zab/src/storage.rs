@@ -17,6 +17,7 @@ mod format;
 mod reader;
 mod recovery;
 mod script;
+mod waiting;
 mod writer;
 
 use crate::api::FatalReason;
@@ -33,6 +34,7 @@ use recovery::{Found, Recovery, Step};
 use script::{Action, Tickets};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use waiting::Waiting;
 use writer::Writer;
 
 pub(crate) use recovery::Configs;
@@ -167,7 +169,7 @@ pub(crate) struct Storage {
     disk_diff_bytes_max: u64,
     snap_retain: usize,
     tickets: Tickets,
-    waiting: BTreeMap<Ticket, Waiter>,
+    waiting: Waiting<Waiter>,
     /// The disk failed or was refused: nothing more is done to it.
     stopped: bool,
     accepted: Epoch,
@@ -195,7 +197,7 @@ impl Storage {
             disk_diff_bytes_max: config.disk_diff_bytes_max,
             snap_retain: config.snap_retain.max(1),
             tickets: Tickets::default(),
-            waiting: BTreeMap::new(),
+            waiting: Waiting::new(),
             stopped: false,
             accepted: Epoch(0),
             current: Epoch(0),
@@ -265,7 +267,7 @@ impl Storage {
                 Waiter::Accepted(_) | Waiter::Current(_) | Waiter::Marker | Waiter::Configuration
             )
         };
-        self.writer.idle() && self.no_job() && !self.waiting.values().any(matters)
+        self.writer.idle() && self.no_job() && !self.waiting.any(matters)
     }
 
     /// The durable acceptedEpoch.
@@ -456,9 +458,7 @@ impl Storage {
         if self.stopped {
             return Vec::new();
         }
-        let Some(waiter) = self.waiting.remove(&ticket) else {
-            panic!("{ticket:?} was never given out, or is done twice");
-        };
+        let waiter = self.waiting.done(ticket);
         let mut events = Vec::with_capacity(1);
         match waiter {
             Waiter::Log => {
@@ -510,9 +510,7 @@ impl Storage {
         if self.stopped {
             return Vec::new();
         }
-        let Some(waiter) = self.waiting.remove(&ticket) else {
-            panic!("{ticket:?} was never given out, or is done twice");
-        };
+        let waiter = self.waiting.done(ticket);
         let mut events = Vec::new();
         match waiter {
             Waiter::Answer(event) => {

@@ -67,7 +67,9 @@ pub(crate) struct Tree {
 
 /// The parent's path and the last name. As in ZooKeeper a child of the root has the parent `""`, which is the root.
 pub(crate) fn split(path: &str) -> Option<(&str, &str)> {
-    path.rsplit_once('/')
+    // Names are short: the library's search takes longer to begin.
+    let slash = path.bytes().rposition(|byte| byte == b'/')?;
+    Some((&path[..slash], &path[slash + 1..]))
 }
 
 /// Reads take `""` for the root.
@@ -370,11 +372,8 @@ impl Tree {
 }
 
 fn join(parent: &str, name: &str) -> String {
-    if parent == "/" {
-        format!("/{name}")
-    } else {
-        format!("{parent}/{name}")
-    }
+    let parent = if parent == "/" { "" } else { parent };
+    [parent, "/", name].concat()
 }
 
 #[cfg(test)]

@@ -122,10 +122,17 @@ impl<'a> Reader<'a> {
         }
     }
 
+    #[cold]
+    fn too_short(&self, n: usize) -> DecodeError {
+        let left = self.bytes.len() - self.at;
+        self.error(format!("{n} bytes expected, {left} left"))
+    }
+
+    #[inline]
     fn take(&mut self, n: usize) -> Result<&'a [u8], DecodeError> {
         let rest = &self.bytes[self.at..];
         if rest.len() < n {
-            return Err(self.error(format!("{n} bytes expected, {} left", rest.len())));
+            return Err(self.too_short(n));
         }
         self.at += n;
         Ok(&rest[..n])

@@ -30,7 +30,7 @@ impl Storage {
             && self.taking.is_none()
             && self.chores.is_empty()
             && !self.chore_under_way()
-            && !self.waiting.values().any(renaming)
+            && !self.waiting.any(renaming)
     }
 
     pub(super) fn begin_job(&mut self, out: &mut Vec<Effect>, events: &mut Vec<Event>) {

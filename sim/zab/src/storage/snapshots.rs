@@ -66,8 +66,6 @@ impl Storage {
     }
 
     pub(super) fn chore_under_way(&self) -> bool {
-        self.waiting
-            .values()
-            .any(|waiter| matches!(waiter, Waiter::Chore))
+        self.waiting.any(|waiter| matches!(waiter, Waiter::Chore))
     }
 }
