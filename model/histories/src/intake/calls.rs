@@ -102,6 +102,11 @@ impl Calls {
         self.open.len()
     }
 
+    /// How many calls have met that fate.
+    pub fn count(&self, fate: Fate) -> usize {
+        self.calls.iter().filter(|call| call.fate == fate).count()
+    }
+
     /// The place of the call that a process waits for.
     pub(super) fn open_of(&self, process: i64) -> Option<usize> {
         self.open.get(&process).copied()

@@ -5,6 +5,7 @@
 
 use super::Fault;
 use super::calls::Calls;
+use super::entries::Entries;
 use super::entry::{Entry, Kind};
 use super::object::Object;
 use serde_json::Value;
@@ -33,6 +34,20 @@ impl Pairs {
             self.put_together(calls);
         }
         calls.push(entry)
+    }
+
+    /// Pushes all entries that are left, and tells after each how many bytes were read.
+    pub fn push_all(
+        &mut self,
+        calls: &mut Calls,
+        entries: &mut Entries<'_, '_>,
+        read: &mut dyn FnMut(u64),
+    ) -> Result<(), Fault> {
+        while let Some(entry) = entries.read_next()? {
+            read(entries.read());
+            self.push(calls, entry)?;
+        }
+        Ok(())
     }
 
     /// In place of [`Calls::finish`].

@@ -19,15 +19,20 @@ pub struct Source<'a> {
 impl<'a> Source<'a> {
     /// Reads from a file or whatever else gives bytes; unpacks gzip, which it knows by its first bytes.
     pub fn new(input: impl Read + 'a) -> Result<Source<'a>, Fault> {
-        Source::of(Utf8::new(input))
+        Source::of(Box::new(input), false)
     }
 
     /// The same of a file that has a JSON object a line, also where something saved it as a list or with more line ends.
     pub fn of_json_lines(input: impl Read + 'a) -> Result<Source<'a>, Fault> {
-        Source::of(JsonLines::new(Utf8::new(input)))
+        Source::of(Box::new(input), true)
     }
 
-    fn of(mut input: impl BufRead + 'a) -> Result<Source<'a>, Fault> {
+    /// Not generic, so that unpacking and decoding are compiled once, and here, where they are optimized.
+    fn of(input: Box<dyn Read + 'a>, is_json_lines: bool) -> Result<Source<'a>, Fault> {
+        let mut input: Box<dyn BufRead + 'a> = match is_json_lines {
+            true => Box::new(JsonLines::new(Utf8::new(input))),
+            false => Box::new(Utf8::new(input)),
+        };
         if let Err(error) = input.fill_buf() {
             return Err(match error.kind() {
                 std::io::ErrorKind::Unsupported => Fault::new(0, format!("this is {error}")),
@@ -35,7 +40,7 @@ impl<'a> Source<'a> {
             });
         }
         Ok(Source {
-            input: Whole::new(Box::new(input)),
+            input: Whole::new(input),
             line: 1,
             read: 0,
         })

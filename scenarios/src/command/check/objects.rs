@@ -166,6 +166,12 @@ fn read(inputs: Inputs, model: Option<Object>, output: &mut Output<'_>) -> Resul
             progress.read(entries.read());
             if is_one || entry.whole.is_some() {
                 pairs.push(&mut calls, entry).map_err(at(file))?;
+                if is_one {
+                    let pushed =
+                        pairs.push_all(&mut calls, &mut entries, &mut |bytes| progress.read(bytes));
+                    pushed.map_err(at(file))?;
+                    break;
+                }
                 continue;
             }
             let Some(time) = entry.time else {
@@ -291,9 +297,7 @@ fn no_guess(calls: &Calls) -> String {
 
 impl History {
     fn counts(&self) -> [usize; 3] {
-        let calls = &self.calls.calls;
-        [Fate::Ok, Fate::Refused, Fate::Unknown]
-            .map(|fate| calls.iter().filter(|call| call.fate == fate).count())
+        [Fate::Ok, Fate::Refused, Fate::Unknown].map(|fate| self.calls.count(fate))
     }
 
     /// What is told before the search.
