@@ -21,6 +21,10 @@ const MAGIC: u32 = u32::from_be_bytes(*b"ZSNP");
 const VERSION: u8 = 2;
 const NODE: u8 = 1;
 const END: u8 = 2;
+/// What a usual node takes.
+const NODE_BYTES: usize = 100;
+/// Room is made for so many at most before they are read: a few large ones have as many bytes.
+const ROOM_MAX: usize = 1_000;
 
 /// One snapshot being written.
 pub(crate) struct SnapshotWriter {
@@ -115,7 +119,34 @@ fn write_node(w: &mut Writer, path: &str, node: &Node) {
     w.owner(node.owner);
 }
 
-fn read_node(r: &mut Reader<'_>) -> Result<(ZPath, Node), DecodeError> {
+/// The access control lists that were read, with their bytes. A tree has few, and each takes four allocations or more.
+#[derive(Default)]
+struct KnownAcls<'a>(Vec<(&'a [u8], Acl)>);
+
+impl<'a> KnownAcls<'a> {
+    /// More would take longer to look through than to read again.
+    const MAX: usize = 16;
+
+    fn read(&mut self, r: &mut Reader<'a>) -> Result<Acl, DecodeError> {
+        let rest = r.rest();
+        // A list says where it ends, so that none begins with another.
+        if let Some((bytes, acl)) = self.0.iter().find(|(bytes, _)| rest.starts_with(bytes)) {
+            r.take(bytes.len())?;
+            return Ok(acl.clone());
+        }
+        let acl = r.acl()?;
+        if self.0.len() < Self::MAX {
+            self.0
+                .push((&rest[..rest.len() - r.rest().len()], acl.clone()));
+        }
+        Ok(acl)
+    }
+}
+
+fn read_node<'a>(
+    r: &mut Reader<'a>,
+    acls: &mut KnownAcls<'a>,
+) -> Result<(ZPath, Node), DecodeError> {
     let path = r.path()?;
     let data = r.data()?;
     let mut node = Node::new(&path, data, Acl::OPEN, Owner::Nobody, r.zxid()?, 0);
@@ -126,7 +157,7 @@ fn read_node(r: &mut Reader<'_>) -> Result<(ZPath, Node), DecodeError> {
     node.version = r.i32()?;
     node.creates = r.i32()?;
     node.aversion = r.i32()?;
-    node.acl = r.acl()?;
+    node.acl = acls.read(r)?;
     node.owner = r.owner()?;
     node.rehash();
     Ok((path, node))
@@ -155,11 +186,14 @@ fn restore_bytes(bytes: &[u8]) -> Result<Database, DecodeError> {
     }
     let begun = r.zxid()?;
     let sessions = r.list(12, |r| Ok((r.session()?, r.u32()?)))?;
-    let mut tree = Tree::empty();
+    let (mut tree, mut acls) = (
+        Tree::with_room((bytes.len() / NODE_BYTES).min(ROOM_MAX)),
+        KnownAcls::default(),
+    );
     loop {
         match r.u8()? {
             NODE => {
-                let (path, node) = read_node(&mut r)?;
+                let (path, node) = read_node(&mut r, &mut acls)?;
                 let shown = path.clone();
                 tree.insert_loaded(path, node)
                     .map_err(|why| r.error(format!("{shown}: {why}")))?;

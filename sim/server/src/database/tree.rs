@@ -80,7 +80,7 @@ fn resolve(path: &str) -> &str {
 impl Tree {
     /// The initial tree. None of its nodes was created by a transaction, and none is counted by its parent.
     pub(crate) fn new() -> Tree {
-        let mut tree = Tree::empty();
+        let mut tree = Tree::with_room(SPECIAL.len());
         for path in SPECIAL {
             let data = Some([].as_slice().into());
             let mut node = Node::new(path, data, Acl::OPEN, Owner::Nobody, Zxid::ZERO, 0);
@@ -96,10 +96,10 @@ impl Tree {
         tree
     }
 
-    /// No node at all: for loading a snapshot.
-    pub(crate) fn empty() -> Tree {
+    /// No node at all, and room for so many: for loading a snapshot.
+    pub(crate) fn with_room(nodes: usize) -> Tree {
         Tree {
-            nodes: PathMap::default(),
+            nodes: PathMap::with_capacity_and_hasher(nodes, Default::default()),
             ephemerals: BTreeMap::new(),
             swept: BTreeSet::new(),
             digest: 0,

@@ -124,13 +124,18 @@ impl<'a> Reader<'a> {
 
     #[cold]
     fn too_short(&self, n: usize) -> DecodeError {
-        let left = self.bytes.len() - self.at;
+        let left = self.rest().len();
         self.error(format!("{n} bytes expected, {left} left"))
     }
 
+    /// What is not read yet.
+    pub(crate) fn rest(&self) -> &'a [u8] {
+        &self.bytes[self.at..]
+    }
+
     #[inline]
-    fn take(&mut self, n: usize) -> Result<&'a [u8], DecodeError> {
-        let rest = &self.bytes[self.at..];
+    pub(crate) fn take(&mut self, n: usize) -> Result<&'a [u8], DecodeError> {
+        let rest = self.rest();
         if rest.len() < n {
             return Err(self.too_short(n));
         }
