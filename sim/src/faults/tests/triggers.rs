@@ -193,7 +193,8 @@ fn every_class_of_event_finds_its_pattern() {
     assert_eq!(observe(2, EventKind::Reply { client: 2 }), [7]);
     assert_eq!(observe(2, EventKind::Told { client: 1 }), [8]);
     assert_eq!(observe(2, EventKind::Told { client: 2 }), [9]);
-    assert_eq!(nemesis.armed.iter().flatten().collect::<Vec<_>>(), [&3]);
+    let armed = nemesis.armed.iter().map(|(_, fault)| *fault);
+    assert_eq!(armed.collect::<Vec<_>>(), [3]);
 }
 
 #[test]
