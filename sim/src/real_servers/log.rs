@@ -93,13 +93,19 @@ fn kind(change: Change) -> TxnKind {
         Change::SetData { path, data } => TxnKind::SetData { path, data },
         Change::SetAcl { path, acl } => TxnKind::SetAcl { path, acl },
         Change::Check { path } => TxnKind::Check { path },
-        // A server that applies a failed multi marks the sound parts as errors, and leaves their bytes. 3.8 hands that on to those who catch
-        // up: where the code would be, the length of a path stands.
+        Change::Error(code) => TxnKind::Error { code: error(code) },
+        Change::Multi(parts) => multi(parts.into_iter().map(part).collect()),
+    }
+}
+
+/// A server that applies a failed multi marks the sound parts as errors, and leaves their bytes. 3.8 hands that on to those who catch up:
+/// where the code would be, the length of a path stands.
+fn part(change: Change) -> TxnKind {
+    match change {
         Change::Error(1..) => TxnKind::Error {
             code: ErrorCode::Ok,
         },
-        Change::Error(code) => TxnKind::Error { code: error(code) },
-        Change::Multi(parts) => multi(parts.into_iter().map(kind).collect()),
+        change => kind(change),
     }
 }
 
@@ -178,5 +184,7 @@ mod tests {
         let parts = vec![Change::Error("/path".len() as i32), failed];
         let code = ErrorCode::NoNode;
         assert_eq!(kind(Change::Multi(parts)), TxnKind::Error { code });
+        let code = ErrorCode::SystemError;
+        assert_eq!(kind(Change::Error(5)), TxnKind::Error { code });
     }
 }

@@ -17,7 +17,7 @@ const HEADER: u64 = 16;
 /// What each record ends with.
 const END: u8 = b'B';
 /// And each snapshot: the path of the root, behind its length.
-const SNAPSHOT_END: &[u8] = b"\0\0\0\x01/";
+const SNAPSHOT_END: [u8; 5] = *b"\0\0\0\x01/";
 
 #[derive(Debug)]
 pub(crate) struct LogFiles {
@@ -68,6 +68,10 @@ impl LogFiles {
     /// Which of these transactions the server would start without, and not ask for: they are in neither its log nor a snapshot, and a later
     /// one is.
     pub(crate) fn holes(mut self, committed: impl Iterator<Item = Zxid>) -> io::Result<Vec<Zxid>> {
+        let mut committed = committed.peekable();
+        if committed.peek().is_none() {
+            return Ok(Vec::new());
+        }
         let logged: Vec<Zxid> = self.rest()?.iter().map(|txn| txn.zxid).collect();
         let files = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let snapshots = files.filter_map(|file| snapshot_of(&file.path()));
@@ -84,12 +88,17 @@ fn snapshot_of(file: &Path) -> Option<Zxid> {
     let rest = file.file_name()?.to_str()?.strip_prefix("snapshot.")?;
     let number = match rest.split_once('.') {
         Some((number, _packing)) => number,
-        None => fs::read(file)
-            .ok()?
-            .ends_with(SNAPSHOT_END)
-            .then_some(rest)?,
+        None => (end_of(file).ok()? == SNAPSHOT_END).then_some(rest)?,
     };
     u64::from_str_radix(number, 16).ok().map(Zxid)
+}
+
+/// What stands in a file where a snapshot has its end.
+fn end_of(file: &Path) -> io::Result<[u8; 5]> {
+    let (mut file, mut end) = (File::open(file)?, SNAPSHOT_END);
+    file.seek(SeekFrom::End(-(end.len() as i64)))?;
+    file.read_exact(&mut end)?;
+    Ok(end)
 }
 
 /// The first record, and what is behind it. Nothing where it is not whole; zeros follow the last one.
@@ -151,7 +160,7 @@ mod tests {
         write("snapshot.3.gz", b"").expect("it is ours");
         write("snapshot.6", b"torn").expect("it is ours");
         assert_eq!(holes(), [Zxid(5)]);
-        write("snapshot.6", SNAPSHOT_END).expect("it is ours");
+        write("snapshot.6", &SNAPSHOT_END).expect("it is ours");
         assert_eq!(holes(), []);
     }
 }
