@@ -36,7 +36,13 @@ pub mod mutate;
 pub mod reference;
 pub mod znode;
 
-pub use zabsim_histories::{intake, linear};
+pub use zabsim_histories::linear;
+
+/// Histories that other tools wrote: how they are read, and the verdict on them.
+pub mod intake {
+    pub use zabsim_histories::intake::*;
+    pub use zabsim_verdicts as verdict;
+}
 
 pub use checks::{Options, Staleness, check_all};
 pub use committed_log::{CommittedLog, CommittedTxn, TxnKind};

@@ -1,8 +1,9 @@
 //! Hash tables with a fixed hasher. Their order still differs between kinds of processors, and no run and no verdict may depend on it:
-//! whoever goes through one has to say `in_any_order`.
+//! whoever goes through one has to say `in_order` or `in_any_order`.
 //!
 //! What is left in one is dropped in any order, too. So values whose drop does something, such as wakers, belong in a `BTreeMap`.
 
+use crate::sort::CompactSort;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 use rustc_hash::FxBuildHasher;
@@ -10,6 +11,7 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::hash::Hash;
 use std::ops::Index;
+use std::vec::IntoIter;
 
 /// A map for looking up. Its methods are those of the standard library's maps.
 #[derive(Clone)]
@@ -55,6 +57,23 @@ impl<K, V> Lookup<K, V> {
     pub fn retain(&mut self, keeps: impl Fn(&K, &V) -> bool) {
         self.0.retain(|key, value| keeps(key, value));
     }
+}
+
+impl<K: Ord, V> Lookup<K, V> {
+    /// All pairs by their keys. It sorts: who does this again and again wants a `BTreeMap`.
+    pub fn in_order(&self) -> IntoIter<(&K, &V)> {
+        sorted(self.0.iter().collect())
+    }
+
+    /// The same, taken out.
+    pub fn into_order(self) -> IntoIter<(K, V)> {
+        sorted(self.0.into_iter().collect())
+    }
+}
+
+fn sorted<K: Ord, V>(mut pairs: Vec<(K, V)>) -> IntoIter<(K, V)> {
+    pairs.compact_sort_by(|(one, _), (other, _)| one.cmp(other));
+    pairs.into_iter()
 }
 
 impl<K: Hash + Eq, V> Lookup<K, V> {
@@ -229,5 +248,22 @@ impl<T: Hash + Eq> FromIterator<T> for LookupSet<T> {
         let mut all = LookupSet::new();
         all.extend(members);
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Lookup;
+    use proptest::prelude::*;
+    use std::collections::BTreeMap;
+
+    proptest! {
+        #[test]
+        fn in_order_it_is_a_b_tree(pairs in prop::collection::vec((0..50u32, any::<u8>()), 0..100)) {
+            let lookup = Lookup::from_iter(pairs.clone());
+            let tree = BTreeMap::from_iter(pairs);
+            prop_assert!(lookup.in_order().eq(&tree));
+            prop_assert!(lookup.into_order().eq(tree));
+        }
     }
 }

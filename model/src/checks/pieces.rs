@@ -11,7 +11,7 @@ use super::service::well_formed;
 use super::{ALL, Evidence, Options, Report};
 use crate::committed_log::CommittedLog;
 use crate::reference::Model;
-use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{HistoryEvent, Time};
 
 /// How far a history was judged, and the tree at that point.
@@ -21,7 +21,7 @@ pub struct Pieces {
     txns: usize,
     tree: Option<Model>,
     /// How much of this piece each check had examined when it was judged last.
-    examined: BTreeMap<&'static str, u64>,
+    examined: Lookup<&'static str, u64>,
 }
 
 impl Pieces {

@@ -264,7 +264,7 @@ impl Constraints {
             };
         }
         let before = |zxid: Zxid| Zxid(zxid.0.saturating_sub(1));
-        let mut lives: BTreeMap<SessionId, SessionLifetime> = BTreeMap::new();
+        let mut lives: Lookup<SessionId, SessionLifetime> = Lookup::new();
         let fresh = |session| SessionLifetime {
             session,
             made_by: Zxid::NO_STATE,
@@ -328,7 +328,7 @@ impl Constraints {
         // What a server without a quorum made has no transaction.
         let provisional = provisional(history);
         lives.retain(|session, _| !provisional.contains(session));
-        self.lives = lives.into_values().collect();
+        self.lives = lives.into_order().map(|(_, life)| life).collect();
         if settings.local_sessions {
             let all = std::mem::take(&mut self.lives);
             if settings.upgrade_local_sessions {
@@ -400,7 +400,7 @@ impl Constraints {
     /// Ties the updates of unknown outcome to those beside them, once their connections are known.
     pub(super) fn link_loose(&mut self, history: &History<'_>) {
         let lives = (0..).zip(&self.lives);
-        let lives: BTreeMap<SessionId, u32> = lives.map(|(at, life)| (life.session, at)).collect();
+        let lives: Lookup<SessionId, u32> = lives.map(|(at, life)| (life.session, at)).collect();
         let mut from = 0;
         for of_session in self.loose.chunk_by_mut(|one, other| one.slot == other.slot) {
             let end = from + of_session.len() as u32;

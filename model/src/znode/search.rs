@@ -21,7 +21,7 @@ use quiet::Quiet;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
-use zabsim_collections::LookupSet;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 
 /// What came of the attempt.
@@ -107,7 +107,7 @@ pub(super) struct Search<'h, 'a> {
     state: Option<State>,
     choices: Vec<Choice>,
     /// How often it failed at each node.
-    failures: BTreeMap<ZPath, u64>,
+    failures: Lookup<ZPath, u64>,
     seen: LookupSet<(Place, Zxid, u32, u64)>,
     pub effort: u64,
     limit: u64,
@@ -166,7 +166,7 @@ impl<'h, 'a> Search<'h, 'a> {
             ended: BTreeSet::new(),
             state: None,
             choices: Vec::new(),
-            failures: BTreeMap::new(),
+            failures: Lookup::new(),
             seen: LookupSet::new(),
             effort: 0,
             limit,

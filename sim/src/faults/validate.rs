@@ -5,7 +5,8 @@ use super::pattern::{DISK_OPS, FILES, MESSAGES, NOTES};
 use crate::plan::fields::Field;
 use crate::plan::settings::{ENVIRONMENT, SETTINGS};
 use crate::plan::{Action, Ensemble, Environment, EventPattern, Fault, Plan, Target, Trigger};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
 
 /// The most servers that an ensemble may have.
@@ -127,7 +128,7 @@ pub(crate) fn validate_command(
     let known = Known {
         plan,
         clients,
-        labels: &BTreeMap::new(),
+        labels: &Lookup::new(),
     };
     let fault = Fault {
         label: "command".into(),
@@ -275,8 +276,8 @@ fn environment(environment: &Environment) -> Checked {
 }
 
 /// The faults' labels, with their places; or the place of one that cannot be, and why.
-fn labels(faults: &[Fault]) -> Result<BTreeMap<&str, usize>, (usize, String)> {
-    let mut labels = BTreeMap::new();
+fn labels(faults: &[Fault]) -> Result<Lookup<&str, usize>, (usize, String)> {
+    let mut labels = Lookup::new();
     for (index, fault) in faults.iter().enumerate() {
         if fault.label.is_empty() {
             return Err((index, format!("fault {}: no label", index + 1)));
@@ -298,7 +299,7 @@ fn waits_for(fault: &Fault) -> Option<&str> {
     }
 }
 
-fn no_circles(faults: &[Fault], labels: &BTreeMap<&str, usize>) -> Result<(), (usize, String)> {
+fn no_circles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, String)> {
     for (index, fault) in faults.iter().enumerate() {
         let mut at = fault;
         for _ in 0..=faults.len() {
@@ -319,7 +320,7 @@ struct Known<'a> {
     plan: &'a Plan,
     /// How many clients there are: while a run goes on, more may come than the plan has.
     clients: u32,
-    labels: &'a BTreeMap<&'a str, usize>,
+    labels: &'a Lookup<&'a str, usize>,
 }
 
 /// Which of the targets that lean on something else mean anything here.
@@ -387,7 +388,7 @@ impl Known<'_> {
 
     fn label(&self, label: &str) -> Checked {
         require(self.labels.contains_key(label), || {
-            let labels: Vec<&str> = self.labels.keys().copied().collect();
+            let labels: Vec<&str> = self.labels.in_order().map(|(label, _)| *label).collect();
             format!(
                 "it waits for `{label}`, which no fault is called; there are: {}",
                 labels.join(", ")

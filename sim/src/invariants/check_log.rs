@@ -57,11 +57,13 @@ impl CheckLog {
     pub(super) fn breach(&mut self, check: CheckId, found: impl FnOnce() -> String) {
         let row = &mut self.rows[check as usize];
         row.breaches += 1;
-        if row.breaches > 1 {
-            return;
+        if row.breaches == 1 {
+            self.first_breach(check, found());
         }
-        let message = found();
-        row.first.clone_from(&message);
+    }
+
+    fn first_breach(&mut self, check: CheckId, message: String) {
+        self.rows[check as usize].first.clone_from(&message);
         if self.first.is_none() {
             self.first = Some(Violation {
                 check: STEP_CHECKS[check as usize].0.to_owned(),

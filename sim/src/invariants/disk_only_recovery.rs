@@ -28,6 +28,7 @@ use super::observed_ensemble::{ObservedEnsemble, Server};
 use super::same_zxid_same_digest;
 use std::collections::BTreeMap;
 use zab::{FileName, Payload, Phase, Zxid};
+use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
 
 pub(super) const NAME: &str = "disk-only-recovery";
@@ -40,7 +41,7 @@ pub(crate) type Files = BTreeMap<FileName, Payload>;
 #[derive(Default)]
 pub(super) struct DiskOnlyRecovery {
     /// By server: so many bytes of each log were compared.
-    looked: Vec<BTreeMap<FileName, u64>>,
+    looked: Vec<Lookup<FileName, u64>>,
     scratch: Vec<Record>,
 }
 
@@ -169,7 +170,7 @@ impl DiskOnlyRecovery {
     pub(super) fn forget(&mut self, id: ServerId) {
         let at = id.0 as usize;
         if at >= self.looked.len() {
-            self.looked.resize_with(at + 1, BTreeMap::new);
+            self.looked.resize_with(at + 1, Lookup::new);
         }
         self.looked[at].clear();
     }

@@ -6,13 +6,13 @@
 
 use crate::plan::Unsynced;
 use crate::plan::random::Stream;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use zabsim_collections::Lookup;
 use zabsim_programs::Output;
 
 /// What a machine writes at once, or not at all.
@@ -288,12 +288,12 @@ fn gone(done: io::Result<()>) -> io::Result<()> {
 
 /// Where files are, by their inodes.
 #[derive(Default)]
-struct Places(Option<BTreeMap<u64, PathBuf>>);
+struct Places(Option<Lookup<u64, PathBuf>>);
 
 impl Places {
     fn of(&mut self, inode: u64, folder: &Path, kept: &Path) -> io::Result<Option<PathBuf>> {
         if self.0.is_none() {
-            let mut found = BTreeMap::new();
+            let mut found = Lookup::new();
             for folder in [kept, folder] {
                 look(folder, &mut found)?;
             }
@@ -307,7 +307,7 @@ impl Places {
     }
 }
 
-fn look(folder: &Path, found: &mut BTreeMap<u64, PathBuf>) -> io::Result<()> {
+fn look(folder: &Path, found: &mut Lookup<u64, PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         match entry.file_type()?.is_dir() {

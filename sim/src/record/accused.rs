@@ -31,7 +31,7 @@ pub(crate) fn lines(
         return Vec::new();
     }
     let mut asked: Lookup<CallId, (Time, &Op)> = Lookup::new();
-    let mut writes: BTreeMap<&ZPath, BTreeMap<Zxid, Write<'_>>> = BTreeMap::new();
+    let mut writes: Lookup<&ZPath, BTreeMap<Zxid, Write<'_>>> = Lookup::new();
     for event in history {
         let (id, zxid, answer) = match &event.kind {
             HistoryKind::Invoke { id, request } if request.is_update() => {
@@ -69,7 +69,7 @@ pub(crate) fn lines(
         writes.remove(object);
     }
     let mut about = BTreeMap::new();
-    for at_one_node in writes.values() {
+    for (_, at_one_node) in writes.in_order() {
         let named = at_one_node.keys().filter(|zxid| is_named(zxid));
         for zxid in named {
             about.extend(at_one_node.range(..=*zxid).rev().take(2));

@@ -80,15 +80,15 @@ fn session_of(text: &str) -> Option<SessionId> {
 #[derive(Default)]
 struct Story<'a> {
     /// The programs of those clients that belong to one.
-    programs: BTreeMap<ProcessId, &'a str>,
+    programs: Lookup<ProcessId, &'a str>,
     lines: Vec<TimelineEntry>,
-    clients: BTreeMap<ProcessId, Client>,
+    clients: Lookup<ProcessId, Client>,
     /// Requests of the script that wait for their answer.
     asked: Lookup<CallId, (Time, &'a Op)>,
     /// Whose session each is.
     sessions: Lookup<SessionId, ProcessId>,
     /// When each client first heard of a session, and of which.
-    heard: BTreeMap<ProcessId, Vec<(Time, SessionId)>>,
+    heard: Lookup<ProcessId, Vec<(Time, SessionId)>>,
     /// Changes that the script asked for, when they were answered: whose they are, and what was asked.
     written: Vec<(Time, Zxid, ProcessId, &'a Op)>,
     /// When a leader ended the sessions that expired.

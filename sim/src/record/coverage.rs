@@ -60,7 +60,7 @@ pub(crate) fn history_marks(history: &[HistoryEvent]) -> BTreeMap<&'static str, 
     let mut reached = BTreeMap::new();
     for event in history {
         if let Some(mark) = corner(&event.kind) {
-            debug_assert!(
+            assert!(
                 HISTORY_MARKS.iter().any(|(name, _)| *name == mark),
                 "{mark}"
             );

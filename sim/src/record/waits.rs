@@ -2,7 +2,7 @@
 //! of a recipe, what it asks for again and again, what has no answer, or what it watches.
 
 use crate::record::client_timeline::in_words;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, RecipeEvent, RecipeStep, Reply,
@@ -28,13 +28,13 @@ pub(crate) fn open_end(
 #[derive(Default)]
 struct Waits<'a> {
     /// What the client has asked for and has no answer to.
-    asked: BTreeMap<CallId, (Time, &'a Op)>,
+    asked: Lookup<CallId, (Time, &'a Op)>,
     /// What it wants of recipes.
-    wanted: BTreeMap<&'a ZPath, (Time, &'a str)>,
+    wanted: Lookup<&'a ZPath, (Time, &'a str)>,
     /// What it was refused last: how many times in a row, since when, and why.
     refused: Option<(&'a Op, u32, Time, ErrorCode)>,
     /// What it watches, and has not heard of since.
-    watched: BTreeMap<&'a ZPath, Time>,
+    watched: Lookup<&'a ZPath, Time>,
     /// Who has what others want.
     holders: Lookup<&'a ZPath, (ProcessId, Time)>,
     /// Who made a node, and when.
@@ -140,7 +140,7 @@ impl<'a> Waits<'a> {
 
     fn in_words(&self, dead: &BTreeSet<ProcessId>) -> Option<String> {
         if let Some((object, (since, what))) =
-            self.wanted.iter().min_by_key(|(_, (since, _))| *since)
+            self.wanted.in_order().min_by_key(|(_, (since, _))| *since)
         {
             let holder = match self.holders.get(*object) {
                 Some((holder, at)) if dead.contains(holder) => format!(
@@ -164,13 +164,18 @@ impl<'a> Waits<'a> {
                 self.maker(op.path(), dead)
             ));
         }
-        if let Some((since, asked)) = self.asked.values().min_by_key(|(since, _)| *since) {
+        if let Some((since, asked)) = self
+            .asked
+            .in_order()
+            .map(|(_, asked)| asked)
+            .min_by_key(|(since, _)| *since)
+        {
             return Some(format!(
                 "it has waited for the answer to \"{}\" since {since}",
                 in_words(asked)
             ));
         }
-        let (path, since) = self.watched.iter().max_by_key(|(_, since)| **since)?;
+        let (path, since) = self.watched.in_order().max_by_key(|(_, since)| **since)?;
         Some(format!(
             "it has waited for a change of {path}, which it watches, since {since}{}",
             self.maker(Some(path), dead)

@@ -358,7 +358,7 @@ impl World {
         let Some((at, event)) = self.queue.pop(until) else {
             return false;
         };
-        debug_assert!(at >= self.now, "time goes on");
+        assert!(at >= self.now, "time goes on");
         self.at_once = if at > self.now { 0 } else { self.at_once + 1 };
         if self.at_once > AT_ONCE_MAX {
             self.endless.get_or_insert(format!(

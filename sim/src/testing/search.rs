@@ -3,13 +3,12 @@
 use super::told::{Failure, Told};
 use crate::environment::wall;
 use crate::run::RunOutcome;
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::ops::RangeInclusive;
 use std::sync::mpsc::sync_channel;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use zabsim_collections::CompactSort;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::Verdict;
 
@@ -20,7 +19,7 @@ pub(super) type Job<'a> = Box<dyn FnOnce() -> RunOutcome + Send + 'a>;
 #[derive(Default)]
 struct Found {
     runs: u64,
-    kinds: BTreeMap<Fingerprint, (u64, Failure)>,
+    kinds: Lookup<Fingerprint, (u64, Failure)>,
 }
 
 /// Makes the runs, which `begin` prepares in the order of their seeds.
@@ -100,7 +99,8 @@ impl Found {
     }
 
     fn conclude(self, told: &Told) {
-        let mut kinds: Vec<(u64, Failure)> = self.kinds.into_values().collect();
+        let mut kinds: Vec<(u64, Failure)> =
+            self.kinds.into_order().map(|(_, kind)| kind).collect();
         kinds.compact_sort_by_key(|(_, failure)| failure.seed);
         let Some((_, first)) = kinds.first() else {
             told.passed(self.runs);

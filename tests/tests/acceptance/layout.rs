@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// Crates without a circle, by their folders.
-const IN_ORDER: [&str; 12] = [
+const IN_ORDER: [&str; 13] = [
     "model",
     "model/collections",
     "model/histories",
     "model/types",
+    "model/verdicts",
     "reports",
     "scenarios",
     "sim",

@@ -2,7 +2,8 @@
 
 pub(super) mod etcd;
 mod rounded;
-pub(super) mod steps;
+#[doc(hidden)]
+pub mod steps;
 
 use super::entry::{Entry, Kind, Whole, brief, name};
 use super::{Fault, fields};
@@ -89,7 +90,8 @@ pub struct Calls {
 
 impl Calls {
     /// Calls whose order is known, and whose keys are their own.
-    pub(super) fn of(calls: Vec<RawCall>) -> Calls {
+    #[doc(hidden)]
+    pub fn of(calls: Vec<RawCall>) -> Calls {
         Calls {
             calls,
             is_unpaired: true,

@@ -116,7 +116,7 @@ impl Format {
 }
 
 /// What a key, a register or an account is called: a text without its quotes.
-pub(super) fn name(value: &Value) -> String {
+pub fn name(value: &Value) -> String {
     match value {
         Value::String(name) => name.clone(),
         other => other.to_string(),
@@ -124,7 +124,7 @@ pub(super) fn name(value: &Value) -> String {
 }
 
 /// The beginning of a value, for messages.
-pub(crate) fn brief(value: &Value) -> String {
+pub fn brief(value: &Value) -> String {
     const LETTERS: usize = 60;
     let text = value.to_string();
     match text.char_indices().nth(LETTERS) {

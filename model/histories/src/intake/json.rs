@@ -15,7 +15,8 @@ pub(super) fn whole_number(number: f64) -> Option<i64> {
 }
 
 /// A whole number, also where somebody stored numbers as text.
-pub(super) fn integer(value: &Value) -> Option<i64> {
+#[doc(hidden)]
+pub fn integer(value: &Value) -> Option<i64> {
     value
         .as_i64()
         .or_else(|| value.as_str()?.trim().parse().ok())

@@ -15,7 +15,7 @@ use std::ops::Deref;
 
 /// A call of one object: without the key that its values may be paired with.
 #[derive(Clone, Copy)]
-pub(super) struct CallInput<'a> {
+pub struct CallInput<'a> {
     raw: &'a RawCall,
     /// Its argument.
     pub argument: &'a Value,
@@ -32,7 +32,7 @@ impl Deref for CallInput<'_> {
 }
 
 /// The calls of one object, each with its place among all calls.
-pub(super) type Group<'a> = Vec<(u32, CallInput<'a>)>;
+pub type Group<'a> = Vec<(u32, CallInput<'a>)>;
 
 /// Whether the history is about objects of several keys, so that its parts are these.
 pub(super) fn has_keys(calls: &Calls, object: Object) -> bool {
@@ -162,7 +162,7 @@ pub fn part_keys(calls: &mut Calls, object: Object) -> Result<(), Fault> {
 }
 
 /// The calls of each key, by its text; those without one have none.
-pub(super) fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, Group<'_>>, Fault> {
+pub fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, Group<'_>>, Fault> {
     fold_by_key(calls, object, Group::new, |group, place, call| {
         group.push((place, call));
         Ok(())

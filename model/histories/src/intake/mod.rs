@@ -8,11 +8,12 @@
 //!    lines of `jepsen.util`; tables with a heading; the key-value logs that Porcupine's tests use, which are EDN with a `:key`;
 //! 3. [`bind`]: calls and returns are brought together, split by key, and told in the words of a model.
 //!
-//! What a verdict does not say, though a person wants to know it, is told beside it: what drains of queues left behind ([`left`]).
+//! Then [`decision`] has the search say whether there is an order. What a verdict does not say, though a person wants to know it, is told beside it: what drains of queues left behind ([`left`]).
 
 mod bank;
 pub mod bind;
 pub mod calls;
+pub mod decision;
 mod drain;
 pub mod edn;
 pub mod entries;
@@ -40,12 +41,17 @@ pub mod text;
 mod transactions;
 mod typed;
 mod usual;
-pub mod verdict;
-mod words;
 
 pub use keys::part_keys;
 pub use pairs::Pairs;
 pub use transactions::held_at_first;
+// For `zabsim-verdicts`.
+#[doc(hidden)]
+pub use {
+    entry::{brief, name},
+    keys::{CallInput, Group, by_key},
+    transactions::{done, first_values},
+};
 
 use std::fmt;
 

@@ -31,7 +31,7 @@ fn steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fault> {
 }
 
 /// What a call did: of one that returned, with what it read.
-pub(super) fn done<'a>(call: &CallInput<'a>) -> Result<Vec<Step<'a>>, Fault> {
+pub fn done<'a>(call: &CallInput<'a>) -> Result<Vec<Step<'a>>, Fault> {
     match call.fate {
         Fate::Refused => Ok(Vec::new()),
         Fate::Ok if !call.result.is_null() => steps(call, call.result),
@@ -189,7 +189,7 @@ pub fn held_at_first(calls: &Calls) -> Vec<(String, Value)> {
 }
 
 /// What registers held at first, by their text: as was said, or what was read of one before anybody had begun to write that to it.
-pub(super) fn first_values(
+pub fn first_values(
     group: &Group<'_>,
     initial: &Map<String, Value>,
 ) -> Result<BTreeMap<String, Value>, Fault> {

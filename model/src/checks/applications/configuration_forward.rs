@@ -58,7 +58,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => {}
         }
     }
-    for (run, Plan { made, by, newest }) in &workflows.plans {
+    for (run, Plan { made, by, newest }) in workflows.plans.in_order() {
         finding.examined += 1;
         if by != newest {
             finding.fail(evidence.seen(*made), || {

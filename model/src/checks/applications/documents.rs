@@ -9,7 +9,6 @@
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
-use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, Zxid, parent_of};
 
@@ -47,7 +46,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Ok(replay) => replay,
         Err(why) => return Finding::nothing(&why),
     };
-    let mut asked: BTreeMap<&str, Zxid> = BTreeMap::new();
+    let mut asked: Lookup<&str, Zxid> = Lookup::new();
     for txn in &replay.witness.txns {
         if let TxnKind::Create { path, data, .. } = &txn.what
             && let Some(document) = document(path, data.as_deref().unwrap_or_default())
@@ -56,7 +55,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     let end = history.time(NEVER);
-    for (document, version) in &asked {
+    for (document, version) in asked.in_order() {
         let (newest, _) = stored.get(document).copied().unwrap_or_default();
         if newest < *version {
             finding.fail(end, || {

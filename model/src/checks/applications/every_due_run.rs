@@ -22,7 +22,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Err(why) => return Finding::nothing(why),
     };
     let mut finding = evidence.finding();
-    for (run, plan) in &workflows.plans {
+    for (run, plan) in workflows.plans.in_order() {
         let place = parent_of(run).and_then(|above| workflows.known.get(above));
         let date = run
             .rsplit('/')
@@ -41,7 +41,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     let end = evidence.history.time(NEVER);
-    for (path, workflow) in &workflows.known {
+    for (path, workflow) in workflows.known.in_order() {
         let Some(until_ms) = workflow.until_ms.filter(|_| evidence.options.quiet_end) else {
             continue;
         };

@@ -10,6 +10,7 @@ use crate::checks::replay::history::NEVER;
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::parent_of;
 use zabsim_types::pipeline::{Aggregate, Checkpoint, Element};
 
@@ -34,7 +35,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Err(why) => return Finding::nothing(&why),
     };
     let mut finding = evidence.finding();
-    let mut pipelines: BTreeMap<&str, Pipeline> = BTreeMap::new();
+    let mut pipelines: Lookup<&str, Pipeline> = Lookup::new();
     for txn in &replay.witness.txns {
         let mut moved = None;
         txn.what.each_part(&mut |part| {
@@ -71,7 +72,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     if evidence.options.quiet_end {
         let end = evidence.history.time(NEVER);
-        for (path, Pipeline { elements, next, .. }) in &pipelines {
+        for (path, Pipeline { elements, next, .. }) in pipelines.in_order() {
             if *next < elements.len() {
                 finding.fail(end, || {
                     let count = elements.len();

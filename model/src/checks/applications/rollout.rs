@@ -9,8 +9,7 @@
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::replay::node_lifetimes::lives_of;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
-use zabsim_collections::LookupSet;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid};
 
 pub(crate) const CHECK: Check = Check {
@@ -26,7 +25,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    let mut installed: BTreeMap<(u32, &str), (Zxid, At)> = BTreeMap::new();
+    let mut installed: Lookup<(u32, &str), (Zxid, At)> = Lookup::new();
     for deed in &history.recipes {
         let RecipeStep::Installed { change } = deed.step else {
             continue;
@@ -56,7 +55,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
         let lives = lives_of(replay);
         let end = history.time(NEVER);
-        for ((client, object), (change, _)) in &installed {
+        for ((client, object), (change, _)) in installed.in_order() {
             let client = history.clients()[*client as usize];
             let last = lives.get(object).and_then(|life| life.last());
             if let Some((newest, Some(_))) = last

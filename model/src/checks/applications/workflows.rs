@@ -3,7 +3,6 @@
 use crate::checks::replay::history::{At, Deed};
 use crate::checks::{Evidence, NO_WITNESS};
 use crate::committed_log::TxnKind;
-use std::collections::BTreeMap;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::workflow::Workflow;
 use zabsim_types::{RecipeStep, Zxid, parent_of};
@@ -11,9 +10,9 @@ use zabsim_types::{RecipeStep, Zxid, parent_of};
 /// The workflows of a run.
 pub(crate) struct Workflows<'a> {
     /// As each was told last, by its path.
-    pub known: BTreeMap<&'a str, Workflow>,
+    pub known: Lookup<&'a str, Workflow>,
     /// By the path of a run.
-    pub plans: BTreeMap<&'a str, Plan>,
+    pub plans: Lookup<&'a str, Plan>,
     /// By the path of a task, when it took effect first.
     pub effects: Lookup<&'a str, At>,
 }
@@ -33,8 +32,8 @@ impl<'a> Workflows<'a> {
     pub fn new(evidence: &Evidence<'a>) -> Result<Workflows<'a>, &'static str> {
         let replay = evidence.replay.as_ref().ok_or(NO_WITNESS)?;
         let mut all = Workflows {
-            known: BTreeMap::new(),
-            plans: BTreeMap::new(),
+            known: Lookup::new(),
+            plans: Lookup::new(),
             effects: Lookup::new(),
         };
         let history = &evidence.history;

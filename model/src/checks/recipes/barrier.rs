@@ -12,7 +12,6 @@
 use super::claims::{Hold, Recipe, ends, holds};
 use crate::checks::replay::contenders::Contender;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid};
 
@@ -41,7 +40,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         return finding.with_detail("clients that went on behind a barrier".into());
     }
     let mut rounds: Lookup<Zxid, u32> = Lookup::new();
-    let mut nodes: BTreeMap<u32, Vec<&Contender>> = BTreeMap::new();
+    let mut nodes: Lookup<u32, Vec<&Contender>> = Lookup::new();
     for entry in &entries {
         rounds.insert(entry.hold.token, entry.round);
         nodes.entry(entry.hold.place).or_default();

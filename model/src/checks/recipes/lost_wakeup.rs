@@ -11,7 +11,6 @@
 use super::claims::{Field, Recipe};
 use crate::checks::replay::history::NEVER;
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId};
 
@@ -39,7 +38,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     // By name, with its place.
-    let mut stands: BTreeMap<(&str, u32), BTreeMap<ProcessId, Stand>> = BTreeMap::new();
+    let mut stands: Lookup<(&str, u32), Lookup<ProcessId, Stand>> = Lookup::new();
     let mut owners: Lookup<SessionId, ProcessId> = Lookup::new();
     let mut connected: Lookup<ProcessId, bool> = Lookup::new();
     for (_, event) in history.told() {
@@ -77,9 +76,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let field = Field::new(history, replay);
     let end = history.time(NEVER);
     let mut finding = evidence.finding();
-    for ((object, place), stands) in &stands {
+    for ((object, place), stands) in stands.in_order() {
         let waits = |stand: &Stand| matches!(stand, Stand::Waits(_));
-        let waiting = stands.values().filter(|stand| waits(stand)).count();
+        let waiting = stands
+            .in_any_order()
+            .filter(|(_, stand)| waits(stand))
+            .count();
         finding.examined += waiting as u64;
         let Some(first) = field.standing(*place).filter(|_| waiting > 0) else {
             continue;

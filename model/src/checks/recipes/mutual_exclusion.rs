@@ -16,7 +16,6 @@
 
 use super::claims::{Field, Hold, Recipe, holds, judge};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 
 pub(crate) const CHECK: Check = Check {
@@ -33,13 +32,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let holds = holds(evidence, Recipe::Lock);
     let field = Field::new(&evidence.history, replay);
     let mut finding = evidence.finding();
-    let mut by_object: BTreeMap<&str, Vec<&Hold<'_>>> = BTreeMap::new();
+    let mut by_object: Lookup<&str, Vec<&Hold<'_>>> = Lookup::new();
     for hold in &holds {
         judge(hold, &field, Recipe::Lock, &mut finding);
         by_object.entry(hold.object).or_default().push(hold);
     }
     let mut overlaps = 0;
-    for claims in by_object.values() {
+    for (_, claims) in by_object.in_order() {
         same_token(claims, &field, &mut finding);
         overlaps += overlapping(claims, &field, &mut finding);
     }

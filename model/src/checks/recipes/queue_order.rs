@@ -9,7 +9,7 @@
 
 use super::elements::{What, each_change};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{RecipeStep, Zxid};
 
@@ -82,7 +82,7 @@ fn ends(
     let replay = evidence.whole_replay()?;
     let mut ends = Lookup::new();
     // By queue, in the order in which they are to be taken.
-    let mut waiting: BTreeMap<u32, BTreeSet<(u32, Zxid)>> = BTreeMap::new();
+    let mut waiting: Lookup<u32, BTreeSet<(u32, Zxid)>> = Lookup::new();
     each_change(evidence, replay, queues, |change| {
         let (queue, item) = (change.queue, change.item);
         let waiting = waiting.entry(queue).or_default();

@@ -19,7 +19,6 @@ use crate::checks::replay::effects::is_turned_away;
 use crate::checks::replay::history::{At, Call, History, NEVER};
 use crate::checks::replay::{Blame, Claim, Replay, Unanswered};
 use crate::checks::{Check, Evidence, Finding};
-use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryKind, ProcessId, SessionChange};
 
@@ -66,7 +65,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// Holds the requests of each connection to being carried out from the first on.
 fn prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding) {
     let history = &evidence.history;
-    let mut gaps: BTreeMap<(u32, u32), Vec<&Unanswered>> = BTreeMap::new();
+    let mut gaps: Lookup<(u32, u32), Vec<&Unanswered>> = Lookup::new();
     for txn in &replay.unanswered {
         gaps.entry((txn.slot, txn.base)).or_default().push(txn);
     }
@@ -74,7 +73,7 @@ fn prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding)
         return;
     }
     let conns = connections(history);
-    for ((slot, base), txns) in gaps {
+    for ((slot, base), txns) in gaps.into_order() {
         let missing =
             |txn: &&Unanswered| matches!(replay.claims[txn.position as usize], Claim::Missing(_));
         if txns.iter().any(missing) {

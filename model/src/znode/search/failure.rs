@@ -129,7 +129,7 @@ impl Search<'_, '_> {
 
     /// The nodes at which it failed, that of the latest failure first, then by how often.
     pub fn suspects(&self) -> Vec<ZPath> {
-        let mut all: Vec<(&ZPath, &u64)> = self.failures.iter().collect();
+        let mut all: Vec<(&ZPath, &u64)> = self.failures.in_order().collect();
         all.compact_sort_by_key(|(_, count)| std::cmp::Reverse(**count));
         let latest = self.worst.as_ref();
         let latest = latest.and_then(|worst| self.about(&worst.failure));

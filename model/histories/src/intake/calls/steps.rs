@@ -5,21 +5,21 @@ use crate::intake::maps::operation;
 use serde_json::Value;
 
 /// A step as it is written.
-pub(in crate::intake) struct Step<'a> {
+pub struct Step<'a> {
     pub kind: Kind,
     pub register: &'a Value,
     pub value: &'a Value,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::intake) enum Kind {
+pub enum Kind {
     Read,
     Write,
     Append,
 }
 
 /// Whether a value is a transaction, and no pair of a key and something.
-pub(in crate::intake) fn is_one(value: &Value) -> bool {
+pub fn is_one(value: &Value) -> bool {
     (value.as_array()).is_some_and(|steps| steps.iter().all(|step| read_step(step).is_some()))
 }
 

@@ -1,33 +1,17 @@
 //! What somebody can have been answered instead, given all that was done and seen by then: it is tried.
 
 use super::Scene;
-use crate::intake::bind::{Bound, Object, Part, bind};
-use crate::intake::calls::{Calls, Fate, RawCall};
-use crate::intake::keys::CallInput;
-use crate::linear::{Effort, NEVER, Spec, check_parts};
 use serde_json::Value;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::bind::{Object, bind};
+use zabsim_histories::intake::calls::{Calls, Fate, RawCall};
+use zabsim_histories::intake::decision::is_legal;
+use zabsim_histories::linear::{Effort, NEVER};
 
 /// What it may take to try one answer.
 const TRYING: Effort = Effort(200_000);
 /// So many are tried.
 const TRIED_MAX: usize = 24;
-
-fn is_legal(bound: Bound) -> bool {
-    fn all<S: Spec>(parts: Vec<Part<S>>) -> bool {
-        let parts = parts.into_iter().map(|part| (part.spec, part.history));
-        check_parts(&mut parts.collect::<Vec<_>>(), TRYING).is_none()
-    }
-    match bound {
-        Bound::Counter(parts) => all(parts),
-        Bound::Queue(parts) => all(parts),
-        Bound::Drained(parts) => all(parts),
-        Bound::Banks(banks) => {
-            let mut banks = banks.into_iter();
-            banks.all(|ways| ways.into_iter().any(|way| all(vec![way])))
-        }
-        _ => false,
-    }
-}
 
 impl<'a> Scene<'a> {
     /// Those of some answers that a call can have been given, where it cannot have been given its own. What ended later than it is not known yet.
@@ -61,7 +45,7 @@ impl<'a> Scene<'a> {
             Some(self.initial).filter(|initial| object == Object::Bank && !initial.is_null());
         let mut can_be = |answer: &Value| {
             calls.calls[at].result = answer.clone();
-            bind(&calls, object, initial).is_ok_and(is_legal)
+            bind(&calls, object, initial).is_ok_and(|bound| is_legal(bound, TRYING))
         };
         // Where its own answer is possible, something else is wrong.
         if can_be(call.result) {

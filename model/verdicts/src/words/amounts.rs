@@ -2,14 +2,14 @@
 
 use super::sums::{Changes, Stand};
 use super::{Scene, Told, is_before, say, who};
-use crate::intake::bind::Object;
-use crate::intake::calls::Fate;
-use crate::intake::entry::name;
-use crate::intake::json::integer;
-use crate::intake::keys::CallInput;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::bind::Object;
+use zabsim_histories::intake::calls::Fate;
+use zabsim_histories::intake::json::integer;
+use zabsim_histories::intake::name;
 
 /// With how many reads before a wrong one it is compared.
 const READS_BEFORE: usize = 8;

@@ -1,12 +1,12 @@
 //! The sentences, each for the smallest history that calls for it.
 
-use crate::intake::bind::{Object, bind};
-use crate::intake::calls::Calls;
-use crate::intake::entries::Entries;
-use crate::intake::held_at_first;
-use crate::intake::source::Source;
-use crate::intake::verdict::{Verdict, decide};
-use crate::linear::Effort;
+use crate::{Verdict, decide};
+use zabsim_histories::intake::bind::{Object, bind};
+use zabsim_histories::intake::calls::Calls;
+use zabsim_histories::intake::entries::Entries;
+use zabsim_histories::intake::held_at_first;
+use zabsim_histories::intake::source::Source;
+use zabsim_histories::linear::Effort;
 
 fn read(text: &str) -> Calls {
     let mut source = Source::new(text.as_bytes()).expect("bytes");
@@ -347,7 +347,7 @@ fn keys_are_told_from_values() {
     let mut calls = read(&entries(
         "0! write [7 1]; 1! read [7 nil] -> [7 2]; 1! cas [7 [1 2]]",
     ));
-    crate::intake::part_keys(&mut calls, Object::Cas).expect("each has one");
+    zabsim_histories::intake::part_keys(&mut calls, Object::Cas).expect("each has one");
     let words: Vec<String> = calls.calls.iter().map(|call| call.words()).collect();
     assert_eq!(
         words,

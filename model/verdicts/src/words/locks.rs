@@ -1,10 +1,10 @@
 //! What is wrong with a lock: who holds it together with whom, or released what nobody held.
 
 use super::{LOOKED_AT_MAX, Scene, Told, is_before, times, who};
-use crate::intake::calls::Fate;
-use crate::intake::keys::CallInput;
-use crate::linear::Position;
 use zabsim_collections::CompactSort;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::calls::Fate;
+use zabsim_histories::linear::Position;
 
 /// Any two of them, in their order.
 fn pairs_of<'c, 'a>(

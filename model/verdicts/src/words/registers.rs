@@ -3,13 +3,13 @@
 use super::lists::{Listed, pieces};
 use super::transactions::{place, read_by};
 use super::{LOOKED_AT_MAX, Scene, Told, is_before, say, times, who};
-use crate::intake::calls::Fate;
-use crate::intake::entry::brief;
-use crate::intake::keys::CallInput;
-use crate::linear::Position;
 use serde_json::Value;
 use std::cell::LazyCell;
 use zabsim_collections::CompactSort;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::brief;
+use zabsim_histories::intake::calls::Fate;
+use zabsim_histories::linear::Position;
 
 /// A change of a register that was seen, and that none of those who saw it made.
 struct Change<'v> {

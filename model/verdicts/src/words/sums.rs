@@ -1,13 +1,13 @@
 //! Which sums a counter can have come to, when somebody read another one.
 
 use super::{Scene, Told, either, is_before, who};
-use crate::intake::bind::Object;
-use crate::intake::calls::Fate;
-use crate::intake::json::integer;
-use crate::intake::keys::CallInput;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::bind::Object;
+use zabsim_histories::intake::calls::Fate;
+use zabsim_histories::intake::json::integer;
 
 /// So many sums are named; of more only those next to what was read.
 const NAMED_MAX: usize = 4;

@@ -1,8 +1,8 @@
 //! What is wrong with what was seen of a set: an element that nobody put in, or one that is missing.
 
 use super::{Scene, Told, is_before, say, who};
-use crate::intake::keys::CallInput;
 use serde_json::Value;
+use zabsim_histories::intake::CallInput;
 
 impl<'a> Scene<'a> {
     pub(super) fn set(&self) -> Option<Told<'a>> {

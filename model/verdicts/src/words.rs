@@ -3,13 +3,13 @@
 //! The operations that contradict each other are known by now. These sentences only name what is plainly wrong with them, each a fact
 //! of the whole history; where none of them fits, there is no sentence, and the operations speak for themselves.
 
-use super::bind::Object;
-use super::calls::{Calls, Fate, RawCall};
-use super::json::integer;
-use super::keys::{self, CallInput, Group};
-use crate::linear::Position;
 use serde_json::Value;
 use zabsim_collections::CompactSort;
+use zabsim_histories::intake::bind::Object;
+use zabsim_histories::intake::calls::{Calls, Fate, RawCall};
+use zabsim_histories::intake::json::integer;
+use zabsim_histories::intake::{CallInput, Group, by_key};
+use zabsim_histories::linear::Position;
 
 mod amounts;
 mod between;
@@ -65,7 +65,7 @@ impl<T: Into<String>> From<T> for Told<'_> {
 
 /// The sentence, if there is one. `core`: the calls that contradict each other, by their place among all.
 pub(super) fn sentence<'a>(calls: &'a Calls, object: Object, core: &[u32]) -> Option<Told<'a>> {
-    let groups = keys::by_key(calls, object).ok()?;
+    let groups = by_key(calls, object).ok()?;
     let is_about = |group: &Group<'_>| group.iter().any(|(place, _)| Some(place) == core.first());
     let group = groups.into_values().find(is_about)?;
     let of_core = |(place, _): &&(u32, CallInput<'_>)| core.contains(place);

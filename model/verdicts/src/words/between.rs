@@ -2,10 +2,10 @@
 
 use super::transactions::{place, read_by, steps_by};
 use super::{LOOKED_AT_MAX, Scene, Told, is_before, say, who};
-use crate::intake::calls::Fate;
-use crate::intake::calls::steps::Kind;
-use crate::intake::keys::CallInput;
 use serde_json::Value;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::calls::Fate;
+use zabsim_histories::intake::calls::steps::Kind;
 
 /// Whoever is known to have found a value in a register, or to have left it there.
 struct Sight<'a> {

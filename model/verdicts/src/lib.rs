@@ -1,16 +1,15 @@
-//! The verdict on a history that was read, in words.
+//! The verdict on a history that was read, in words: whether it has an order, and if not, why. `zabsim-histories` reads and searches.
 
-use super::bind::{Bound, Object, Part};
-use super::calls::Calls;
-use super::keys::CallInput;
-use super::words::{self, Told};
-use crate::linear::models::Bank;
-use crate::linear::refute::Certificate;
-use crate::linear::{
-    self, Core, Effort, History, Limit, Others, Outcome, Prefix, Refutation, Spec, check_parts,
-    told_by,
-};
+mod words;
+
+use words::Told;
 use zabsim_collections::CompactSort;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::bind::Bound;
+use zabsim_histories::intake::calls::Calls;
+use zabsim_histories::intake::decision::{self, Decision, Refuted};
+use zabsim_histories::linear::refute::Certificate;
+use zabsim_histories::linear::{Core, Effort, Limit, Others, Prefix};
 
 /// Whether a history is linearizable.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -58,9 +57,7 @@ pub struct Counterexample {
     pub prefix: Prefix,
 }
 
-/// What it may take to say why, at most: a person waits for it who knows already that something is wrong.
-const EXPLAINING_MAX: u64 = 20_000_000;
-/// Which part of that is spent at first: mostly a sentence is found by then that needs no more.
+/// Which part of the effort to say why is spent at first: mostly a sentence is found by then that needs no more.
 const AT_FIRST: u64 = 20;
 /// And what is spent at first for each call at least, since every attempt looks at all of them.
 const A_CALL: u64 = 64;
@@ -68,130 +65,34 @@ const A_CALL: u64 = 64;
 /// Decides a history. The effort is for all of it: three quarters for the verdict, and at most one quarter to say why, if there is
 /// something to say.
 pub fn decide(calls: &Calls, bound: Bound, effort: Effort) -> Verdict {
-    match bound {
-        // Registers and stores alike: a store's operations have other names.
-        Bound::Registers(parts) => decide_parts(calls, parts, effort, registers_of(calls)),
-        Bound::Texts(parts) => decide_parts(calls, parts, effort, Object::Kv),
-        Bound::Sets(parts) => decide_parts(calls, parts, effort, Object::Set),
-        Bound::Counter(parts) => decide_parts(calls, parts, effort, Object::Counter),
-        Bound::Queue(parts) => decide_parts(calls, parts, effort, Object::Queue),
-        Bound::Drained(parts) => decide_parts(calls, parts, effort, Object::Queue),
-        Bound::Mutex(parts) => decide_parts(calls, parts, effort, Object::Mutex),
-        Bound::Fenced(parts) => decide_parts(calls, parts, effort, Object::Mutex),
-        Bound::OwnerlessMutex(parts) => decide_parts(calls, parts, effort, Object::OwnerlessMutex),
-        Bound::OwnerlessFenced(parts) => decide_parts(calls, parts, effort, Object::OwnerlessMutex),
-        Bound::Bags(parts) => decide_parts(calls, parts, effort, Object::UnorderedQueue),
-        Bound::Transactions(parts) => decide_parts(calls, parts, effort, Object::MultiRegister),
-        Bound::Banks(banks) => decide_banks(calls, banks, effort),
-        Bound::Etcd(parts) => decide_parts(calls, parts, effort, Object::Etcd),
-    }
-}
-
-/// Each bank is right if it is with one of the ways in which it may have begun.
-fn decide_banks(calls: &Calls, banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Verdict {
-    let count = banks.len();
-    let effort = Effort(effort.0 / banks.iter().map(Vec::len).sum::<usize>().max(1) as u64);
-    let deciding = Effort(effort.0 - explaining(effort).0);
-    for mut ways in banks {
-        // What explains the most is the nearest; only that one is worth a reason. One that is unknown may be right.
-        let mut nearest = None;
-        for (at, way) in ways.iter().enumerate() {
-            let mut bank = [(way.spec.clone(), way.history.clone())];
-            let explained = match check_parts(&mut bank, deciding) {
-                None | Some((_, Outcome::Legal(_))) => {
-                    nearest = None;
-                    break;
-                }
-                Some((_, Outcome::Unknown { reached, .. })) => (true, reached),
-                Some((_, Outcome::Illegal(Refutation::Exhausted { reached, .. }))) => {
-                    (false, reached)
-                }
-                Some((_, Outcome::Illegal(Refutation::Certificate(_)))) => (false, 0),
-            };
-            nearest = nearest.max(Some((explained, at)));
-        }
-        if let Some((_, at)) = nearest {
-            return decide_parts(calls, vec![ways.swap_remove(at)], effort, Object::Bank);
-        }
-    }
-    Verdict::Legal { parts: count }
-}
-
-/// What may be spent of an effort to say why.
-fn explaining(effort: Effort) -> Effort {
-    Effort((effort.0 / 4).min(EXPLAINING_MAX))
-}
-
-/// Which object the calls of registers are in the words of.
-fn registers_of(calls: &Calls) -> Object {
-    let has = |f: &str| calls.calls.iter().any(|call| call.f == f);
-    if has("get") || has("put") {
-        Object::Kv
-    } else if has("cas") {
-        Object::Cas
-    } else {
-        Object::Register
-    }
-}
-
-fn decide_parts<S: Spec>(
-    calls: &Calls,
-    parts: Vec<Part<S>>,
-    effort: Effort,
-    object: Object,
-) -> Verdict {
-    let count = parts.len();
-    let mut labels = Vec::new();
-    let mut objects: Vec<(S, History<S::Action>)> = Vec::new();
-    for part in parts {
-        labels.push((part.name, part.places));
-        objects.push((part.spec, part.history));
-    }
-    let explaining = explaining(effort);
-    let deciding = Effort(effort.0 - explaining.0);
-    let Some((at, outcome)) = check_parts(&mut objects, deciding) else {
-        return Verdict::Legal { parts: count };
-    };
-    let (name, places) = labels.swap_remove(at);
-    let (spec, history) = objects.swap_remove(at);
-    match outcome {
-        Outcome::Legal(_) => Verdict::Legal { parts: count },
-        Outcome::Unknown { reached, of, limit } => Verdict::Unknown {
-            part: name,
+    match decision::decide(calls, bound, effort) {
+        Decision::Legal { parts } => Verdict::Legal { parts },
+        Decision::Illegal(part) => Verdict::Illegal(explain(calls, part)),
+        Decision::Unknown {
+            part,
+            reached,
+            of,
+            limit,
+        } => Verdict::Unknown {
+            part,
             reached,
             of,
             limit,
         },
-        Outcome::Illegal(refutation) => {
-            let part = Part {
-                name,
-                spec,
-                history,
-                places,
-            };
-            Verdict::Illegal(explain(calls, object, part, &refutation, explaining))
-        }
     }
 }
 
 /// Says why a part has no order.
-fn explain<S: Spec>(
-    calls: &Calls,
-    object: Object,
-    part: Part<S>,
-    refutation: &Refutation,
-    effort: Effort,
-) -> Counterexample {
-    let Part {
+fn explain(calls: &Calls, part: Refuted) -> Counterexample {
+    let Refuted {
+        object,
         name,
-        mut spec,
-        history,
         places,
+        effort,
+        mut contradiction,
     } = part;
     let place = |at: u32| places[at as usize];
     let say = |at: u32| calls.calls[place(at) as usize].to_string();
-    let is_over =
-        |one: u32, two: u32| history.calls()[one as usize].ret < history.calls()[two as usize].call;
     let placed = |core: &Core| {
         let mut placed: Vec<u32> = core.calls.iter().copied().map(place).collect();
         // A drain is one call, however much of what it took is part of it.
@@ -200,27 +101,28 @@ fn explain<S: Spec>(
     };
     let first = Effort(
         (effort.0 / AT_FIRST)
-            .max(A_CALL * history.len() as u64)
+            .max(A_CALL * places.len() as u64)
             .min(effort.0),
     );
-    let mut core = linear::core(&mut spec, &history, refutation, first);
+    let mut core = contradiction.core(first);
     let mut contradicting = placed(&core);
     let mut told = words::sentence(calls, object, &contradicting);
     if !core.is_minimal && told.as_ref().is_none_or(|told| told.instead.is_empty()) {
-        core = linear::core(&mut spec, &history, refutation, effort);
+        core = contradiction.core(effort);
         contradicting = placed(&core);
         told = words::sentence(calls, object, &contradicting);
     }
+    let is_over = |one: u32, two: u32| contradiction.call(one).ret < contradiction.call(two).call;
     let mut told = told.unwrap_or_else(|| Told {
         is_plain: false,
         ..reason(&core, is_over, say).into()
     });
     if !told.instead.is_empty() {
         let others = places_of(calls, &told.instead);
-        let is_known = |at: &u32| history.calls()[*at as usize].known;
+        let is_known = |at: &u32| contradiction.call(*at).known;
         let is_one = |at: &u32| others.contains(&place(*at)) && is_known(at);
         let others: Vec<u32> = (0..places.len() as u32).filter(is_one).collect();
-        core = told_by(&mut spec, &history, core, &others, effort);
+        core = contradiction.told_by(core, &others, effort);
         contradicting = placed(&core);
         told.named.append(&mut told.instead);
     }

@@ -1,9 +1,9 @@
 //! What is wrong with a list that was read and to which others only append: of a register, or a text put together of pieces.
 
 use super::{is_before, times, who};
-use crate::intake::calls::Fate;
-use crate::intake::keys::CallInput;
 use std::collections::BTreeSet;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::calls::Fate;
 
 /// A list that was read.
 pub(super) struct Listed<'a> {

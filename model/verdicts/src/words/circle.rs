@@ -7,15 +7,13 @@
 
 use super::transactions::{Seen, list, place, read_by, steps_by};
 use super::{Scene, Told, is_before, say, who};
-use crate::intake::calls::Fate;
-use crate::intake::calls::steps::{Kind, is_one};
-use crate::intake::entry::name;
-use crate::intake::keys::CallInput;
-use hashbrown::{HashMap, HashSet};
-use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 use std::collections::{BTreeMap, VecDeque};
-use zabsim_collections::CompactSort;
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::calls::Fate;
+use zabsim_histories::intake::calls::steps::{Kind, is_one};
+use zabsim_histories::intake::name;
 
 /// Those that are looked at: a bit each.
 type Set = u128;
@@ -62,7 +60,7 @@ impl<'a> One<'a> {
 }
 
 /// Who left a value in a register, or appended it: each by its place among those that are looked at.
-type Makers<'a> = HashMap<(&'a Value, &'a Value), Vec<usize>, FxBuildHasher>;
+type Makers<'a> = Lookup<(&'a Value, &'a Value), Vec<usize>>;
 
 /// One, and another that came after it.
 type Step = (usize, usize);
@@ -74,7 +72,7 @@ struct Order<'a> {
     /// What was there at first, where something was.
     first: BTreeMap<String, Value>,
     /// Why the first came before the second, and how much was known by then.
-    why: HashMap<Step, (Why<'a>, usize), FxBuildHasher>,
+    why: Lookup<Step, (Why<'a>, usize)>,
     /// Who came after each.
     after: Vec<Set>,
 }
@@ -376,8 +374,7 @@ impl<'a> Scene<'a> {
     fn order(&self) -> Option<Order<'a>> {
         let last = self.core.last()?.call;
         let mut calls: Vec<CallInput<'a>> = self.all().collect();
-        let mut left: HashMap<(&'a Value, &'a Value), Vec<CallInput<'a>>, FxBuildHasher> =
-            HashMap::default();
+        let mut left: Lookup<(&'a Value, &'a Value), Vec<CallInput<'a>>> = Lookup::default();
         for call in &calls {
             for one in left_by(call) {
                 left.entry(one).or_default().push(*call);
@@ -390,7 +387,7 @@ impl<'a> Scene<'a> {
             _ => Vec::new(),
         };
         // What somebody saw has happened, whatever its caller heard of it.
-        let mut seen: HashSet<(&'a Value, &'a Value), FxBuildHasher> = HashSet::default();
+        let mut seen: LookupSet<(&'a Value, &'a Value)> = LookupSet::default();
         for one in calls.iter().flat_map(reads) {
             seen.insert((one.register, one.value));
             seen.extend(
@@ -406,7 +403,7 @@ impl<'a> Scene<'a> {
             call.fate == Fate::Ok || left_by(call).iter().any(is_seen)
         });
         let place = |call: &CallInput<'a>| calls.iter().position(|other| other.call == call.call);
-        let makers = left.into_iter().map(|(left, by)| {
+        let makers = left.into_any_order().map(|(left, by)| {
             // Where one of them is not looked at nothing follows, as if nobody knew who it was.
             let places: Option<Vec<usize>> = by.iter().map(place).collect();
             (left, places.unwrap_or_default())
@@ -425,7 +422,7 @@ impl<'a> Scene<'a> {
                     left: left_by(call),
                 })
                 .collect(),
-            why: HashMap::default(),
+            why: Lookup::default(),
         };
         for first in 0..calls.len() {
             for second in 0..calls.len() {
@@ -436,7 +433,7 @@ impl<'a> Scene<'a> {
         }
         let mut values: Vec<(usize, &'a Value, &'a Value)> = Vec::new();
         // That takes a look at the whole history.
-        let mut lists: HashMap<(&'a Value, bool, bool), bool, FxBuildHasher> = HashMap::default();
+        let mut lists: Lookup<(&'a Value, bool, bool), bool> = Lookup::default();
         for reader in 0..order.all.len() {
             for seen in order.all[reader].reads.clone() {
                 let kind = (seen.register, seen.value.is_array(), seen.value.is_null());

@@ -2,13 +2,13 @@
 
 use super::lists::{Listed, Wrong};
 use super::{Scene, Told, is_before, say, who};
-use crate::intake::calls::steps::{Kind, Step, is_one};
-use crate::intake::entry::name;
-use crate::intake::keys::CallInput;
-use crate::intake::transactions::{done, first_values};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
+use zabsim_histories::intake::CallInput;
+use zabsim_histories::intake::calls::steps::{Kind, Step, is_one};
+use zabsim_histories::intake::name;
+use zabsim_histories::intake::{done, first_values};
 
 /// What a transaction read of a register, and others had left there.
 #[derive(Clone, Copy)]
