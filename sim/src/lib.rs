@@ -11,14 +11,12 @@
 //! | `simulator` | what happens, event by event: servers, clients, faults, phases |
 //! | `real_servers` | ZooKeeper's own servers in the place of ours |
 //! | `record` | what happened: the trace and its hash, the recording, the committed log, the timeline |
-//! | `invariants` | what servers must keep at each step, a file for each property |
 //! | `faults` | which faults there are, when they strike and whom, and how much damage is fair |
 //! | `environment` | network, disks, clocks, and the processes of servers and clients |
 //! | `plan` | what to run, with everything random drawn before |
 
 mod environment;
 mod faults;
-mod invariants;
 pub mod plan;
 mod programs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

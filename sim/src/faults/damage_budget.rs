@@ -38,6 +38,7 @@ use crate::environment::membership::{MembershipHistory, peers};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use zab::QuorumConfig;
+pub(crate) use zabsim_invariants::Damage;
 use zabsim_types::{ServerId, Zxid};
 
 /// What must be known of a voter.
@@ -171,17 +172,6 @@ fn names(servers: &BTreeSet<ServerId>) -> String {
 
 fn votes_in(config: &zab::Configuration, server: ServerId) -> bool {
     config.quorum().is_voter(zab::PeerId(server.0))
-}
-
-/// A kind of damage.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Damage {
-    /// The disk is empty. It implies a crash, and the server sees it.
-    Wipe,
-    /// A flipped bit.
-    Rot,
-    /// A read at the next start lies, and the server may act on the lie.
-    BadRead,
 }
 
 /// Whether damage may be done.

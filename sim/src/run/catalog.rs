@@ -1,8 +1,8 @@
 //! All checks and coverage marks by name: for `zabsim list`, and for scenarios that say what a run must not leave out.
 
-use crate::invariants::STEP_CHECKS;
 use crate::record::coverage::HISTORY_MARKS;
 use zabsim_collections::CompactSort;
+use zabsim_invariants::STEP_CHECKS;
 
 /// Marks that the world itself sets, beside [`zab::MARKS`].
 const WORLD_MARKS: &[(&str, &str)] = &[

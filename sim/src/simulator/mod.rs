@@ -45,7 +45,6 @@ use crate::environment::scripted_ops::ScriptedOps;
 use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
 use crate::faults::damage_budget::DamageBudget;
 use crate::faults::{Ends, Nemesis};
-use crate::invariants::{Checks, Facts};
 use crate::plan::random::Stream;
 use crate::plan::{Plan, quorum_config};
 use crate::record::committed_log::Log;
@@ -60,6 +59,7 @@ use test_driver::{TEST_EVENT, TestDriver};
 use zab::QuorumConfig;
 use zabsim_client::{Calling, Port, Session};
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_invariants::{Checks, Facts};
 use zabsim_types::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::{ConnectRequest, HistoryEvent, ProcessId, ServerId, SessionId, Time};
 

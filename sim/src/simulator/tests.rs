@@ -415,7 +415,7 @@ fn every_observation_may_end_the_run() {
     let epoch = zab::Epoch(1);
     let established = zab::Note::Established { epoch, history };
     for server in [0, 1] {
-        world.observed(server, &crate::invariants::Observed::Zab(&established));
+        world.observed(server, &zabsim_invariants::Observed::Zab(&established));
     }
     assert!(world.violated, "two leaders of one epoch");
 }

@@ -7,7 +7,7 @@ use crate::faults::damage_budget::Damage;
 use crate::faults::{
     EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
 };
-use crate::invariants::{AtClients, Checks, Files, Observed, Restless};
+use zabsim_invariants::{AtClients, Checks, Files, Observed, Restless};
 use zabsim_server::{ConnId, Effect, Input, Stage};
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Time};
 

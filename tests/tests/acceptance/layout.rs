@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// Crates without a circle, by their folders.
-const IN_ORDER: [&str; 13] = [
+const IN_ORDER: [&str; 14] = [
     "model",
     "model/collections",
     "model/histories",
@@ -18,6 +18,7 @@ const IN_ORDER: [&str; 13] = [
     "sim",
     "sim/bugs",
     "sim/client",
+    "sim/invariants",
     "sim/server",
     "sim/wire",
     "sim/zab",

@@ -7,7 +7,7 @@ use zabsim_types::{ClientFrame, Op, ProcessId, ServerFrame, ServerId, SessionId,
 
 /// One thing between a server and its clients, or about them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum AtClients<'a> {
+pub enum AtClients<'a> {
     /// A client's frame reaches the server.
     Asks(ConnId, &'a ClientFrame),
     /// The server sends a frame to a client.
@@ -35,7 +35,7 @@ pub(crate) enum AtClients<'a> {
 impl Checks {
     /// What the clock of `server` reads at the step that follows.
     #[inline]
-    pub(crate) fn steps(&mut self, server: ServerId, clock: zab::Time) {
+    pub fn steps(&mut self, server: ServerId, clock: zab::Time) {
         let server = self.ensemble.server_mut(server);
         server.clock = clock;
         server.steps += 1;
@@ -43,7 +43,7 @@ impl Checks {
 
     /// `server` asks for a turn of the stage that applies and answers (`true`), or has it.
     #[inline]
-    pub(crate) fn awaits_turn(&mut self, server: ServerId, awaits: bool) {
+    pub fn awaits_turn(&mut self, server: ServerId, awaits: bool) {
         self.ensemble.server_mut(server).awaits_turn = awaits;
     }
 

@@ -16,7 +16,7 @@ mod synchronization;
 
 use super::test_ensemble::{Bed, LOG, S1, S2, S3, anything, encoded, first, z};
 use super::{AtClients, Observed, Restless, STEP_CHECKS};
-use crate::faults::damage_budget::Damage;
+use crate::Damage;
 use std::sync::Arc;
 use zab::{DiskOp, Epoch, FileName, Message, Note, PeerState, Phase, Txn, Zxid};
 use zabsim_server::TxnBody;

@@ -8,7 +8,6 @@ use super::Facts;
 use super::decode;
 use super::history::History;
 use super::known_transactions::KnownTransactions;
-use crate::faults::damage_budget::Damage;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::{
@@ -16,6 +15,17 @@ use zab::{
     Ticket, Zxid,
 };
 use zabsim_types::ServerId;
+
+/// A kind of damage.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Damage {
+    /// The disk is empty. It implies a crash, and the server sees it.
+    Wipe,
+    /// A flipped bit.
+    Rot,
+    /// A read at the next start lies, and the server may act on the lie.
+    BadRead,
+}
 
 /// A disk operation that was issued and will be answered.
 #[derive(Clone, Debug)]

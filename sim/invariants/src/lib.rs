@@ -97,12 +97,12 @@ mod test_ensemble;
 #[cfg(test)]
 mod tests;
 
-use crate::faults::damage_budget::Damage;
-pub(crate) use calm::Restless;
+pub use calm::Restless;
 use check_log::CheckLog;
-pub(crate) use clients::AtClients;
+pub use clients::AtClients;
 use decode::Record;
-pub(crate) use disk_only_recovery::Files;
+pub use disk_only_recovery::Files;
+pub use observed_ensemble::Damage;
 use observed_ensemble::{Landed, ObservedEnsemble};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -119,7 +119,7 @@ macro_rules! checks {
         pub(crate) enum CheckId { $($id,)* }
 
         /// Every step check: its name and one sentence on it.
-        pub(crate) const STEP_CHECKS: &[(&str, &str)] = &[$(($module::NAME, $module::ABOUT),)*];
+        pub const STEP_CHECKS: &[(&str, &str)] = &[$(($module::NAME, $module::ABOUT),)*];
 
         const CHECKS: usize = STEP_CHECKS.len();
     };
@@ -158,26 +158,26 @@ checks! {
 
 /// What the checks know of the ensemble beforehand.
 #[derive(Clone, Debug)]
-pub(crate) struct Facts {
+pub struct Facts {
     /// The first configuration: who votes, who observes, what is a quorum.
-    pub(crate) quorum: zab::QuorumConfig,
+    pub quorum: zab::QuorumConfig,
     /// The servers with blank disks that are no members of it.
-    pub(crate) joiners: BTreeSet<ServerId>,
+    pub joiners: BTreeSet<ServerId>,
     /// As `Rules::first_configuration`.
-    pub(crate) first_configuration: Option<Arc<str>>,
+    pub first_configuration: Option<Arc<str>>,
     /// The epoch that the disks of its members have accepted.
-    pub(crate) accepted: zab::Epoch,
+    pub accepted: zab::Epoch,
     /// What is injected in the servers: whoever asks what one would make of its disk asks the server that there is.
-    pub(crate) injected: zab::InjectedBugs,
+    pub injected: zab::InjectedBugs,
     /// As `Rules::outstanding_max`.
-    pub(crate) outstanding_max: u32,
+    pub outstanding_max: u32,
     /// The servers' tick.
-    pub(crate) tick_us: u64,
+    pub tick_us: u64,
 }
 
 /// One thing that a server does, or that is done to it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Observed<'a> {
+pub enum Observed<'a> {
     /// The peer's note.
     Zab(&'a zab::Note),
     /// The service's note.
@@ -218,7 +218,7 @@ pub(crate) enum Observed<'a> {
 }
 
 /// All step checks on one run.
-pub(crate) struct Checks {
+pub struct Checks {
     ensemble: ObservedEnsemble,
     check_log: CheckLog,
     leadership: leadership::Leadership,
@@ -240,7 +240,7 @@ pub(crate) struct Checks {
 
 impl Checks {
     /// For an ensemble whose disks were all just formatted, but for the joiners'.
-    pub(crate) fn new(facts: Facts) -> Checks {
+    pub fn new(facts: Facts) -> Checks {
         Checks {
             ensemble: ObservedEnsemble::new(&facts),
             check_log: CheckLog::new(),
@@ -261,7 +261,7 @@ impl Checks {
     }
 
     /// How far a server has come, by what was seen of it.
-    pub(crate) fn standing(&self, server: ServerId) -> ServerState {
+    pub fn standing(&self, server: ServerId) -> ServerState {
         let server = self.ensemble.server(server);
         let history = &server.disk.history;
         let epoch = |epoch: Option<zab::Epoch>| epoch.map_or(0, |epoch| epoch.0);
@@ -277,7 +277,7 @@ impl Checks {
     }
 
     /// Looks at one thing that `server` does or suffers.
-    pub(crate) fn observe(&mut self, at: Time, server: ServerId, observed: &Observed<'_>) {
+    pub fn observe(&mut self, at: Time, server: ServerId, observed: &Observed<'_>) {
         self.check_log.at(at);
         match *observed {
             Observed::Sent { to, link, message } => self.sent(server, to, link, message),
@@ -311,12 +311,12 @@ impl Checks {
     }
 
     /// The transactions that were committed since the last time, and what they say.
-    pub(crate) fn decoded(&mut self) -> impl Iterator<Item = (Arc<zab::Txn>, zabsim_server::Txn)> {
+    pub fn decoded(&mut self) -> impl Iterator<Item = (Arc<zab::Txn>, zabsim_server::Txn)> {
         self.decoded.drain(..)
     }
 
     /// `server` has crashed; a restart will find these files, all unsynced writes lost, kept or torn as they will be.
-    pub(crate) fn at_crash(&mut self, at: Time, server: ServerId, files: &Files) {
+    pub fn at_crash(&mut self, at: Time, server: ServerId, files: &Files) {
         self.check_log.at(at);
         let disk = &self.ensemble.server(server).disk;
         let epochs = [disk.accepted, disk.current];
@@ -329,7 +329,7 @@ impl Checks {
     }
 
     /// `server` has just changed its role or phase; its disk holds these files durably.
-    pub(crate) fn at_role_change(&mut self, at: Time, server: ServerId, files: &Files) {
+    pub fn at_role_change(&mut self, at: Time, server: ServerId, files: &Files) {
         let phase = self.ensemble.server(server).phase();
         if !matches!(phase, Some(Phase::Election | Phase::Broadcast)) {
             return; // at every other change the disk is being worked on, or was just looked at
@@ -340,18 +340,14 @@ impl Checks {
     }
 
     /// `server` has just finished a snapshot, and these are its durable files.
-    pub(crate) fn at_snapshot(&mut self, at: Time, server: ServerId, files: &Files) {
+    pub fn at_snapshot(&mut self, at: Time, server: ServerId, files: &Files) {
         self.check_log.at(at);
         let recovery = &mut self.disk_only_recovery;
         recovery.at_snapshot(&mut self.ensemble, &mut self.check_log, server, files);
     }
 
     /// The run is over; these are the disks, of servers up and down.
-    pub(crate) fn at_end<'a>(
-        &mut self,
-        at: Time,
-        disks: impl IntoIterator<Item = (ServerId, &'a Files)>,
-    ) {
+    pub fn at_end<'a>(&mut self, at: Time, disks: impl IntoIterator<Item = (ServerId, &'a Files)>) {
         self.check_log.at(at);
         for (server, files) in disks {
             let recovery = &mut self.disk_only_recovery;
@@ -361,7 +357,7 @@ impl Checks {
     }
 
     /// The run is over, and `server` can be asked what it has.
-    pub(crate) fn at_listing(&mut self, server: ServerId, list: impl FnOnce() -> Monitor) {
+    pub fn at_listing(&mut self, server: ServerId, list: impl FnOnce() -> Monitor) {
         let seen = self.ensemble.server(server);
         if seen.paused || seen.applied != self.ensemble.transactions.last_committed() {
             return;
@@ -376,17 +372,17 @@ impl Checks {
 
     /// Whether anything was violated: asked after every effect.
     #[inline]
-    pub(crate) fn is_violated(&self) -> bool {
+    pub fn is_violated(&self) -> bool {
         self.check_log.violation().is_some()
     }
 
     /// The first violation.
-    pub(crate) fn violation(&self) -> Option<Violation> {
+    pub fn violation(&self) -> Option<Violation> {
         self.check_log.violation().cloned()
     }
 
     /// Each check's verdict, in the order of [`STEP_CHECKS`].
-    pub(crate) fn reports(&self) -> Vec<CheckReport> {
+    pub fn reports(&self) -> Vec<CheckReport> {
         self.check_log.reports()
     }
 }

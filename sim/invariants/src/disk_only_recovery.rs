@@ -36,7 +36,7 @@ pub(super) const ABOUT: &str =
     "what a restart would read is the durable history, and memory is never ahead of it.";
 
 /// A server's files.
-pub(crate) type Files = BTreeMap<FileName, Payload>;
+pub type Files = BTreeMap<FileName, Payload>;
 
 #[derive(Default)]
 pub(super) struct DiskOnlyRecovery {

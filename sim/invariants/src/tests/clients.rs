@@ -154,7 +154,7 @@ fn a_learner_tells_of_the_clients_that_it_hears() {
 
 #[test]
 fn what_needs_a_reason_has_one() {
-    use crate::invariants::Restless;
+    use crate::Restless;
     let mut bed = Bed::serving();
     bed.see(S1, Observed::Restless(Restless::ClosesLink(S2), false));
     bed.holds();

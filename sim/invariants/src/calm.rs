@@ -25,7 +25,7 @@ pub(super) const ABOUT: &str = "where nothing has happened, no server leaves its
 
 /// What needs a reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Restless {
+pub enum Restless {
     /// A server gives up its role.
     LeavesRole,
     /// A server closes its link to another.

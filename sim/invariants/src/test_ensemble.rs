@@ -2,7 +2,7 @@
 //! primitives do what is right; a test that wants a violation leaves one out, or does another in its place.
 
 use super::{Checks, Facts, Observed};
-use crate::faults::damage_budget::Damage;
+use crate::Damage;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zab::{
