@@ -96,7 +96,10 @@ pub fn begins(line: &str) -> bool {
 
 /// Reads a whole history. `progress` is told now and then how many bytes were read, after unpacking.
 pub fn read(input: impl Read, progress: &mut dyn FnMut(u64)) -> Result<Recording, Fault> {
-    let mut source = Source::of_json_lines(input)?;
+    read_from(Source::of_json_lines(input)?, progress)
+}
+
+fn read_from(mut source: Source<'_>, progress: &mut dyn FnMut(u64)) -> Result<Recording, Fault> {
     let mut reader = Reader::default();
     let mut told = 0;
     while let Some(text) = {

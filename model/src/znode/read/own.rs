@@ -220,7 +220,7 @@ impl<W: Write> Writer<W> {
             leader_may_lag: options.leader_may_lag,
             recorded,
         };
-        write_line(&mut out, &line)?;
+        out.write_all(&line_of(&line)?)?;
         Ok(Writer {
             out,
             events: 0,
@@ -232,13 +232,13 @@ impl<W: Write> Writer<W> {
     pub fn event(&mut self, event: &HistoryEvent) -> io::Result<()> {
         self.events += 1;
         self.last = event.time;
-        write_line(&mut self.out, event)
+        self.out.write_all(&event_line(event)?)
     }
 
     /// Writes that something was done to the servers, in a word. It is a note, and no event.
     pub fn note(&mut self, time: Time, what: &str) -> io::Result<()> {
         let line = serde_json::json!({ "time_us": time, "type": "nemesis", "op": what });
-        write_line(&mut self.out, &line)
+        self.out.write_all(&line_of(&line)?)
     }
 
     /// Writes the log, if it is known, and the last line.
@@ -246,12 +246,7 @@ impl<W: Write> Writer<W> {
         // The leader's clock stands in the transaction; the line has the time at which all was over.
         let time_us = self.last.0;
         for txn in log.iter().flat_map(|log| &log.txns) {
-            let line = TxnLine {
-                time_us,
-                r#type: TXN.into(),
-                committed: Cow::Borrowed(txn),
-            };
-            write_line(&mut self.out, &line)?;
+            self.out.write_all(&txn_line(time_us, txn)?)?;
         }
         let line = EndLine {
             time_us,
@@ -259,14 +254,28 @@ impl<W: Write> Writer<W> {
             events: self.events,
             transactions: log.map(|log| log.txns.len() as u64),
         };
-        write_line(&mut self.out, &line)?;
+        self.out.write_all(&line_of(&line)?)?;
         self.out.flush()
     }
 }
 
-fn write_line(out: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
-    serde_json::to_writer(&mut *out, line)?;
-    out.write_all(b"\n")
+// These two are nearly all lines. They are not generic, so that they are compiled once, and here, where they are optimized.
+fn event_line(event: &HistoryEvent) -> io::Result<Vec<u8>> {
+    line_of(event)
+}
+
+fn txn_line(time_us: u64, txn: &CommittedTxn) -> io::Result<Vec<u8>> {
+    line_of(&TxnLine {
+        time_us,
+        r#type: TXN.into(),
+        committed: Cow::Borrowed(txn),
+    })
+}
+
+fn line_of(value: &impl Serialize) -> io::Result<Vec<u8>> {
+    let mut line = serde_json::to_vec(value)?;
+    line.push(b'\n');
+    Ok(line)
 }
 
 #[cfg(test)]
