@@ -167,7 +167,9 @@ impl Model {
     }
 
     fn begin(&mut self, stamp: Stamp) {
-        debug_assert!(
+        // This workspace has no debug assertions in this crate.
+        #[cfg(any(test, debug_assertions))]
+        assert!(
             stamp.zxid >= self.last,
             "{} after {}",
             stamp.zxid,
