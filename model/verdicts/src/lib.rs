@@ -3,13 +3,13 @@
 mod words;
 
 use words::Told;
-use zabsim_collections::CompactSort;
+use zabsim_collections::{CompactSort, LookupSet};
 use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::bind::Bound;
 use zabsim_histories::intake::calls::Calls;
 use zabsim_histories::intake::decision::{self, Decision, Refuted};
 use zabsim_histories::linear::refute::Certificate;
-use zabsim_histories::linear::{Core, Effort, Limit, Others, Prefix};
+use zabsim_histories::linear::{Core, Effort, Limit, Others, Position, Prefix};
 
 /// Whether a history is linearizable.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -118,7 +118,7 @@ fn explain(calls: &Calls, part: Refuted) -> Counterexample {
         ..reason(&core, is_over, say).into()
     });
     if !told.instead.is_empty() {
-        let others = places_of(calls, &told.instead);
+        let others = LookupSet::from_iter(places_of(calls, &told.instead));
         let is_known = |at: &u32| contradiction.call(*at).known;
         let is_one = |at: &u32| others.contains(&place(*at)) && is_known(at);
         let others: Vec<u32> = (0..places.len() as u32).filter(is_one).collect();
@@ -126,11 +126,11 @@ fn explain(calls: &Calls, part: Refuted) -> Counterexample {
         contradicting = placed(&core);
         told.named.append(&mut told.instead);
     }
-    let is_beside = |call: &CallInput<'_>| {
-        let mut all = contradicting.iter();
-        all.all(|at| calls.calls[*at as usize].call != call.call)
-    };
-    told.named.retain(is_beside);
+    let called = contradicting
+        .iter()
+        .map(|at| calls.calls[*at as usize].call);
+    let called: LookupSet<Position> = called.collect();
+    told.named.retain(|call| !called.contains(&call.call));
     Counterexample {
         part: name,
         shown: shown(calls, &contradicting, &told),
@@ -146,10 +146,8 @@ fn explain(calls: &Calls, part: Refuted) -> Counterexample {
 
 /// Where calls stand among all.
 fn places_of(calls: &Calls, of: &[CallInput<'_>]) -> Vec<u32> {
-    let is_one = |at: &u32| {
-        of.iter()
-            .any(|one| one.call == calls.calls[*at as usize].call)
-    };
+    let called: LookupSet<Position> = of.iter().map(|one| one.call).collect();
+    let is_one = |at: &u32| called.contains(&calls.calls[*at as usize].call);
     match of {
         [] => Vec::new(),
         _ => (0..calls.calls.len() as u32).filter(is_one).collect(),

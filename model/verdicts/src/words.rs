@@ -4,7 +4,7 @@
 //! of the whole history; where none of them fits, there is no sentence, and the operations speak for themselves.
 
 use serde_json::Value;
-use zabsim_collections::CompactSort;
+use zabsim_collections::{CompactSort, LookupSet};
 use zabsim_histories::intake::bind::Object;
 use zabsim_histories::intake::calls::{Calls, Fate, RawCall};
 use zabsim_histories::intake::json::integer;
@@ -28,6 +28,8 @@ mod transactions;
 pub(super) struct Scene<'a> {
     group: Group<'a>,
     core: Vec<CallInput<'a>>,
+    /// When these were called, which tells them from all others. A counter's may be tens of thousands.
+    core_calls: LookupSet<Position>,
     /// What was there at first, as far as somebody said so.
     initial: &'a Value,
 }
@@ -68,7 +70,8 @@ pub(super) fn sentence<'a>(calls: &'a Calls, object: Object, core: &[u32]) -> Op
     let groups = by_key(calls, object).ok()?;
     let is_about = |group: &Group<'_>| group.iter().any(|(place, _)| Some(place) == core.first());
     let group = groups.into_values().find(is_about)?;
-    let of_core = |(place, _): &&(u32, CallInput<'_>)| core.contains(place);
+    let places: LookupSet<u32> = core.iter().copied().collect();
+    let of_core = |(place, _): &&(u32, CallInput<'_>)| places.contains(place);
     let mut core: Vec<CallInput<'_>> = group
         .iter()
         .filter(of_core)
@@ -78,6 +81,7 @@ pub(super) fn sentence<'a>(calls: &'a Calls, object: Object, core: &[u32]) -> Op
     let initial = calls.initial.as_ref().unwrap_or(&Value::Null);
     let scene = Scene {
         group,
+        core_calls: core.iter().map(|call| call.call).collect(),
         core,
         initial,
     };
@@ -179,7 +183,7 @@ impl<'a> Scene<'a> {
 
     /// Whether a call is one of those that contradict each other.
     fn has(&self, call: &CallInput<'_>) -> bool {
-        self.core.iter().any(|of| of.call == call.call)
+        self.core_calls.contains(&call.call)
     }
 
     /// A sentence about a few calls that contradict each other by themselves.
