@@ -18,7 +18,7 @@ jobs:
         shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v4
-      - run: cargo install --locked --git "$ZABSIM" zabsim-scenarios
+      - run: cargo install --locked --profile night --git "$ZABSIM" zabsim-scenarios
       # Seeds of its own for each night.
       - run: |
           code=0

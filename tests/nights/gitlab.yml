@@ -12,7 +12,7 @@ shard:
   parallel: 4
   timeout: 6h
   script:
-    - cargo install --locked --git "$ZABSIM" zabsim-scenarios
+    - cargo install --locked --profile night --git "$ZABSIM" zabsim-scenarios
     # Seeds of its own for each night.
     - |
       code=0
