@@ -38,7 +38,6 @@ mod sqlite;
 mod terms;
 mod text;
 mod timeline;
-mod visible;
 mod waits;
 mod words;
 
@@ -56,8 +55,8 @@ pub use page::{RunPage, run_page};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
 pub use text::{RECORD, render};
-pub use visible::{is_visible, shown, visible};
 pub use waits::{in_words, reason};
+pub use zabsim_types::visible::{shown, visible};
 
 /// What the last hunt for injected bugs found (`zabsim bugs hunt`), as JSON.
 pub const BUGS: &str = include_str!("../bugs.json");

@@ -24,6 +24,7 @@ pub mod routing;
 pub mod run;
 mod stat;
 pub mod text;
+pub mod visible;
 mod watch;
 pub mod workflow;
 

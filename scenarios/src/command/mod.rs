@@ -36,7 +36,7 @@ use std::io::{self, Write};
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
-use zabsim_reports::{is_visible, shown};
+use zabsim_types::visible::{shown, visible_json};
 
 /// What a run may ask the system for, in MiB, where nothing else is said.
 const MEMORY_MIB: u64 = 2_048;
@@ -165,17 +165,7 @@ impl<'a> Output<'a> {
 
     /// JSON, for programs: the same value, with escapes for what would not be seen.
     fn print_json(&mut self, json: &str) -> bool {
-        let mut text = String::with_capacity(json.len() + 1);
-        for letter in json.chars() {
-            match is_visible(letter) {
-                true => text.push(letter),
-                // Outside of texts, JSON has none of these but tabs.
-                false if letter == '\t' => text.push(letter),
-                false => text.push_str(&format!("\\u{:04x}", u32::from(letter))),
-            }
-        }
-        text.push('\n');
-        self.write(&text)
+        self.write(&(visible_json(json) + "\n"))
     }
 
     fn write(&mut self, text: &str) -> bool {

@@ -24,9 +24,17 @@ pub fn shown(text: &str) -> String {
     out
 }
 
-/// Whether [`visible`] leaves it as it is.
-pub fn is_visible(c: char) -> bool {
-    sign(c) == c
+/// JSON with the same value, and escapes for what would not be seen.
+pub fn visible_json(json: &str) -> String {
+    let mut text = String::with_capacity(json.len() + 1);
+    for letter in json.chars() {
+        // Outside of texts, JSON has none of these but tabs.
+        match sign(letter) == letter || letter == '\t' {
+            true => text.push(letter),
+            false => text.push_str(&format!("\\u{:04x}", u32::from(letter))),
+        }
+    }
+    text
 }
 
 fn sign(c: char) -> char {
