@@ -167,9 +167,7 @@ impl Model {
     }
 
     fn begin(&mut self, stamp: Stamp) {
-        // This workspace has no debug assertions in this crate.
-        #[cfg(any(test, debug_assertions))]
-        assert!(
+        debug_assert!(
             stamp.zxid >= self.last,
             "{} after {}",
             stamp.zxid,
