@@ -76,7 +76,7 @@ enum Move {
 }
 
 /// Where in the taking of a transaction a state is remembered: one that comes by two of them has not been there twice.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Place {
     Answered,
     Gap,

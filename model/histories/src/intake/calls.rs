@@ -8,11 +8,9 @@ pub mod steps;
 use super::entry::{Entry, Kind, Whole, brief, name};
 use super::{Fault, fields};
 use crate::linear::{NEVER, Position};
-use hashbrown::{HashMap, HashSet};
-use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 use std::sync::Arc;
-use zabsim_collections::CompactSort;
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 
 /// What became of a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -79,8 +77,8 @@ pub struct Calls {
     pub span: Option<(i64, i64)>,
     /// Whether keys were taken out of the pairs that they stood in.
     pub(super) is_unpaired: bool,
-    open: HashMap<i64, usize, FxBuildHasher>,
-    seen: HashSet<i64, FxBuildHasher>,
+    open: Lookup<i64, usize>,
+    seen: LookupSet<i64>,
     last_index: Option<i64>,
     entries: Position,
     /// Of calls that were one entry each: when they were called and when they ended.

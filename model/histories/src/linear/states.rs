@@ -1,15 +1,14 @@
 //! Big states with small names, so that the search can copy and compare them: equal states have one name.
 
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::hash::Hash;
 use std::rc::Rc;
+use zabsim_collections::Lookup;
 
 /// All states of a kind that were met.
 #[derive(Clone, Debug)]
 pub(super) struct States<T> {
     all: Vec<Rc<T>>,
-    names: HashMap<Rc<T>, u32, FxBuildHasher>,
+    names: Lookup<Rc<T>, u32>,
     bytes: usize,
 }
 
@@ -18,7 +17,7 @@ impl<T: Eq + Hash> States<T> {
     pub fn new() -> States<T> {
         States {
             all: Vec::new(),
-            names: HashMap::with_hasher(FxBuildHasher),
+            names: Lookup::new(),
             bytes: 0,
         }
     }
