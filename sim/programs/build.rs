@@ -38,7 +38,12 @@ fn main() {
         Ok("0" | "1") => "-Copt-level=0",
         _ => "-Copt-level=3",
     };
-    rustc.args([level, "-Cpanic=abort", "-Cstrip=symbols"]);
+    rustc.args([
+        level,
+        "-Ccodegen-units=1",
+        "-Cpanic=abort",
+        "-Cstrip=symbols",
+    ]);
     // Before the program's own libraries, which may look at the clock or draw numbers as they begin.
     rustc
         .args(["-Clink-arg=-Wl,-z,initfirst", "--target", &target, "-o"])

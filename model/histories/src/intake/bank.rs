@@ -14,7 +14,7 @@ use crate::linear::Position;
 use crate::linear::models::{Bank, BankAction};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_collections::CompactSort;
+use zabsim_collections::{CompactCollect, CompactSort};
 
 /// How many answers there may be to what the accounts held at first.
 const FIRST_MAX: usize = 4_096;
@@ -136,7 +136,7 @@ fn first_balances(actions: &[IndexedCall<'_>], accounts: usize) -> Result<Vec<Ve
         .iter()
         .filter(|(_, call, _)| before(first.ret, call))
     {
-        let done: BTreeSet<Vec<i64>> = all.iter().map(|held| back(held, action)).collect();
+        let done: BTreeSet<Vec<i64>> = all.iter().map(|held| back(held, action)).compact_collect();
         match *known && call.ret < first.call {
             true => all = done,
             false => all.extend(done),

@@ -12,6 +12,7 @@ use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Deref;
+use zabsim_collections::CompactCollect;
 
 /// A call of one object: without the key that its values may be paired with.
 #[derive(Clone, Copy)]
@@ -196,5 +197,5 @@ pub(super) fn fold_by_key<'a, T>(
         add(folded.entry(key).or_insert_with(&begin), place, asked)?;
     }
     let text = |key: Option<&Value>| key.map_or(String::new(), Value::to_string);
-    Ok((folded.into_iter().map(|(key, made)| (text(key), made))).collect())
+    Ok((folded.into_iter().map(|(key, made)| (text(key), made))).compact_collect())
 }

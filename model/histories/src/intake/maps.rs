@@ -11,6 +11,7 @@ use super::fields::{
 use super::json::integer;
 use super::needs::{self, Has};
 use serde_json::{Map, Number, Value};
+use zabsim_collections::CompactCollect;
 /// Where these stand beside a `return`, that is no time.
 const OTHER_END: &[&str] = &["end", "end_time", "end-time", "finish", "stop"];
 /// Operations by the names that others have for them.
@@ -48,7 +49,7 @@ impl Fields {
             true => map,
             false => (map.into_iter())
                 .map(|(name, value)| (name.to_ascii_lowercase(), value))
-                .collect(),
+                .compact_collect(),
         })
     }
 
@@ -110,7 +111,7 @@ impl Fields {
         {
             self.0 = (std::mem::take(&mut self.0).into_iter())
                 .map(|(name, value)| (without_colon(name), without_colons(value)))
-                .collect();
+                .compact_collect();
         }
     }
 }
@@ -130,9 +131,11 @@ fn without_colons(value: Value) -> Value {
     match value {
         Value::String(text) => Value::String(without_colon(text)),
         Value::Array(items) => items.into_iter().map(without_colons).collect(),
-        Value::Object(map) => (map.into_iter())
-            .map(|(name, value)| (without_colon(name), without_colons(value)))
-            .collect(),
+        Value::Object(map) => Value::Object(
+            (map.into_iter())
+                .map(|(name, value)| (without_colon(name), without_colons(value)))
+                .compact_collect(),
+        ),
         other => other,
     }
 }
@@ -218,7 +221,7 @@ fn of_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
 fn of_vector(items: Vec<Value>) -> Fields {
     let names = ["process", "type", "f", "value", "error"];
     let named = names.iter().map(|name| (*name).to_owned()).zip(items);
-    Fields(named.collect())
+    Fields(named.compact_collect())
 }
 
 /// An operation that is one entry.

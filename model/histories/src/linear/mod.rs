@@ -109,24 +109,37 @@ fn check_parts_within<S: Spec>(
     parts: &mut [(S, History<S::Action>)],
     budget: &mut Budget,
 ) -> Option<(usize, Outcome)> {
-    const FIRST: u64 = 4;
-    const LATER: u64 = 8;
     for (at, (spec, history)) in parts.iter_mut().enumerate() {
         if let Some(certificate) = refute::refute(spec, history) {
             return Some((at, Outcome::Illegal(Refutation::Certificate(certificate))));
         }
     }
     let operations = parts.iter().map(|(_, history)| history.len() as u64);
-    let mut round = FIRST * operations.max().unwrap_or(0) + 1_000;
-    let mut open: Vec<usize> = (0..parts.len()).collect();
+    let longest = operations.max().unwrap_or(0);
+    in_rounds(parts.len(), longest, budget, &mut |at, budget| {
+        let (spec, history) = &mut parts[at];
+        prove(spec, history, budget)
+    })
+}
+
+/// Gives each of so many parts more and more of the budget, until all are decided or one is illegal.
+fn in_rounds(
+    parts: usize,
+    longest: u64,
+    budget: &mut Budget,
+    prove: &mut dyn FnMut(usize, &mut Budget) -> Outcome,
+) -> Option<(usize, Outcome)> {
+    const FIRST: u64 = 4;
+    const LATER: u64 = 8;
+    let mut round = FIRST * longest + 1_000;
+    let mut open: Vec<usize> = (0..parts).collect();
     // Those that memory ended: more steps would not help them.
     let mut given_up = None;
     while !open.is_empty() {
         let mut left = Vec::new();
         let mut unknown = None;
         for at in open {
-            let (spec, history) = &mut parts[at];
-            let outcome = budget.lend(round, |budget| prove(spec, history, budget));
+            let outcome = budget.lend(round, |budget| prove(at, budget));
             match outcome {
                 Outcome::Legal(_) => {}
                 Outcome::Illegal(_) => return Some((at, outcome)),

@@ -100,8 +100,7 @@ pub fn core<S: Spec>(
             Refutation::Exhausted { .. } => Vec::new(),
         },
         refuted: 0,
-        spec,
-        history,
+        whole: &mut Whole { spec, history },
     };
     let mut budget = Budget::new(effort);
     let half = budget.left() / 2;
@@ -118,13 +117,16 @@ pub fn told_by<S: Spec>(
     calls: &[u32],
     effort: Effort,
 ) -> Core {
+    told_by_calls(&mut Whole { spec, history }, core, calls, effort)
+}
+
+fn told_by_calls(whole: &mut dyn Relax, core: Core, calls: &[u32], effort: Effort) -> Core {
     let mut budget = Budget::new(effort);
     let mut shrinking = Shrinking {
         returned: Vec::new(),
         support: Vec::new(),
         refuted: 0,
-        spec,
-        history,
+        whole,
     };
     for others in [Others::AtAnyTime, Others::InTheirTime] {
         let answer = shrinking.has_none(calls, others, &mut budget);
@@ -145,9 +147,8 @@ pub fn told_by<S: Spec>(
     core
 }
 
-struct Shrinking<'a, S: Spec> {
-    spec: &'a mut S,
-    history: &'a History<S::Action>,
+struct Shrinking<'a> {
+    whole: &'a mut dyn Relax,
     /// The calls of known outcome, by their returns.
     returned: Vec<u32>,
     /// The calls that a certificate is about; empty without one.
@@ -156,9 +157,9 @@ struct Shrinking<'a, S: Spec> {
     refuted: usize,
 }
 
-impl<S: Spec> Shrinking<'_, S> {
+impl Shrinking<'_> {
     fn ret(&self, at: u32) -> Position {
-        self.history.calls()[at as usize].ret
+        self.whole.ret(at)
     }
 
     /// How many calls had returned before a position.
@@ -255,10 +256,9 @@ impl<S: Spec> Shrinking<'_, S> {
             others = Others::AtAnyTime;
         }
         calls.sort_unstable();
-        let (relaxed, places) = relaxed(self.spec, self.history, &calls, others, NEVER);
-        let certificate = refute(self.spec, &relaxed);
+        let refuted = self.whole.refute(&calls, others, NEVER);
         Core {
-            certificate: certificate.map(|certificate| certificate.map(|at| places[at as usize])),
+            certificate: refuted.map(|(certificate, _)| certificate),
             calls,
             is_minimal,
             others,
@@ -273,10 +273,7 @@ impl<S: Spec> Shrinking<'_, S> {
         let mut known = self.returned[..self.refuted].to_vec();
         let until = self.ret(known[known.len() - 1]);
         known.sort_unstable();
-        let (history, places) = relaxed(self.spec, self.history, &known, Others::AtAnyTime, until);
-        let certificate = refute(self.spec, &history)?;
-        let support = certificate.support(self.spec, &history);
-        let support: Vec<u32> = support.iter().map(|at| places[*at as usize]).collect();
+        let (_, support) = self.whole.refute(&known, Others::AtAnyTime, until)?;
         (support.len() <= FEW && self.has_none(&support, Others::AtAnyTime, budget) == Some(true))
             .then_some(support)
     }
@@ -343,11 +340,67 @@ impl<S: Spec> Shrinking<'_, S> {
         others: Others,
         budget: &mut Budget,
     ) -> (Outcome, Vec<u32>) {
+        let until = known.iter().map(|at| self.ret(*at)).max().unwrap_or(0);
+        self.whole.decide(known, others, until, budget)
+    }
+}
+
+/// What shrinking asks of a history, so that it is compiled once for all objects. The arguments are those of [`relaxed`].
+trait Relax {
+    /// When a call returned.
+    fn ret(&self, at: u32) -> Position;
+
+    /// A certificate against the relaxed history and the calls that it is about, both by their places in the whole one.
+    fn refute(
+        &mut self,
+        known: &[u32],
+        others: Others,
+        until: Position,
+    ) -> Option<(Certificate, Vec<u32>)>;
+
+    /// Decides the relaxed history; and where its calls stand in the whole one.
+    fn decide(
+        &mut self,
+        known: &[u32],
+        others: Others,
+        until: Position,
+        budget: &mut Budget,
+    ) -> (Outcome, Vec<u32>);
+}
+
+struct Whole<'a, S: Spec> {
+    spec: &'a mut S,
+    history: &'a History<S::Action>,
+}
+
+impl<S: Spec> Relax for Whole<'_, S> {
+    fn ret(&self, at: u32) -> Position {
+        self.history.calls()[at as usize].ret
+    }
+
+    fn refute(
+        &mut self,
+        known: &[u32],
+        others: Others,
+        until: Position,
+    ) -> Option<(Certificate, Vec<u32>)> {
+        let (history, places) = relaxed(self.spec, self.history, known, others, until);
+        let certificate = refute(self.spec, &history)?;
+        let support = certificate.support(self.spec, &history);
+        Some(placed(certificate, &support, &places))
+    }
+
+    fn decide(
+        &mut self,
+        known: &[u32],
+        others: Others,
+        until: Position,
+        budget: &mut Budget,
+    ) -> (Outcome, Vec<u32>) {
         // What one attempt may take, so that a hard one leaves something for the others.
         const ATTEMPT: u64 = 2_000_000;
         // What it takes to make a smaller history, in searching steps.
         const CALLS_A_STEP: u64 = 4;
-        let until = known.iter().map(|at| self.ret(*at)).max().unwrap_or(0);
         let (history, places) = relaxed(self.spec, self.history, known, others, until);
         budget.spend(1 + history.len() as u64 / CALLS_A_STEP);
         let attempt = ATTEMPT + 4 * history.len() as u64;
@@ -355,6 +408,14 @@ impl<S: Spec> Shrinking<'_, S> {
         let outcome = budget.lend(attempt, |budget| check_within(spec, &history, budget));
         (outcome, places)
     }
+}
+
+fn placed(certificate: Certificate, support: &[u32], places: &[u32]) -> (Certificate, Vec<u32>) {
+    let place = |at: u32| places[at as usize];
+    (
+        certificate.map(place),
+        support.iter().copied().map(place).collect(),
+    )
 }
 
 /// The history with only these calls kept (given in their order), all others relaxed, and those that were called after a position left
