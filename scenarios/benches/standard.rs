@@ -8,11 +8,11 @@
 use criterion::{BenchmarkId, Criterion, Throughput};
 use std::hint::black_box;
 use std::time::Duration;
-use zabsim::plan::{Action, Fault, Target, Trigger};
 use zabsim_scenarios::format::Scenario;
 use zabsim_scenarios::library;
 use zabsim_scenarios::runner::run_scenario;
 use zabsim_scenarios::shrink::{BUDGET, Request, Threads, shrink, sizes};
+use zabsim_simulator::plan::{Action, Fault, Target, Trigger};
 use zabsim_types::Time;
 use zabsim_types::run::{RunReport, Verdict};
 

@@ -21,14 +21,14 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use zabsim::client::{Client, Notice, Notices, Outcome as Answered, SessionState};
-use zabsim::plan::{Environment, Plan};
-use zabsim::{Rules, Sim};
+use zabsim_client::{Client, Notice, Notices, Outcome as Answered, SessionState};
 use zabsim_model::Settings;
 use zabsim_model::conformance::{
     Action, Case, Comparison, Difference, Mismatch, Outcome, Request, Resume, Step,
     recorded_settings,
 };
+use zabsim_simulator::plan::{Environment, Plan};
+use zabsim_simulator::{Directed, Rules, Sim};
 use zabsim_types::run::{RunReport, Verdict};
 use zabsim_types::{Op, OpResult, ServerId, SessionChange, WatchEvent, Zxid, text};
 
@@ -139,28 +139,28 @@ fn run_once(case: &Case, rules: &Rules, way: Way) -> Run {
     let by_hand = by_hand::is_by_hand(case);
     let found: Arc<Mutex<Vec<Difference>>> = Arc::default();
     let (differences, played) = (found.clone(), Arc::new(case.clone()));
-    let outcome = zabsim::ensemble(3)
-        .tick(if by_hand { by_hand::TICK } else { TICK })
-        .sweep_interval(SWEEP_INTERVAL)
-        .rules(rules.clone())
-        .session_timeout(Duration::from_millis(timeout_ms(case) as u64))
-        .outcome(way.seed, move |sim| async move {
-            let mut play = match by_hand {
-                true => Player::ByHand(by_hand::Play::new(sim, way)),
-                false => Player::Clients(Play::new(sim, &way, resumes(&played))),
+    let mut plan = Directed::plan(3);
+    plan.ensemble.tick_ms = if by_hand { by_hand::TICK } else { TICK }.as_millis() as u32;
+    plan.ensemble.sweep_interval_ms = SWEEP_INTERVAL.as_millis() as u32;
+    plan.ensemble.rules = rules.clone();
+    plan.session_timeout_ms = u32::try_from(timeout_ms(case)).unwrap_or(u32::MAX);
+    let test = Directed::by(move |sim| async move {
+        let mut play = match by_hand {
+            true => Player::ByHand(by_hand::Play::new(sim, way)),
+            false => Player::Clients(Play::new(sim, &way, resumes(&played))),
+        };
+        for (at, step) in played.steps.iter().enumerate() {
+            let compared = match &mut play {
+                Player::ByHand(play) => play.step(step).await,
+                Player::Clients(play) => play.step(step).await,
             };
-            for (at, step) in played.steps.iter().enumerate() {
-                let compared = match &mut play {
-                    Player::ByHand(play) => play.step(step).await,
-                    Player::Clients(play) => play.step(step).await,
-                };
-                if let Err(mismatch) = compared {
-                    let mut differences =
-                        differences.lock().unwrap_or_else(PoisonError::into_inner);
-                    differences.push(difference(at, step, mismatch));
-                }
+            if let Err(mismatch) = compared {
+                let mut differences = differences.lock().unwrap_or_else(PoisonError::into_inner);
+                differences.push(difference(at, step, mismatch));
             }
-        });
+        }
+    });
+    let outcome = test.run(&plan, way.seed, false);
     let differences = found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     judged(case, differences, &outcome.report)
 }

@@ -17,12 +17,14 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::Write;
 use std::path::Path;
-use zabsim::plan::{Plan, ServerProgram};
-use zabsim::seed_text;
-use zabsim::{ExternalSettings, Live, Program, RecordedInputs, RunOptions, Runtime, Trace};
 use zabsim_model::Options;
 use zabsim_model::{CommittedLog, znode};
 use zabsim_reports::{SaveError, Saved, save_with};
+use zabsim_simulator::plan::{Plan, ServerProgram};
+use zabsim_simulator::seed_text;
+use zabsim_simulator::{
+    ExternalSettings, Live, Program, RecordedInputs, RunOptions, Runtime, Trace,
+};
 use zabsim_types::recording::Recording;
 use zabsim_types::run::{RunReport, Verdict};
 use zabsim_types::{HistoryEvent, Time};
@@ -139,20 +141,20 @@ pub(crate) fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) 
     let plan = &drawn.plan;
     let mut outcome = match outside {
         None | Some(Outside::Programs) if drawn.programs.is_empty() => {
-            zabsim::run(plan, seed, clients, options)
+            zabsim_simulator::run(plan, seed, clients, options)
         }
         None | Some(Outside::Programs) => {
             let (programs, held) = (drawn.programs.clone(), &drawn.expect.held);
-            zabsim::run_with_programs(plan, seed, clients, options, programs, held)
+            zabsim_simulator::run_with_programs(plan, seed, clients, options, programs, held)
         }
         Some(Outside::Recorded(inputs)) => {
-            zabsim::run_recorded(plan, seed, clients, options, inputs)
+            zabsim_simulator::run_recorded(plan, seed, clients, options, inputs)
         }
         Some(Outside::Live(settings, drive)) => {
-            zabsim::run_live(plan, seed, clients, options, settings, drive)
+            zabsim_simulator::run_live(plan, seed, clients, options, settings, drive)
         }
     };
-    zabsim::hold_to_claims(&drawn.programs, &[], &mut outcome);
+    zabsim_simulator::hold_to_claims(&drawn.programs, &[], &mut outcome);
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();

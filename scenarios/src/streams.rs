@@ -1,6 +1,6 @@
 //! Names of the random streams that draw scenarios and that applications use. **Changing one changes every run.**
 //!
-//! See `sim/src/plan/streams.rs` for those of the simulator.
+//! See `sim/simulator/src/plan/streams.rs` for those of the simulator.
 
 /// Servers, timeouts and limits of a `swarm` scenario.
 pub(crate) const SWARM_ENSEMBLE: &str = "swarm ensemble";

@@ -83,35 +83,23 @@
 
 mod assertions;
 mod programs;
-pub(crate) mod raw_connection;
 mod search;
 mod seeds;
 pub(crate) mod served;
 mod told;
 
 pub use programs::{Held, Process, Programs, programs};
-pub use told::{PICTURE, unjudged_lock};
+pub use zabsim_simulator::{PICTURE, Sim, Task, unjudged_lock};
 
-use crate::environment::executor::BoxFuture;
-use crate::environment::software::RealSoftware;
-use crate::environment::wall;
-use crate::plan::{Action, Plan, Target, Unsynced};
-use crate::run::{RunOptions, RunOutcome, conclude, executor, finish, guarded, on_its_own_thread};
-use crate::simulator::World;
-use crate::simulator::test_requests::{PendingRequest, TestChannel, TestRequest, TestResponse};
-use crate::testing::raw_connection::RawConnection;
 use search::search;
 use seeds::{Wanted, wanted};
 use std::future::Future;
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use told::Told;
-use zabsim_client::Client;
-use zabsim_server::Rules;
+use zabsim_simulator::plan::Plan;
+use zabsim_simulator::{Directed, Rules, RunOutcome};
+use zabsim_types::Time;
 use zabsim_types::run::{Topic, Verdict};
-use zabsim_types::{ServerId, Time};
 
 /// Runs a test on an ensemble of three, once for each seed. See the [module](crate::testing).
 ///
@@ -129,7 +117,7 @@ where
 /// An ensemble of so many voters, to be refined and then checked.
 pub fn ensemble(voters: u8) -> Setup {
     Setup {
-        plan: default_plan(voters),
+        plan: Directed::plan(voters),
         profile: "calm".to_string(),
     }
 }
@@ -202,7 +190,7 @@ impl Setup {
                     let outcome = self.outcome(seed, &test);
                     if outcome.report.verdict != Verdict::Pass {
                         // Drawing costs time, which runs that pass can do without.
-                        let drawn = self.run(seed, &test, true);
+                        let drawn = self.run(seed, Directed::by(&test), true);
                         let is_same = drawn.report.trace_hash == outcome.report.trace_hash;
                         let outcome = if is_same { drawn } else { outcome };
                         panic!("{}", told.failure(&outcome, seed).whole);
@@ -211,11 +199,8 @@ impl Setup {
                 }
             }
             Wanted::Search { seeds, time } => search(seeds, time, &told, |seed| {
-                let channel = TestChannel::default();
-                let body = Box::pin(test(Sim {
-                    channel: channel.clone(),
-                }));
-                Box::new(move || this.run_one(seed, channel, body, false))
+                let test = Directed::by(&test);
+                Box::new(move || this.run(seed, test, false))
             }),
         }
     }
@@ -226,280 +211,29 @@ impl Setup {
         F: FnOnce(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        self.run(seed, test, false)
+        self.run(seed, Directed::by(test), false)
     }
 
-    fn run<F, Fut>(&self, seed: u64, test: F, draw: bool) -> RunOutcome
-    where
-        F: FnOnce(Sim) -> Fut,
-        Fut: Future<Output = ()> + Send + 'static,
-    {
-        let channel = TestChannel::default();
-        let body = Box::pin(test(Sim {
-            channel: channel.clone(),
-        }));
-        self.run_one(seed, channel, body, draw)
-    }
-
-    fn run_one(&self, seed: u64, channel: TestChannel, body: BoxFuture, draw: bool) -> RunOutcome {
+    fn run(&self, seed: u64, test: Directed, draw: bool) -> RunOutcome {
         let mut plan = self.plan.clone();
         plan.faults = crate::draw_faults(seed, &self.profile, &plan);
-        if let Err(why) = crate::validate(&plan) {
-            panic!("this ensemble cannot be run: {why}");
-        }
-        on_its_own_thread(move || {
-            let started = wall::now();
-            let runtime = RunOptions::default().runtime;
-            let software = Box::new(RealSoftware);
-            let mut world = World::new(plan, seed, software, executor(runtime), false);
-            world.recorder = draw.then(Box::default);
-            let ending = guarded(&mut world, |world| {
-                world.start(Vec::new());
-                match world.direct(channel, body, TEST_US_MAX) {
-                    Ok(()) => finish(world),
-                    Err(ending) => ending,
-                }
-            });
-            conclude(world, ending, started)
-        })
+        test.run(&plan, seed, draw)
     }
 }
-
-/// A test that takes longer than this of the world's time waits for something that does not come.
-const TEST_US_MAX: u64 = 3_600_000_000;
 
 /// Whole milliseconds, or the most that a setting takes.
 fn millis(span: Duration) -> u32 {
     u32::try_from(span.as_millis()).unwrap_or(u32::MAX)
 }
 
-/// A plain ensemble for a test: snapshots come soon enough to be met, clients when they are asked for.
-pub(crate) fn default_plan(voters: u8) -> Plan {
-    let mut plan = Plan::of(voters, 0);
-    plan.name = "test".to_string();
-    plan.ensemble.snap_count = 1_000;
-    plan.session_timeout_ms = 5_000;
-    plan.safety_us = 1;
-    plan
-}
-
-/// A test's hold on the simulation. Clones are the same simulation.
-#[derive(Clone)]
-pub struct Sim {
-    channel: TestChannel,
-}
-
-impl Sim {
-    /// A new client process, with its session open.
-    pub async fn connect(&self) -> Client {
-        let client = self.client().await;
-        client.open().await;
-        client
-    }
-
-    /// A new client process that has not opened its session.
-    pub async fn client(&self) -> Client {
-        match self.request(TestRequest::Client).await {
-            TestResponse::Client(client) => client,
-            other => unreachable!("{other:?}"),
-        }
-    }
-
-    /// Lets the world go on for so long.
-    pub async fn sleep(&self, duration: Duration) {
-        self.request(TestRequest::Sleep(Time::micros(duration)))
-            .await;
-    }
-
-    /// The world's time.
-    pub fn now(&self) -> Time {
-        self.channel.now()
-    }
-
-    /// Waits until a leader is established; which one.
-    pub async fn leader(&self) -> ServerId {
-        match self.request(TestRequest::Leader).await {
-            TestResponse::Leader(leader) => leader,
-            other => unreachable!("{other:?}"),
-        }
-    }
-
-    /// Kills the leader, once there is one; it stays down until [`restart`](Self::restart) or [`heal`](Self::heal).
-    pub async fn crash_leader(&self) -> ServerId {
-        let leader = self.leader().await;
-        self.crash(leader.0).await;
-        leader
-    }
-
-    /// Kills a server with its machine: what it had not synced is lost, kept or torn. It stays down.
-    pub async fn crash(&self, server: u8) {
-        let target = Target::Server(ServerId(server));
-        let action = Action::Crash {
-            target,
-            after_effects: 0,
-            unsynced: Unsynced::Drawn,
-        };
-        self.fault(action, Some(FOR_EVER)).await;
-    }
-
-    /// Starts a server that is down.
-    pub async fn restart(&self, server: u8) {
-        let target = Target::Server(ServerId(server));
-        self.fault(Action::Restart { target }, None).await;
-    }
-
-    /// Stops a server for a while without killing it, as a long garbage collection does.
-    pub async fn pause(&self, server: u8, duration: Duration) {
-        let target = Target::Server(ServerId(server));
-        self.fault(Action::Pause { target }, Some(duration)).await;
-    }
-
-    /// Cuts the links between groups of servers, until [`heal`](Self::heal). A server in two groups is a bridge.
-    pub async fn partition(&self, groups: &[&[u8]]) {
-        let servers = |group: &&[u8]| {
-            let ids = group.iter().map(|&id| Target::Server(ServerId(id)));
-            ids.collect::<Vec<_>>()
-        };
-        let groups = groups.iter().map(servers).collect();
-        self.fault(Action::Partition { groups }, None).await;
-    }
-
-    /// Cuts a client off from all servers for a while.
-    pub async fn cut_client(&self, client: &Client, duration: Duration) {
-        let cut = |clients| Action::ClientCut { clients };
-        self.strike_client(client, cut, Some(duration)).await;
-    }
-
-    /// Stops a client's process for a while, as a long garbage collection does: it hears and sends nothing, and does not notice.
-    pub async fn pause_client(&self, client: &Client, duration: Duration) {
-        let pause = |clients| Action::ClientPause { clients };
-        self.strike_client(client, pause, Some(duration)).await;
-    }
-
-    /// Kills a client's process. Its session lives on until it expires; whoever awaits something of the client waits for ever.
-    pub async fn crash_client(&self, client: &Client) {
-        let crash = |clients| Action::ClientCrash { clients };
-        self.strike_client(client, crash, None).await;
-    }
-
-    /// Lets the leader end a client's session at once, as an administrator can. The client hears of it from the next server that
-    /// it reaches.
-    pub async fn expire_session(&self, client: &Client) {
-        self.leader().await;
-        self.request(TestRequest::Expire(client.clone())).await;
-    }
-
-    async fn strike_client(
-        &self,
-        client: &Client,
-        action: fn(Vec<u32>) -> Action,
-        lasts: Option<Duration>,
-    ) {
-        let lasts_us = lasts.map(Time::micros);
-        self.request(TestRequest::StrikeClient(client.clone(), action, lasts_us))
-            .await;
-    }
-
-    /// Lets any fault of the [`plan`](crate::plan) strike. What it did, in words; `None` where it found nobody to strike.
-    pub async fn fault(&self, action: Action, lasts: Option<Duration>) -> Option<String> {
-        let lasts_us = lasts.map(Time::micros);
-        match self
-            .request(TestRequest::Fault(Box::new(action), lasts_us))
-            .await
-        {
-            TestResponse::Struck(what) => what,
-            other => unreachable!("{other:?}"),
-        }
-    }
-
-    /// Undoes everything that lasts, and starts every server that is down.
-    pub async fn heal(&self) {
-        self.fault(Action::Heal, None).await;
-    }
-
-    /// A connection to that server by hand: see [`RawConnection`].
-    pub async fn raw_connection(&self, server: u8) -> RawConnection {
-        RawConnection::open(self.channel.clone(), ServerId(server)).await
-    }
-
-    #[doc(hidden)]
-    pub async fn wire(&self, server: u8) -> RawConnection {
-        self.raw_connection(server).await
-    }
-
-    /// Runs something beside the test. Its panic fails the test.
-    pub fn spawn<T: Send + 'static>(
-        &self,
-        future: impl Future<Output = T> + Send + 'static,
-    ) -> Task<T> {
-        let slot = Arc::new(Mutex::new(Slot {
-            value: None,
-            waker: None,
-        }));
-        let task = Task { slot: slot.clone() };
-        self.channel
-            .command(TestRequest::Spawn(Box::pin(async move {
-                let value = future.await;
-                let waker = {
-                    let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
-                    slot.value = Some(value);
-                    slot.waker.take()
-                };
-                if let Some(waker) = waker {
-                    waker.wake();
-                }
-            })));
-        task
-    }
-
-    fn request(&self, request: TestRequest) -> PendingRequest {
-        self.channel.request(request)
-    }
-}
-
-/// Longer than any test.
-const FOR_EVER: Duration = Duration::from_secs(1_000_000);
-
-/// Something that runs beside the test; a future of its value.
-pub struct Task<T> {
-    slot: Arc<Mutex<Slot<T>>>,
-}
-
-struct Slot<T> {
-    value: Option<T>,
-    waker: Option<Waker>,
-}
-
-impl<T> Task<T> {
-    /// Whether it has come to its end (and its value was not taken).
-    pub fn is_done(&self) -> bool {
-        let slot = self.slot.lock().unwrap_or_else(PoisonError::into_inner);
-        slot.value.is_some()
-    }
-}
-
-impl<T> Future for Task<T> {
-    type Output = T;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        let mut slot = self.slot.lock().unwrap_or_else(PoisonError::into_inner);
-        match slot.value.take() {
-            Some(value) => Poll::Ready(value),
-            None => {
-                slot.waker = Some(context.waker().clone());
-                Poll::Pending
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::ClientError;
-    use crate::environment::panics;
+    use crate::client::{Client, ClientError};
+    use crate::plan::Action;
     use crate::recipes::lock::Lock;
     use std::panic::AssertUnwindSafe;
+    use zabsim_simulator::panics;
     use zabsim_types::{Acl, CreateMode, Op, Perms};
 
     fn failure(act: impl FnOnce()) -> String {

@@ -11,7 +11,7 @@ use crate::run::fingerprint::Fingerprint;
 use crate::scenario::format::{Expect, Scenario};
 use crate::shrink::{self, Attempt, FailingRun, NotShrunk, Request, Runner, State, sizes};
 use zab::{Bug, InjectedBugs};
-use zabsim::seed_text;
+use zabsim_simulator::seed_text;
 
 /// A run that shows a bug.
 #[derive(Clone, Debug)]

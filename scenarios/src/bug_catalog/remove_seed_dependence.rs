@@ -6,8 +6,8 @@
 
 use crate::scenario::format::Scenario;
 use crate::streams;
-use zabsim::Stream;
-use zabsim::plan::{Action, Fault, Plan, Target, Trigger, Unsynced};
+use zabsim_simulator::Stream;
+use zabsim_simulator::plan::{Action, Fault, Plan, Target, Trigger, Unsynced};
 use zabsim_types::{ServerId, Time};
 
 /// How many drafts a scenario is given.
@@ -20,7 +20,7 @@ const PLACED_US: [u64; 2] = [1_000, 700_000];
 pub(super) fn drafts(scenario: &Scenario) -> Vec<Scenario> {
     let drafts = (0..DRAFTS).map(|number| draft(scenario, number));
     drafts
-        .filter(|draft| zabsim::validate(&draft.plan).is_ok())
+        .filter(|draft| zabsim_simulator::validate(&draft.plan).is_ok())
         .collect()
 }
 

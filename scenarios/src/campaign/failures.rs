@@ -12,7 +12,7 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zabsim::seed_text;
+use zabsim_simulator::seed_text;
 use zabsim_types::campaign::Summary;
 
 /// Once a campaign was asked to stop, the runs of its failures are saved for so long.

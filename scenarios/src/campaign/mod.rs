@@ -72,7 +72,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use totals::Totals;
-use zabsim::Stream;
+use zabsim_simulator::Stream;
 use zabsim_types::campaign::Summary;
 
 /// A campaign as it is asked for.

@@ -160,7 +160,7 @@ impl Intervals {
 /// Seeds in JSON: as text, since JSON's numbers are not exact for everybody.
 pub(super) mod hex {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
-    use zabsim::{parse_seed, seed_text};
+    use zabsim_simulator::{parse_seed, seed_text};
 
     pub(crate) fn serialize<S: Serializer>(seed: &u64, to: S) -> Result<S::Ok, S::Error> {
         to.serialize_str(&seed_text(*seed))

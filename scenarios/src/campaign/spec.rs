@@ -80,7 +80,7 @@ impl CampaignSpec {
         shard: Shard,
         recheck: u32,
     ) -> CampaignSpec {
-        let marks = zabsim::marks();
+        let marks = zabsim_simulator::marks();
         CampaignSpec {
             schema: CAMPAIGN_SCHEMA,
             version: env!("CARGO_PKG_VERSION").to_string(),

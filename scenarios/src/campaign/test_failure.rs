@@ -5,7 +5,7 @@ use crate::run::{Finished, How, run_as};
 use crate::scenario::format::Scenario;
 use std::str::FromStr;
 use std::time::Duration;
-use zabsim::{Program, ProgramContext};
+use zabsim_simulator::{Program, ProgramContext};
 
 /// What goes wrong with one seed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -53,7 +53,7 @@ impl FromStr for TestFailure {
         let (kind, seed) = text.split_once('@').ok_or("KIND@SEED")?;
         let known = KINDS.iter().find(|(name, _)| *name == kind);
         let (_, kind) = known.ok_or_else(|| format!("`{kind}` cannot be planted"))?;
-        let seed = zabsim::parse_seed(seed)?;
+        let seed = zabsim_simulator::parse_seed(seed)?;
         Ok(TestFailure { kind: *kind, seed })
     }
 }

@@ -15,8 +15,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use zabsim::plan::Plan;
-use zabsim::{parse_seed, seed_text};
+use zabsim_simulator::plan::Plan;
+use zabsim_simulator::{parse_seed, seed_text};
 use zabsim_types::campaign::{
     CAMPAIGN_SCHEMA, FailedRun, Failure, SEEDS_KEPT, SLOWEST_KEPT, ScenarioSummary, SlowRun,
     Spread, Summary,

@@ -98,7 +98,10 @@ pub fn serve(
     });
     let mut worker = Worker {
         subjects: Vec::new(),
-        marks: zabsim::marks().iter().map(|(name, _)| *name).collect(),
+        marks: zabsim_simulator::marks()
+            .iter()
+            .map(|(name, _)| *name)
+            .collect(),
         plants,
         corpus: None,
         candidate: None,

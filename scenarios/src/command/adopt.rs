@@ -9,8 +9,8 @@ use crate::scenario::library::{has_extension, read_bounded};
 use crate::shrink::{Attempt, FailingRun, Runner, Threads, comment, remarks, said_fingerprint};
 use crate::support::atomic_file::replace;
 use std::path::{Path, PathBuf};
-use zabsim::parse_seed;
 use zabsim_reports::in_words;
+use zabsim_simulator::parse_seed;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

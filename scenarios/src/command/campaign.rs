@@ -11,8 +11,8 @@ use std::ffi::{OsStr, OsString};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
-use zabsim::{parse_seed, parse_seeds};
 use zabsim_reports::render_campaign;
+use zabsim_simulator::{parse_seed, parse_seeds};
 use zabsim_types::campaign::Summary;
 use zabsim_types::run::Verdict;
 

@@ -11,8 +11,8 @@ use crate::scenario::library;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write;
-use zabsim::{LAST_READS, parse_seeds};
 use zabsim_reports::{reason, typed};
+use zabsim_simulator::{LAST_READS, parse_seeds};
 use zabsim_types::run::RunReport;
 use zabsim_types::{HistoryEvent, HistoryKind, Reply, SessionChange, Time};
 

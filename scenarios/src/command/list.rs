@@ -5,7 +5,7 @@ use crate::scenario::format::{OUTCOMES, TARGETS, spelling};
 use crate::scenario::library::LIBRARY;
 use crate::workload::WorkloadKind;
 use zab::Bug;
-use zabsim::{DISK_OPS, FAULT_KINDS, MESSAGES, NOTES, PROFILES};
+use zabsim_simulator::{DISK_OPS, FAULT_KINDS, MESSAGES, NOTES, PROFILES};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -95,8 +95,8 @@ fn lists() -> Result<Vec<(&'static str, Vec<Entry>)>, String> {
         ("triggers", triggers),
         ("operations", operations),
         ("profiles", entries(PROFILES)),
-        ("checks", entries(&zabsim::checks())),
-        ("marks", entries(&zabsim::marks())),
+        ("checks", entries(&zabsim_simulator::checks())),
+        ("marks", entries(&zabsim_simulator::marks())),
         ("bugs", Bug::ALL.iter().map(|bug| injected(*bug)).collect()),
     ])
 }

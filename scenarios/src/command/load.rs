@@ -10,7 +10,7 @@ use crate::workload;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
-use zabsim::parse_seed;
+use zabsim_simulator::parse_seed;
 
 #[derive(clap::Args)]
 #[command(after_help = "\

@@ -5,7 +5,7 @@ use super::saved::{Again, Evidence, SavedRun, first_difference};
 use crate::run::How;
 use std::fs;
 use std::path::PathBuf;
-use zabsim::ProgramSpec;
+use zabsim_simulator::ProgramSpec;
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]

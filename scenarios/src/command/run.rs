@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use zabsim::plan::{Action, Fault, ForeignServer, Plan, ServerProgram};
-use zabsim::{
-    RANDOM_PREFIX, Unclaimed, find_servers, parse_seed, parse_seeds, seed_text, unjudged_lock,
-};
 use zabsim_bugs::{Bug, Component};
 use zabsim_reports::{Detail, obstacle, reason, render};
+use zabsim_simulator::plan::{Action, Fault, ForeignServer, Plan, ServerProgram};
+use zabsim_simulator::{
+    RANDOM_PREFIX, Unclaimed, find_servers, parse_seed, parse_seeds, seed_text, unjudged_lock,
+};
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -271,7 +271,7 @@ pub(super) fn run_on(scenario: &mut Scenario, zookeeper: Option<&str>) -> Result
             none => *none = Some(ForeignServer::new(program)),
         }
         // It was read as one for simulated servers.
-        zabsim::validate(&scenario.plan)?;
+        zabsim_simulator::validate(&scenario.plan)?;
     }
     let foreign = scenario.plan.ensemble.foreign.as_ref();
     foreign.map_or(Ok(()), find_servers)

@@ -14,11 +14,11 @@ use crate::support::version::build;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use zabsim::testing::PICTURE;
-use zabsim::{RecordedInputs, parse_seed, picture_of_saved};
 use zabsim_model::intake::json;
 use zabsim_model::{Options, znode};
 use zabsim_reports::RUN_BYTES_MAX;
+use zabsim_simulator::PICTURE;
+use zabsim_simulator::{RecordedInputs, parse_seed, picture_of_saved};
 use zabsim_types::recording::Recording;
 use zabsim_types::run::{RUN_SCHEMA, RunReport};
 use zabsim_types::{ProcessId, SessionId, Zxid};
@@ -379,7 +379,7 @@ pub(super) fn picture(finished: &Finished) -> Result<&Recording, String> {
 /// What the check promises that a run fails of, in a sentence.
 pub(super) fn promise(report: &RunReport) -> Option<&'static str> {
     let violation = report.violation.as_ref()?;
-    let mut checks = zabsim::checks().into_iter();
+    let mut checks = zabsim_simulator::checks().into_iter();
     checks.find_map(|(name, about)| (name == violation.check).then_some(about))
 }
 

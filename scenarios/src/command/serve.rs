@@ -19,8 +19,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::time::{Duration, UNIX_EPOCH};
-use zabsim::{ExternalSettings, Live, RecordedInputs, parse_seed, seed_text};
 use zabsim_reports::{Detail, RECORD, in_words, obstacle, render};
+use zabsim_simulator::{ExternalSettings, Live, RecordedInputs, parse_seed, seed_text};
 use zabsim_types::Time;
 use zabsim_types::run::{RunReport, Verdict, Violation};
 
@@ -344,7 +344,7 @@ fn addresses(arguments: &Arguments, servers: u32) -> Result<Vec<SocketAddr>, Str
 /// What `/zookeeper/config` holds at first: Curator goes to the clients' addresses that it finds there.
 fn configuration(
     arguments: &Arguments,
-    plan: &zabsim::plan::Plan,
+    plan: &zabsim_simulator::plan::Plan,
     addresses: &[SocketAddr],
 ) -> Result<String, String> {
     if let Some(bad) = arguments.advertise.iter().find(|text| !is_address(text)) {

@@ -12,8 +12,8 @@ use crate::scenario::library;
 use crate::shrink::{self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, sizes};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use zabsim::{parse_seed, seed_text};
 use zabsim_reports::in_words;
+use zabsim_simulator::{parse_seed, seed_text};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,8 +1,8 @@
 //! Where cases are played frame by frame: in a simulated world, or by sockets.
 
 use std::time::Duration;
-use zabsim::{Sim, Wire};
 use zabsim_model::conformance::Unreadable;
+use zabsim_simulator::{RawConnection, Sim};
 use zabsim_types::{ClientFrame, ServerFrame, Time, Xid};
 
 /// The number that pings have in place of one of their own.
@@ -43,7 +43,7 @@ pub(super) trait Line {
 }
 
 impl Place for Sim {
-    type Line = Wire;
+    type Line = RawConnection;
 
     fn now(&self) -> Time {
         Sim::now(self)
@@ -53,7 +53,7 @@ impl Place for Sim {
         Sim::sleep(self, time).await;
     }
 
-    async fn open(&self, server: u8) -> Wire {
+    async fn open(&self, server: u8) -> RawConnection {
         self.wire(server).await
     }
 
@@ -66,27 +66,27 @@ impl Place for Sim {
     }
 }
 
-impl Line for Wire {
+impl Line for RawConnection {
     fn send(&self, frame: ClientFrame) {
-        Wire::send(self, frame);
+        RawConnection::send(self, frame);
     }
 
     /// Whoever reads a client's bytes refuses it, and asks the server for the present zxid alone.
     fn send_unreadable(&self, _: Xid, _: &Unreadable) -> Xid {
-        Wire::send(self, ClientFrame::Ping);
+        RawConnection::send(self, ClientFrame::Ping);
         Xid(PING)
     }
 
     async fn next(&self) -> Option<ServerFrame> {
-        Wire::next(self).await
+        RawConnection::next(self).await
     }
 
     fn try_next(&self) -> Option<ServerFrame> {
-        Wire::try_next(self)
+        RawConnection::try_next(self)
     }
 
     fn is_closed(&self) -> bool {
-        Wire::is_closed(self)
+        RawConnection::is_closed(self)
     }
 
     /// Time is all that it takes.

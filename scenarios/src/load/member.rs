@@ -8,8 +8,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Wake, Waker};
-use zabsim::BoxFuture;
 use zabsim_client::{Command, Config, Effect, Input, Outcome, Port, Session};
+use zabsim_simulator::BoxFuture;
 use zabsim_types::{
     CallId, ClaimEnd, ClaimEvent, HistoryKind, Op, ProcessId, ServerId, SessionChange, SessionId,
     SyncMode, Time,
@@ -250,7 +250,7 @@ impl Member {
                     .load
                     .took_us
                     .push(u32::try_from(took).unwrap_or(u32::MAX));
-                zabsim::put_in_order(&mut result);
+                zabsim_simulator::put_in_order(&mut result);
                 match result {
                     Ok(_) => world.load.ok += 1,
                     Err(_) => world.load.failed += 1,

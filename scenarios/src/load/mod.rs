@@ -17,7 +17,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
-use zabsim::{Program, ProgramContext, Stopping, Stream};
+use zabsim_simulator::{Program, ProgramContext, Stopping, Stream};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, ServerId, SessionId, Time};
 
 /// The loop looks at least so often whether it is to end.

@@ -11,9 +11,11 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim::{ConnectionId, ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs};
 use zabsim_model::intake::json_lines::{JsonLines, is_around};
 use zabsim_model::intake::{json, said_of_json};
+use zabsim_simulator::{
+    ConnectionId, ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs,
+};
 use zabsim_types::{ClaimEnd, ClientFrame, ProgramId, ServerId, SessionId, Time};
 
 /// The file's name in the directory of a run.
@@ -281,7 +283,7 @@ fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim::plan::{Action, Target};
+    use zabsim_simulator::plan::{Action, Target};
     use zabsim_types::{ConnectRequest, Op, SessionId, Xid, Zxid};
 
     fn claim(end: Option<ClaimEnd>) -> ExternalInput {

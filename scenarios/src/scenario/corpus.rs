@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim::Stream;
+use zabsim_simulator::Stream;
 
 /// Of 1,000 seeds, those that draw everything anew.
 const ANEW_PER_MILLE: u32 = 500;
@@ -264,7 +264,7 @@ mod tests {
         for seed in 0..300 {
             let drawn = corpus.draw(&swarm(), seed);
             assert_eq!(drawn, copy.draw(&swarm(), seed));
-            zabsim::validate(&drawn.plan).unwrap_or_else(|why| panic!("{seed}: {why}"));
+            zabsim_simulator::validate(&drawn.plan).unwrap_or_else(|why| panic!("{seed}: {why}"));
             let text = drawn.to_toml();
             let again = Scenario::parse("drawn", &text);
             assert_eq!(again.unwrap_or_else(|why| panic!("{why}\n{text}")), drawn);

@@ -2,7 +2,7 @@
 
 use super::format::Scenario;
 use super::{random, situations};
-use zabsim::ProgramSpec;
+use zabsim_simulator::ProgramSpec;
 
 impl Scenario {
     /// This scenario as it is with one seed: the scripted faults and those drawn from the seed, in order of time; and where the
@@ -13,9 +13,10 @@ impl Scenario {
             false => self.clone(),
         };
         if let Some(profile) = drawn.random.take() {
-            let faults = zabsim::draw_faults(seed, &profile, &drawn.plan);
+            let faults = zabsim_simulator::draw_faults(seed, &profile, &drawn.plan);
             let names = ProgramSpec::all_names(&drawn.programs);
-            let of_programs = zabsim::draw_program_faults(seed, &profile, &drawn.plan, &names);
+            let of_programs =
+                zabsim_simulator::draw_program_faults(seed, &profile, &drawn.plan, &names);
             drawn.plan.faults.extend(faults);
             drawn.plan.faults.extend(of_programs);
         }

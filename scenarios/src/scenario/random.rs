@@ -1,5 +1,5 @@
 //! Whole scenarios from a seed: the ensemble, its timeouts, the links and disks, the clients and what they do. The faults come
-//! after that, as for any other scenario, from a profile ([`zabsim::draw_faults`]); so all of it is a plain scenario before the
+//! after that, as for any other scenario, from a profile ([`zabsim_simulator::draw_faults`]); so all of it is a plain scenario before the
 //! run begins, and can be written out.
 //!
 //! *Swarm testing* (Groce et al., ISSTA 2012): most seeds leave most things out, since what is always there hides what it
@@ -14,8 +14,8 @@ use super::format::{Expect, Scenario};
 use crate::streams;
 use crate::workload::{MIXED, Workload, WorkloadKind};
 use std::collections::BTreeMap;
-use zabsim::Stream;
-use zabsim::plan::{Ensemble, Environment, Plan, ScriptedOp, Trigger};
+use zabsim_simulator::Stream;
+use zabsim_simulator::plan::{Ensemble, Environment, Plan, ScriptedOp, Trigger};
 use zabsim_types::{Acl, CreateMode, Op, OpKind, ServerId, SyncMode, Time};
 
 /// The scenario of a seed: of `scenario`, only its name, its profile of faults, and what it expects.
@@ -416,7 +416,7 @@ mod tests {
     fn what_is_drawn_can_be_run_and_is_read_back_as_it_is() {
         for seed in 0..300 {
             let drawn = swarm(seed);
-            zabsim::validate(&drawn.plan).unwrap_or_else(|why| panic!("{seed}: {why}"));
+            zabsim_simulator::validate(&drawn.plan).unwrap_or_else(|why| panic!("{seed}: {why}"));
             assert_eq!((drawn.whole, &drawn.random), (false, &None));
             let text = drawn.to_toml();
             let again = Scenario::parse("drawn", &text);
@@ -427,8 +427,8 @@ mod tests {
     #[test]
     fn real_servers_are_never_one_voter_beside_others() {
         let mut real = swarm(1);
-        let program = zabsim::plan::ServerProgram::Command(Vec::new());
-        real.plan.ensemble.foreign = Some(zabsim::plan::ForeignServer::new(program));
+        let program = zabsim_simulator::plan::ServerProgram::Command(Vec::new());
+        real.plan.ensemble.foreign = Some(zabsim_simulator::plan::ForeignServer::new(program));
         for seed in 1..=300 {
             let ensemble = whole(&real, seed).plan.ensemble;
             assert!(ensemble.voters > 1 || ensemble.servers() == 1, "{seed}");

@@ -8,8 +8,8 @@ use super::format::Scenario;
 use super::variation;
 use crate::streams;
 use std::sync::LazyLock;
-use zabsim::plan::Trigger;
-use zabsim::{RANDOM_PREFIX, Stream};
+use zabsim_simulator::plan::Trigger;
+use zabsim_simulator::{RANDOM_PREFIX, Stream};
 
 include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
@@ -113,7 +113,8 @@ mod tests {
             let name = &situation.plan.name;
             assert!(!situation.whole && situation.random.is_none(), "{name}");
             assert!(!situation.plan.about.is_empty(), "{name}");
-            zabsim::validate(&situation.plan).unwrap_or_else(|why| panic!("{name}: {why}"));
+            zabsim_simulator::validate(&situation.plan)
+                .unwrap_or_else(|why| panic!("{name}: {why}"));
         }
     }
 

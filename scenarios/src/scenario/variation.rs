@@ -6,8 +6,8 @@ use super::format::{Expect, Scenario};
 use super::random;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim::plan::{Action, Fault, Trigger};
-use zabsim::{ProgramSpec, Stream};
+use zabsim_simulator::plan::{Action, Fault, Trigger};
+use zabsim_simulator::{ProgramSpec, Stream};
 use zabsim_types::Time;
 
 /// The most faults that are taken over from elsewhere at once.
@@ -35,7 +35,9 @@ pub(super) fn change(
         let mut changed = out.clone();
         change_one(&mut changed, all, number, stream);
         // What a change makes of a scenario may contradict itself; then there is no such change.
-        if changed.plan.faults.len() <= FAULTS_MAX && zabsim::validate(&changed.plan).is_ok() {
+        if changed.plan.faults.len() <= FAULTS_MAX
+            && zabsim_simulator::validate(&changed.plan).is_ok()
+        {
             out = changed;
         }
     }
@@ -73,8 +75,10 @@ fn change_one(out: &mut Scenario, all: &[&Scenario], number: u64, stream: &mut S
         }
         4 | 5 => {
             let (seed, names) = (stream.next_u64(), ProgramSpec::all_names(&out.programs));
-            let mut drawn = zabsim::draw_faults(seed, "any", &out.plan);
-            drawn.extend(zabsim::draw_program_faults(seed, "any", &out.plan, &names));
+            let mut drawn = zabsim_simulator::draw_faults(seed, "any", &out.plan);
+            drawn.extend(zabsim_simulator::draw_program_faults(
+                seed, "any", &out.plan, &names,
+            ));
             graft(out, &drawn, number, stream);
         }
         6 => {
@@ -129,8 +133,10 @@ fn graft(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Stream) {
                 continue;
             }
             // Among random faults they are such; and their name says which change brought them.
-            let plain = fault.label.trim_start_matches(zabsim::RANDOM_PREFIX);
-            let mut label = format!("{}{plain}-g{number}", zabsim::RANDOM_PREFIX);
+            let plain = fault
+                .label
+                .trim_start_matches(zabsim_simulator::RANDOM_PREFIX);
+            let mut label = format!("{}{plain}-g{number}", zabsim_simulator::RANDOM_PREFIX);
             while out.plan.faults.iter().any(|fault| fault.label == label) {
                 label.push('x');
             }

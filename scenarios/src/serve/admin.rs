@@ -2,7 +2,7 @@
 //! other, and its requests are in the history.
 
 use std::collections::VecDeque;
-use zabsim::{ConnectionId, ExternalInput, Live};
+use zabsim_simulator::{ConnectionId, ExternalInput, Live};
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, Data, ErrorCode, Op, ServerFrame, ServerId,
     SessionId, Time, Xid, ZPath, Zxid, parent_of,

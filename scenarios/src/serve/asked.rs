@@ -4,8 +4,8 @@
 use crate::scenario::format::{read_command, time_span_us};
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim::ExternalInput;
-use zabsim::plan::{Action, ProgramFault};
+use zabsim_simulator::ExternalInput;
+use zabsim_simulator::plan::{Action, ProgramFault};
 use zabsim_types::{ClaimEnd, SessionId, Time, ZPath};
 
 /// How long a wait may take where it does not say so.
@@ -195,7 +195,7 @@ fn session(text: &str) -> Result<SessionId, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim::plan::Target;
+    use zabsim_simulator::plan::Target;
 
     #[test]
     fn commands_are_read() {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr};
 use std::time::{Duration, Instant};
-use zabsim::{ExternalOutput, Live};
+use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_types::Time;
 
 /// Tokens of the control's sockets begin here, the listener's first.

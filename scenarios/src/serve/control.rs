@@ -7,9 +7,9 @@ use crate::support::USAGE;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use zabsim::plan::Action;
-use zabsim::{ExternalInput, Live};
 use zabsim_model::checks::first_violation;
+use zabsim_simulator::plan::Action;
+use zabsim_simulator::{ExternalInput, Live};
 use zabsim_types::run::Verdict;
 use zabsim_types::{ClaimEnd, SessionId, Time, ZPath};
 

@@ -19,7 +19,7 @@ use sockets::Sockets;
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 use tree::Nodes;
-use zabsim::{Live, RecordedInputs};
+use zabsim_simulator::{Live, RecordedInputs};
 use zabsim_types::ServerId;
 
 /// A run is judged until its clients' requests and answers take so much where it is saved.

@@ -12,8 +12,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::time::Duration;
-use zabsim::plan::Plan;
-use zabsim::{ExternalSettings, Live};
+use zabsim_simulator::plan::Plan;
+use zabsim_simulator::{ExternalSettings, Live};
 use zabsim_types::Time;
 
 /// An ensemble that serves.

@@ -22,7 +22,7 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use zabsim::{ConnectionId, ExternalInput, ExternalOutput, Live};
+use zabsim_simulator::{ConnectionId, ExternalInput, ExternalOutput, Live};
 use zabsim_types::ServerId;
 use zabsim_wire::{Ending, Event, HANDSHAKE_MS, Limits, ServerConnection, Word};
 

@@ -8,7 +8,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 use zab::{Bug, InjectedBugs};
-use zabsim::plan::Plan;
+use zabsim_simulator::plan::Plan;
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, OpResult, ServerFrame, ServerId,
     SessionId, Xid, Zxid,

@@ -6,7 +6,7 @@ use crate::scenario::library::read_bounded;
 use std::collections::BTreeMap;
 use std::path::Path;
 use toml::{Table, Value};
-use zabsim::{ExternalOutput, Live};
+use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_types::{Data, FRAME_BYTES_MAX, ServerId, ZPath, validate};
 
 /// The most bytes of such a file.

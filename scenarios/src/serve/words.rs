@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::SocketAddr;
-use zabsim::{ConnId, ConnectionId, Live, ServerView};
+use zabsim_simulator::{ConnId, ConnectionId, Live, ServerView};
 use zabsim_types::{ServerId, SessionId, ZPath};
 use zabsim_wire::Word;
 

@@ -7,7 +7,7 @@
 use crate::scenario::format::{self, Scenario};
 use crate::workload::{self, Hold, Recipe, WorkloadKind};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim::plan::{ScriptedOp, Trigger};
+use zabsim_simulator::plan::{ScriptedOp, Trigger};
 use zabsim_types::{HistoryEvent, HistoryKind, Op, RecipeEvent, RecipeStep, Time};
 
 /// The workloads that can be written out as who held what.

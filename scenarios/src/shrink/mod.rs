@@ -421,7 +421,7 @@ impl Work<'_> {
         let (new, old) = (candidate, &self.best.scenario);
         let is_other = (&new.plan, &new.workloads, &new.holds, &new.programs)
             != (&old.plan, &old.workloads, &old.holds, &old.programs);
-        is_other && zabsim::validate(&new.plan).is_ok()
+        is_other && zabsim_simulator::validate(&new.plan).is_ok()
     }
 
     fn take(&mut self, scenario: Scenario, found: Found) {

@@ -3,7 +3,7 @@
 use crate::scenario::edit::remove::without_faults;
 use crate::scenario::edit::visit::{each_duration, each_time};
 use crate::scenario::format::Scenario;
-use zabsim::plan::Trigger;
+use zabsim_simulator::plan::Trigger;
 
 /// No time is halved below this: what is shorter is the simulated machines' own haste, and no part of a script.
 const LEAST_US: u64 = 1_000;

@@ -5,10 +5,10 @@
 use crate::scenario::edit::visit::{each_client_list, each_target, ends};
 use crate::scenario::format::Scenario;
 use crate::workload::Workload;
-use zabsim::plan::action_table::Presence;
-use zabsim::plan::fields::Field;
-use zabsim::plan::settings::{ENVIRONMENT, SETTINGS};
-use zabsim::plan::{Action, Ensemble, Environment, Plan, Target, Trigger, Unsynced};
+use zabsim_simulator::plan::action_table::Presence;
+use zabsim_simulator::plan::fields::Field;
+use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS};
+use zabsim_simulator::plan::{Action, Ensemble, Environment, Plan, Target, Trigger, Unsynced};
 use zabsim_types::{CreateMode, Op, ServerId, SyncMode, Time};
 
 /// More of a big ensemble's servers are not tried for one target.

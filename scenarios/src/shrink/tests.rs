@@ -69,7 +69,7 @@ fn said(scenario: &Scenario, key: &str) -> Vec<String> {
 
 /// A scenario that is written must be one that can be read.
 fn is_whole(scenario: &Scenario) {
-    zabsim::validate(&scenario.plan).unwrap_or_else(|why| panic!("{why}"));
+    zabsim_simulator::validate(&scenario.plan).unwrap_or_else(|why| panic!("{why}"));
     assert_eq!(parsed(&scenario.to_toml()), *scenario);
 }
 
@@ -229,7 +229,8 @@ fn halving_and_rounding_come_to_an_end() {
         let halved = (0..shorter::durations(scenario)).find_map(|at| shorter::halved(scenario, at));
         let roundings = 0..shorter::roundings(scenario);
         let rounded = || roundings.filter_map(|at| shorter::rounded(scenario, at));
-        halved.or_else(|| rounded().find(|rounded| zabsim::validate(&rounded.plan).is_ok()))
+        halved
+            .or_else(|| rounded().find(|rounded| zabsim_simulator::validate(&rounded.plan).is_ok()))
     };
     while let Some(shorter) = next(&scenario) {
         is_whole(&shorter);
@@ -252,7 +253,8 @@ fn simplifying_comes_to_an_end_with_named_servers_and_plain_operations() {
             out
         });
         let mut other = candidates.filter(|other| *other != scenario);
-        let Some(simpler) = other.find(|other| zabsim::validate(&other.plan).is_ok()) else {
+        let Some(simpler) = other.find(|other| zabsim_simulator::validate(&other.plan).is_ok())
+        else {
             break;
         };
         scenario = simpler;

@@ -3,8 +3,8 @@
 use super::{Shrunk, State};
 use crate::run::fingerprint::EnsemblePhase;
 use crate::scenario::format::{Expect, Scenario};
-use zabsim::seed_text;
 use zabsim_reports::{in_words, visible};
+use zabsim_simulator::seed_text;
 
 /// How the line begins that says that it is minimal.
 pub(super) const MINIMAL: &str = "1-minimal: ";
@@ -61,7 +61,9 @@ pub fn text(shrunk: &Shrunk) -> String {
     let mut scenario = shrunk.scenario.clone();
     scenario.plan.name = name(shrunk);
     scenario.plan.about = about(shrunk);
-    let is_listed = zabsim::checks().iter().any(|(name, _)| name == check);
+    let is_listed = zabsim_simulator::checks()
+        .iter()
+        .any(|(name, _)| name == check);
     scenario.expect = Expect {
         examine: is_listed.then(|| check.clone()).into_iter().collect(),
         ..scenario.expect

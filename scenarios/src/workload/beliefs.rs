@@ -9,11 +9,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use zabsim::ScriptedOpWatch;
-use zabsim::plan::Plan;
 use zabsim_client::{
     Claim, Client, ClientError, Either, Outcome, SessionState, Watched, join_all, select,
 };
+use zabsim_simulator::ScriptedOpWatch;
+use zabsim_simulator::plan::Plan;
 use zabsim_types::{ErrorCode, Op, RecipeEvent, RecipeStep, Reply, Time, ZPath, Zxid, parent_of};
 
 /// What a client believes beside one of its explicit operations.

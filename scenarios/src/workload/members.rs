@@ -79,8 +79,9 @@ fn stepwise(actor: &mut Actor, present: &Present) -> Reconfig {
     let change = Reconfig::new();
     // A voter may go or only observe.
     let spare = present.voters.len() > 3 || present.voters.len() == 3 && stream.per_mille(200);
-    let some =
-        |stream: &mut zabsim::Stream, ids: &[u32]| (!ids.is_empty()).then(|| *stream.pick(ids));
+    let some = |stream: &mut zabsim_simulator::Stream, ids: &[u32]| {
+        (!ids.is_empty()).then(|| *stream.pick(ids))
+    };
     let (voter, observer) = (
         some(stream, &present.voters),
         some(stream, &present.observers),

@@ -44,10 +44,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use views::Followed;
 use zab::InjectedBugs;
-use zabsim::plan::Plan;
-use zabsim::{Program, ProgramContext, Stopping, Stream};
 use zabsim_client::recipes::fenced::FencedResource;
 use zabsim_client::{Client, ClientError, join, join_all};
+use zabsim_simulator::plan::Plan;
+use zabsim_simulator::{Program, ProgramContext, Stopping, Stream};
 use zabsim_types::{OpKind, SyncMode, Time, ZPath};
 
 /// A workload as a scenario names it.

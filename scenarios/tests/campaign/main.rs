@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use zabsim::{Stream, seed_text};
+use zabsim_simulator::{Stream, seed_text};
 use zabsim_types::campaign::Summary;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_zabsim");

@@ -20,11 +20,6 @@ use super::search::search;
 use super::seeds::{Wanted, variable, wanted};
 use super::told::Told;
 use super::{Setup, ensemble};
-use crate::programs::{
-    COPIES_MAX, ClaimSpec, HeldInCalm, ProgramSpec, hold_to_claims, run_with_programs,
-};
-use crate::run::{RunOptions, RunOutcome};
-use crate::{Lapse, Unclaimed};
 use regex::Regex;
 use std::cell::Cell;
 use std::error::Error;
@@ -33,6 +28,11 @@ use std::process;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use zabsim_simulator::{
+    COPIES_MAX, ClaimSpec, HeldInCalm, ProgramSpec, hold_to_claims, run_with_programs,
+};
+use zabsim_simulator::{Lapse, Unclaimed};
+use zabsim_simulator::{RunOptions, RunOutcome};
 use zabsim_types::Time;
 use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict};
 
@@ -440,9 +440,9 @@ fn say(does: &str, what: &str) {
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod tests {
     use super::*;
-    use crate::environment::panics;
     use std::panic::AssertUnwindSafe;
     use std::thread::sleep;
+    use zabsim_simulator::panics;
 
     /// Each holds the office for two seconds, and begins when so many seconds have passed.
     fn hold_office(begin: [u64; 2]) -> Programs {

@@ -1,14 +1,14 @@
 //! A test with many seeds, on all processors: it goes on after a failure, and tells each kind of failure once.
 
 use super::told::{Failure, Told};
-use crate::environment::wall;
-use crate::run::RunOutcome;
 use std::io::Write;
 use std::ops::RangeInclusive;
 use std::sync::mpsc::sync_channel;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use zabsim_collections::{CompactSort, Lookup};
+use zabsim_simulator::RunOutcome;
+use zabsim_simulator::wall;
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::Verdict;
 
@@ -127,9 +127,9 @@ impl Found {
 mod tests {
     use super::super::{Sim, ensemble};
     use super::*;
-    use crate::environment::panics;
     use std::panic::AssertUnwindSafe;
     use std::sync::Condvar;
+    use zabsim_simulator::panics;
     use zabsim_types::CreateMode;
 
     /// Seeds that are divided by three fail in one way, and those by five in another.

@@ -1,8 +1,8 @@
 //! Which seeds a test runs with: its own, or those that its caller names in the environment.
 
-use crate::plan::seed::{parse_seed, parse_seeds};
 use std::ops::RangeInclusive;
 use std::time::Duration;
+use zabsim_simulator::{parse_seed, parse_seeds};
 use zabsim_types::text::parse_duration;
 
 /// One seed alone.

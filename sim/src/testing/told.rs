@@ -1,21 +1,15 @@
 //! What a test tells of its runs: what failed, how to repeat it and to look into it, and what was judged.
 
 use super::assertions::{judges_no_client, source};
-use crate::plan::seed::{parse_seed, short_seed};
-use crate::record::waits::longest_first;
-use crate::run::RunOutcome;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::panic::Location;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
-use zabsim_collections::Lookup;
 use zabsim_model::znode;
-use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, fault_in_words, judges_holders};
+use zabsim_simulator::{PICTURE, RunOutcome, longest_first, parse_seed, short_seed, unjudged_lock};
+use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, fault_in_words};
 use zabsim_types::text::by_name;
-use zabsim_types::{
-    CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, ZPath, parent_of,
-};
 
 /// Which lines of a timeline are shown.
 type Matters = Box<dyn Fn(&RunReport, &TimelineEntry) -> bool + Send + Sync>;
@@ -40,9 +34,6 @@ pub(super) struct Failure {
     /// With what happened, and the commands that repeat and explain it.
     pub(super) whole: String,
 }
-
-/// The file with the picture of a test's run, beside its `run.json`: nobody but the test could draw it again.
-pub const PICTURE: &str = "picture.json";
 
 /// Lines of the timeline that a failure shows.
 const TIMELINE_LINES: usize = 20;
@@ -242,49 +233,12 @@ fn judged(outcome: &RunOutcome) -> String {
     )
 }
 
-/// What looks like a lock, and whose holder nobody knows: the run passes whoever believes to hold it.
-pub fn unjudged_lock(report: &RunReport, history: &[HistoryEvent]) -> Option<String> {
-    let checks = report.checks.iter();
-    match judges_holders(checks.map(|check| (&*check.name, check.examined))) {
-        true => None,
-        false => contended(history),
-    }
-}
-
-/// An ephemeral node that somebody found taken, or a node below which several stand in line.
-fn contended(history: &[HistoryEvent]) -> Option<String> {
-    let mut asked: Lookup<(ProcessId, CallId), &ZPath> = Lookup::new();
-    let mut lines: Lookup<&str, ProcessId> = Lookup::new();
-    history.iter().find_map(|event| match &event.kind {
-        HistoryKind::Invoke {
-            id,
-            request: Op::Create { mode, path, .. },
-        } => match mode {
-            CreateMode::Ephemeral => {
-                asked.insert((event.process, *id), path);
-                None
-            }
-            CreateMode::EphemeralSequential => {
-                let line = parent_of(path)?;
-                let first = lines.entry(line).or_insert(event.process);
-                (*first != event.process).then(|| line.to_string())
-            }
-            _ => None,
-        },
-        HistoryKind::Fail {
-            id,
-            error: ErrorCode::NodeExists,
-            ..
-        } => asked.get(&(event.process, *id)).map(ToString::to_string),
-        _ => None,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::{Sim, ensemble};
     use super::*;
     use zabsim_client::Client;
+    use zabsim_types::CreateMode;
 
     async fn take(client: &Client, mode: CreateMode) {
         while client.create("/office", "", mode).await.is_err() {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// Crates without a circle, by their folders.
-const IN_ORDER: [&str; 14] = [
+const IN_ORDER: [&str; 15] = [
     "model",
     "model/collections",
     "model/histories",
@@ -20,6 +20,7 @@ const IN_ORDER: [&str; 14] = [
     "sim/client",
     "sim/invariants",
     "sim/server",
+    "sim/simulator",
     "sim/wire",
     "sim/zab",
 ];
@@ -82,7 +83,7 @@ fn no_files_import_each_other() {
 /// its checks, the verdict, what is told of it.
 #[test]
 fn folders_use_only_those_below_them_in_the_map_of_their_crate() {
-    for name in ["scenarios", "sim", "sim/server"] {
+    for name in ["scenarios", "sim/server", "sim/simulator"] {
         let text = std::fs::read_to_string(sources(name).join("lib.rs")).expect("a crate");
         let rows = text.lines().filter_map(|line| line.strip_prefix("//! | "));
         let rows: Vec<&str> = rows.filter_map(|row| row.split('|').next()).collect();

@@ -5,7 +5,7 @@ use super::{named, results};
 use crate::bug_catalog::scripts::{self, MUST_FAIL, SEEDS, check_of, hold, is_asked};
 use std::path::PathBuf;
 use zab::Bug;
-use zabsim::parse_seeds;
+use zabsim_simulator::parse_seeds;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

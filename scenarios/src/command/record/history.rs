@@ -315,7 +315,7 @@ impl<W: Write> Recorder<W> {
             ) => {
                 self.counts.answers += 1;
                 let is_closed = closes && result == Ok(Reply::Closed);
-                zabsim::put_in_order(&mut result);
+                zabsim_simulator::put_in_order(&mut result);
                 self.happened(
                     session,
                     HistoryKind::answered(call, (xid, conn, zxid), result),

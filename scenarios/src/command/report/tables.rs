@@ -10,8 +10,8 @@ use crate::run::Finished;
 use crate::support::version::{COMMIT, build};
 use std::collections::BTreeMap;
 use std::path::Path;
-use zabsim::seed_text;
 use zabsim_reports::{RunId, RunRow, Tables, ViolationRow, sqlite};
+use zabsim_simulator::seed_text;
 
 /// A saved run, all of it.
 pub(super) fn of_run(finished: &Finished, file: &Path) -> Result<(), String> {

@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
-use zabsim::plan::Plan;
-use zabsim::{ExternalSettings, RunOptions, run_live};
+use zabsim_simulator::plan::Plan;
+use zabsim_simulator::{ExternalSettings, RunOptions, run_live};
 use zabsim_types::run::Verdict;
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, OpResult, Reply, ServerFrame,

@@ -6,7 +6,7 @@
 use super::visit::{each_client_list, each_target};
 use crate::scenario::format::Scenario;
 use std::ops::Range;
-use zabsim::plan::{Action, Fault, Plan, Target, Trigger};
+use zabsim_simulator::plan::{Action, Fault, Plan, Target, Trigger};
 use zabsim_types::{ServerId, Time};
 
 /// Without the faults at these places.

@@ -2,9 +2,9 @@
 
 use crate::scenario::format::Scenario;
 use crate::workload::Workload;
-use zabsim::plan::fields::Field;
-use zabsim::plan::settings::{ENVIRONMENT, SETTINGS};
-use zabsim::plan::{Action, EventPattern, Fault, Plan, Target, Trigger};
+use zabsim_simulator::plan::fields::Field;
+use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS};
+use zabsim_simulator::plan::{Action, EventPattern, Fault, Plan, Target, Trigger};
 use zabsim_types::{CreateMode, Op};
 
 /// Every target that a fault names, whole lists before their members.

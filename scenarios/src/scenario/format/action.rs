@@ -2,9 +2,9 @@
 
 use super::field;
 use super::reader::{FormatError, Table, Value};
-use zabsim::plan::action_table::Presence;
-use zabsim::plan::fields::Field;
-use zabsim::plan::{Action, ProgramFault};
+use zabsim_simulator::plan::action_table::Presence;
+use zabsim_simulator::plan::fields::Field;
+use zabsim_simulator::plan::{Action, ProgramFault};
 
 /// The keys that name an action.
 pub const ACTIONS: &[&str] = Action::KEYS;

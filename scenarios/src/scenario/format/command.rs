@@ -3,7 +3,7 @@
 use super::reader::{FormatError, Source, Table, not_toml};
 use super::{action, duration_text};
 use toml::de::DeTable;
-use zabsim::plan::Action;
+use zabsim_simulator::plan::Action;
 
 /// What is to be done, and for how many microseconds.
 pub(crate) type Command = (Action, Option<u64>);
@@ -56,7 +56,7 @@ fn with_table<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim::plan::Target;
+    use zabsim_simulator::plan::Target;
 
     #[test]
     fn a_command_is_written_as_in_a_scenario() {

@@ -150,8 +150,8 @@ pub(super) fn read(table: Table<'_>, scenario: &mut Scenario) -> Result<(), Form
         verdict: table
             .get("verdict")
             .map_or(Ok(Verdict::Pass), |v| v.word(&verdicts))?,
-        reach: names("reach", zabsim::marks())?,
-        examine: names("examine", zabsim::checks())?,
+        reach: names("reach", zabsim_simulator::marks())?,
+        examine: names("examine", zabsim_simulator::checks())?,
         every_trigger: flag("every_trigger")?,
         held: table
             .get("held")

@@ -2,8 +2,8 @@
 
 use super::reader::{FormatError, Value};
 use super::{duration_text, quoted, target};
-use zabsim::plan::fields::Field;
-use zabsim::plan::{Target, Unsynced};
+use zabsim_simulator::plan::fields::Field;
+use zabsim_simulator::plan::{Target, Unsynced};
 
 const UNSYNCED: [(&str, Unsynced); 4] = [
     ("drawn", Unsynced::Drawn),

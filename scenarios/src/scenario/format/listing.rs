@@ -2,9 +2,9 @@
 
 use super::field;
 use super::spelling::EVERY_KEY;
-use zabsim::plan::action_table::{Presence, Row};
-use zabsim::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
-use zabsim::plan::{Action, Plan, ProgramFault};
+use zabsim_simulator::plan::action_table::{Presence, Row};
+use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
+use zabsim_simulator::plan::{Action, Plan, ProgramFault};
 
 /// Where the remarks behind the keys begin.
 const COLUMN: usize = 35;

@@ -34,7 +34,7 @@ pub use outcome::{Allowed, OUTCOMES};
 pub use reader::FormatError;
 pub(crate) use reader::{not_toml, parse_time_us, time_span_us};
 pub use target::TARGETS;
-pub use zabsim::HeldInCalm;
+pub use zabsim_simulator::HeldInCalm;
 
 use crate::support::suggest::did_you_mean;
 use crate::workload::{Belief, Hold, MIXED, Recipe, Workload, WorkloadKind};
@@ -43,9 +43,9 @@ use reader::{Source, Table};
 use std::collections::BTreeMap;
 use toml::de::DeTable;
 use zab::{Bug, InjectedBugs};
-use zabsim::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
-use zabsim::plan::{Ensemble, Fault, Plan, ScriptedOp, Trigger};
-use zabsim::{ProgramSpec, parse_seed};
+use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
+use zabsim_simulator::plan::{Ensemble, Fault, Plan, ScriptedOp, Trigger};
+use zabsim_simulator::{ProgramSpec, parse_seed};
 pub(crate) use zabsim_types::text::duration as duration_text;
 use zabsim_types::text::quoted;
 use zabsim_types::{ServerId, SyncMode};
@@ -128,7 +128,7 @@ impl Scenario {
 
     /// What only the whole can show: servers, clients and labels that do not exist, faults that contradict one another.
     fn validate(&self, places: &Places<'_>) -> Result<(), FormatError> {
-        zabsim::validate_entries(&self.plan)
+        zabsim_simulator::validate_entries(&self.plan)
             .map_err(|invalid| places.error(invalid.entry, invalid.message))?;
         belief::validate(self, places)?;
         for (hold, place) in self.holds.iter().zip(&places.holds) {
@@ -230,7 +230,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         None => (None, false),
         Some(value) => {
             let table = value.table("[random]")?;
-            let words: Vec<(&'static str, &'static str)> = zabsim::PROFILES
+            let words: Vec<(&'static str, &'static str)> = zabsim_simulator::PROFILES
                 .iter()
                 .map(|(name, _)| (*name, *name))
                 .collect();

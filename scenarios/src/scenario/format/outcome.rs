@@ -4,7 +4,7 @@
 use super::quoted;
 use super::reader::{FormatError, Value};
 use std::fmt;
-use zabsim::plan::Plan;
+use zabsim_simulator::plan::Plan;
 use zabsim_types::text;
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, Op, Reply};
 

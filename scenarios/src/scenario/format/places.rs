@@ -4,7 +4,7 @@
 use super::action::ACTIONS;
 use super::reader::{FormatError, Table, Value};
 use super::trigger::EVENTS;
-use zabsim::{Part, PlanEntry};
+use zabsim_simulator::{Part, PlanEntry};
 
 /// The entries of a scenario's lists, which were read without complaint.
 pub(super) struct Places<'a> {

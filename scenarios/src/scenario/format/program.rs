@@ -5,8 +5,10 @@ use super::reader::{FormatError, Table, Value};
 use super::{Scenario, action, duration_text, quoted};
 use regex::Regex;
 use std::collections::BTreeSet;
-use zabsim::plan::Action;
-use zabsim::{COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, RANDOM_PREFIX, WHAT};
+use zabsim_simulator::plan::Action;
+use zabsim_simulator::{
+    COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, RANDOM_PREFIX, WHAT,
+};
 
 /// A program that fails at once must not be started thousands of times.
 const RESTART_US_MIN: u64 = 100_000;

@@ -4,7 +4,7 @@ use super::program::{read_environment, read_run, write_environment};
 use super::quoted;
 use super::reader::{FormatError, Table, Value};
 use std::collections::BTreeMap;
-use zabsim::plan::{ForeignServer, ServerProgram};
+use zabsim_simulator::plan::{ForeignServer, ServerProgram};
 
 pub(super) fn read(top: &Table<'_>) -> Result<Option<ForeignServer>, FormatError> {
     let Some(value) = top.get("server") else {

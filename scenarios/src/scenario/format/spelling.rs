@@ -5,7 +5,7 @@
 pub const EVERY_KEY: &str = include_str!("../../../format.toml");
 
 /// Each kind of fault as the lines of a `[[fault]]` that make it one.
-pub const FAULTS: &[(&str, &str)] = zabsim::plan::Action::EXAMPLES;
+pub const FAULTS: &[(&str, &str)] = zabsim_simulator::plan::Action::EXAMPLES;
 
 /// Each way to say when, and what it means.
 pub const TRIGGERS: &[(&str, &str)] = &[

@@ -2,7 +2,7 @@
 
 use super::reader::{FormatError, Value};
 use crate::support::suggest::did_you_mean;
-use zabsim::plan::Target;
+use zabsim_simulator::plan::Target;
 use zabsim_types::ServerId;
 
 /// What a target may be, for messages and `zabsim list`.

@@ -1,7 +1,7 @@
 //! The format by example: what is read, and what is said of what cannot be.
 
 use super::*;
-use zabsim::plan::{Action, EventPattern, Target};
+use zabsim_simulator::plan::{Action, EventPattern, Target};
 
 const SMALL: &str = "name = \"small\"\nabout = \"Small.\"\n";
 
@@ -342,13 +342,13 @@ fn the_file_with_every_key_is_read_and_has_every_key() {
         scenario.plan.session_timeout_ms,
         least.plan.session_timeout_ms
     );
-    let ensemble = zabsim::plan::Ensemble {
+    let ensemble = zabsim_simulator::plan::Ensemble {
         voters: 3,
         observers: 0,
         joiners: 0,
         groups: Vec::new(),
         weights: BTreeMap::new(),
-        rules: zabsim::Rules {
+        rules: zabsim_simulator::Rules {
             super_digest: None,
             ..scenario.plan.ensemble.rules.clone()
         },
@@ -384,7 +384,10 @@ fn fault(lines: &str) -> Fault {
 
 #[test]
 fn every_kind_of_fault_is_spelled_so_that_it_is_that_kind() {
-    let kinds: Vec<&str> = zabsim::FAULT_KINDS.iter().map(|(kind, _)| *kind).collect();
+    let kinds: Vec<&str> = zabsim_simulator::FAULT_KINDS
+        .iter()
+        .map(|(kind, _)| *kind)
+        .collect();
     let spelled: Vec<&str> = spelling::FAULTS.iter().map(|(kind, _)| *kind).collect();
     assert_eq!(spelled, kinds);
     for (kind, lines) in spelling::FAULTS {
@@ -485,7 +488,8 @@ fn programs_are_struck_by_name() {
     let random = random.replacen(worker, "", 1) + worker;
     let random = parse(&random).expect("it is right");
     let drawn = random.draw(1);
-    let strikes = |fault: &&Fault| matches!(fault.action, zabsim::plan::Action::Program { .. });
+    let strikes =
+        |fault: &&Fault| matches!(fault.action, zabsim_simulator::plan::Action::Program { .. });
     assert!(drawn.plan.faults.iter().filter(strikes).count() > 3);
     let again = Scenario::parse("again", &drawn.to_toml()).expect("it was written");
     assert_eq!(again, drawn);

@@ -4,8 +4,8 @@ use super::duration_text;
 use super::quoted;
 use super::reader::{FormatError, Table, Value};
 use super::target;
-use zabsim::plan::{EventPattern, Target, Trigger};
-use zabsim::{DISK_OPS, MESSAGES, NOTES};
+use zabsim_simulator::plan::{EventPattern, Target, Trigger};
+use zabsim_simulator::{DISK_OPS, MESSAGES, NOTES};
 use zabsim_types::Time;
 
 /// The keys of `when`, one of which says what is waited for.
@@ -110,7 +110,7 @@ fn words(names: &[&'static str]) -> Vec<(&'static str, &'static str)> {
 
 /// The notes that a trigger can wait for: the protocol's own, and the marks.
 fn notes() -> Vec<(&'static str, &'static str)> {
-    let marks = zabsim::marks();
+    let marks = zabsim_simulator::marks();
     let marks = marks.iter().map(|(name, _)| *name);
     words(&NOTES.iter().copied().chain(marks).collect::<Vec<_>>())
 }

@@ -2,9 +2,9 @@
 
 use super::{Scenario, action, belief, duration_text, field, outcome, quoted, trigger};
 use crate::workload::{MIXED, Workload};
-use zabsim::plan::Plan;
-use zabsim::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
-use zabsim::seed_text;
+use zabsim_simulator::plan::Plan;
+use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
+use zabsim_simulator::seed_text;
 use zabsim_types::text;
 use zabsim_types::{OpKind, ServerId, SyncMode};
 

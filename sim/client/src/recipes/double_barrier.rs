@@ -39,6 +39,7 @@ use crate::{Client, ClientError, Multi, Watch, Watched, select};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
+use zabsim_collections::CompactCollect;
 use zabsim_types::{Data, ErrorCode, RecipeStep, ZPath};
 
 /// A barrier, named by a path. Cheap to make, and may be used again and again.
@@ -183,7 +184,7 @@ fn parse(data: &Data) -> Inside {
     };
     Inside {
         round: round.unwrap_or_default(),
-        rounds: lines.filter_map(entry).collect(),
+        rounds: lines.filter_map(entry).compact_collect(),
         version: 0,
     }
 }

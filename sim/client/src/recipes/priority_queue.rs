@@ -28,6 +28,7 @@ use super::queue::{Item, Queue, in_order};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;
+use zabsim_collections::CompactSort;
 use zabsim_types::ZPath;
 
 /// Stands before the rank in an element's name.
@@ -63,9 +64,10 @@ impl PriorityQueue {
             // Sorting is stable: equals stay in their order.
             let mut names = in_order(names, !bugs.orders_equal_ranks_by_sequence());
             match bugs.sorts_ranks_as_numbers() {
-                true => names
-                    .sort_by_key(|name| rank_of(name).and_then(|rank| rank.parse::<u32>().ok())),
-                false => names.sort_by_key(|name| rank_of(name).map(str::to_owned)),
+                true => names.compact_sort_by_key(|name| {
+                    rank_of(name).and_then(|rank| rank.parse::<u32>().ok())
+                }),
+                false => names.compact_sort_by_key(|name| rank_of(name).map(str::to_owned)),
             }
             names
         };

@@ -37,6 +37,7 @@ use crate::bugs::BreakableRules;
 use crate::port::child;
 use crate::{Client, ClientError, Watch};
 use std::sync::Arc;
+use zabsim_collections::CompactSort;
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, ZPath, Zxid};
 
 /// Stands between the GUID and the sequence number in an element's name.
@@ -190,10 +191,10 @@ pub(super) fn in_order(names: &[Arc<str>], by_name: bool) -> Vec<Arc<str>> {
         .cloned()
         .collect();
     if by_name {
-        items.sort();
+        items.compact_sort();
     } else if let Some(any) = items.first().and_then(sequence) {
         // By their distance from one of them: the numbers wrap around.
-        items.sort_by_key(|name| sequence(name).map(|number| number.wrapping_sub(any)));
+        items.compact_sort_by_key(|name| sequence(name).map(|number| number.wrapping_sub(any)));
     }
     items
 }

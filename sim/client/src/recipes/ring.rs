@@ -25,6 +25,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use zabsim_collections::CompactSort;
 
 /// How many points of the ring are a member's.
 pub const POINTS: u64 = 128;
@@ -50,7 +51,7 @@ impl Ring {
             (0..POINTS).map(move |point| (mix(number ^ mix(point)), member.clone()))
         });
         let mut points: Vec<(u64, Arc<str>)> = points.collect();
-        points.sort();
+        points.compact_sort();
         points.dedup();
         Ring { points }
     }

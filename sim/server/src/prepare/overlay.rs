@@ -6,6 +6,7 @@ use crate::encoding::txn::Owner;
 use crate::prepare::quota::Amount;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
+use zabsim_collections::CompactCollect;
 use zabsim_types::{Acl, Data, SessionId, ZPath, Zxid};
 
 /// What the next request will find at a path, as far as its own validation needs to know.
@@ -102,7 +103,7 @@ impl Overlay {
     /// The ephemerals that a session will have, sorted: those of the tree, less those about to be deleted, and those about
     /// to be created (ZOOKEEPER-1208).
     pub(super) fn ephemerals(&self, db: &Database, session: SessionId) -> BTreeSet<ZPath> {
-        let mut paths: BTreeSet<ZPath> = db.tree.ephemerals(session).cloned().collect();
+        let mut paths: BTreeSet<ZPath> = db.tree.ephemerals(session).cloned().compact_collect();
         for (path, record) in &self.latest {
             let owner = record.node.as_ref().map(|node| node.owner);
             if owner == Some(Owner::Session(session)) {

@@ -12,6 +12,7 @@
 //! Source: ZooKeeper 3.9 `DataTree.updateQuotaStat`, `Quotas`, `StatsTrack`, `ZooKeeperServer.checkQuota`.
 
 use std::collections::BTreeMap;
+use zabsim_collections::CompactCollect;
 use zabsim_types::Data;
 
 /// Below it lies what is said of quotas, under the paths that they are on.
@@ -90,7 +91,7 @@ impl Track {
             pairs
                 .map(number)
                 .filter(|(name, _)| !name.is_empty())
-                .collect(),
+                .compact_collect(),
         )
     }
 

@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use std::net::IpAddr;
 use zab::{PeerId, PeerSet, QuorumConfig, QuorumRule};
+use zabsim_collections::CompactCollect;
 use zabsim_types::{ErrorCode, Zxid};
 
 /// The ensemble that a configuration's lines describe.
@@ -198,12 +199,13 @@ impl Members {
                     .weights
                     .iter()
                     .map(|(id, weight)| (PeerId(*id), *weight));
-                let weights: BTreeMap<_, _> =
-                    weights.filter(|(id, _)| voters.contains(id)).collect();
+                let weights: BTreeMap<_, _> = weights
+                    .filter(|(id, _)| voters.contains(id))
+                    .compact_collect();
                 if weights.values().all(|weight| *weight == 0) {
                     return Err(Refused::AsByZooKeeper(ErrorCode::NewConfigNoQuorum));
                 }
-                let group = |ids: &BTreeSet<u8>| ids.iter().copied().map(PeerId).collect();
+                let group = |ids: &BTreeSet<u8>| ids.iter().copied().map(PeerId).compact_collect();
                 let groups = self.groups.values().map(group).collect();
                 QuorumRule::Hierarchical { groups, weights }
             }
@@ -256,11 +258,11 @@ pub fn first_configuration(quorum: &QuorumConfig) -> String {
     }
     if let QuorumRule::Hierarchical { groups, .. } = &quorum.rule {
         for (number, group) in (1..).zip(groups) {
-            let ids = group.iter().map(|id| id.0).collect();
+            let ids = group.iter().map(|id| id.0).compact_collect();
             members.groups.insert(number, ids);
         }
         let weights = quorum.voters.iter().map(|id| (id.0, quorum.weight(*id)));
-        members.weights = weights.collect();
+        members.weights = weights.compact_collect();
     }
     members.write(Zxid::ZERO)
 }

@@ -35,8 +35,8 @@ use crate::streams;
 use crate::workload::{Actor, SessionOver, boxed, go_on};
 use std::time::Duration;
 use zab::InjectedBugs;
-use zabsim::{Stopping, Stream};
 use zabsim_client::{Client, Either, join_all, select};
+use zabsim_simulator::{Stopping, Stream};
 use zabsim_types::workflow::{Schedule, Task, Workflow};
 use zabsim_types::{CreateMode, Stat, ZPath};
 

@@ -28,10 +28,10 @@ use metrics::Metrics;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use zab::InjectedBugs;
-use zabsim::{Stopping, Stream};
 use zabsim_client::recipes::config;
 use zabsim_client::recipes::group::Group;
 use zabsim_client::{Client, ClientError, Either, join_all, select};
+use zabsim_simulator::{Stopping, Stream};
 use zabsim_types::discovery::READY;
 use zabsim_types::{RecipeEvent, RecipeStep, Time, Zxid};
 

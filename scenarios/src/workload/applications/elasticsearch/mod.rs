@@ -33,11 +33,11 @@ use std::future::pending;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use zab::InjectedBugs;
-use zabsim::{Stopping, Stream};
 use zabsim_client::recipes::config::Config;
 use zabsim_client::recipes::group::{Group, Member, Members};
 use zabsim_client::recipes::locking_queue::LockingQueue;
 use zabsim_client::{Client, Either, MultiRead, join_all, select};
+use zabsim_simulator::{Stopping, Stream};
 use zabsim_types::routing::Routing;
 use zabsim_types::{OpResult, Reply};
 

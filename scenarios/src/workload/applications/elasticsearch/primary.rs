@@ -6,10 +6,10 @@ use crate::streams;
 use crate::workload::SessionOver;
 use crate::workload::applications::bugs::BreakableRules;
 use std::time::Duration;
-use zabsim::Stream;
 use zabsim_client::recipes::lock::{Guard, Lock};
 use zabsim_client::recipes::locking_queue::{Claimed, LockingQueue};
 use zabsim_client::{Either, join, select};
+use zabsim_simulator::Stream;
 use zabsim_types::{ZPath, Zxid};
 
 /// How long a primary waits for a change before it looks whether the shard is still its own.

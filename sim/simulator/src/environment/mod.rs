@@ -1,0 +1,18 @@
+//! What a run takes place in: links, disks, clocks, and the processes of servers and clients. Nothing here breaks by itself.
+
+pub(crate) mod client_process;
+pub(crate) mod clock;
+pub(crate) mod disk;
+pub(crate) mod event_queue;
+pub(crate) mod executor;
+pub(crate) mod external;
+pub(crate) mod membership;
+pub(crate) mod network;
+pub mod panics;
+pub(crate) mod program;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+pub(crate) mod real_processes;
+pub(crate) mod scripted_ops;
+pub(crate) mod server_process;
+pub(crate) mod software;
+pub mod wall;

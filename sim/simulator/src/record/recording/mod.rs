@@ -1,0 +1,571 @@
+//! Makes the recording of a run ([`zabsim_types::recording`]) while it happens, where one was asked for: an ordinary run has no
+//! [`Recorder`], and costs no more than one look for it at each event.
+//!
+//! The recorder is told what the trace is told, and finds out the rest: which message an input was, and which earlier step led
+//! to it. A connection keeps its order and loses nothing but its tail, so that what arrives is always the oldest that is under
+//! way; election messages overtake one another and carry their number. It takes no random number and changes nothing: the
+//! run is the same without it.
+
+mod clients;
+mod saved;
+mod words;
+
+use crate::environment::network::{Net, Node};
+use crate::environment::server_process::{stage_slot, timer_slot};
+use crate::faults::disk_event;
+use crate::record::trace::{Entry, Place as Where, ProcessEvent, program_words};
+pub use saved::{PICTURE, picture_of_saved};
+use std::collections::{BTreeMap, VecDeque};
+use words::Said;
+use zabsim_collections::Lookup;
+use zabsim_types::recording::{
+    Cut, DiskWork, FaultSpan, Lane, Life, Liveness, Message, Place, Recording, RoleChange,
+    ServerState, StateChange, Step, StepInput, Word,
+};
+use zabsim_types::{CallId, ServerId, Time, Zxid};
+
+/// What an event's place tells of connections: who is at the other end.
+pub(crate) struct RecorderLinks<'a> {
+    pub(crate) net: &'a Net,
+    /// Of a client's event: its connection, and the one by which it tries another server.
+    pub(crate) links: (Option<u32>, Option<u32>),
+    pub(crate) servers: u32,
+}
+
+impl RecorderLinks<'_> {
+    /// Who is at the other end of a link.
+    fn other(&self, link: u32, lane: Lane) -> Lane {
+        let node = match lane {
+            Lane::Client(id) => self.servers + id.0 - 1,
+            Lane::Server(id) => Node::from(id.0) - 1,
+            Lane::World | Lane::Program(_) => return Lane::World,
+        };
+        lane_of(self.net.other_end(link, node), self.servers)
+    }
+}
+
+/// The process of a node.
+pub(crate) fn lane_of(node: Node, servers: u32) -> Lane {
+    match node < servers {
+        true => Lane::Server(ServerId(node as u8 + 1)),
+        false => Lane::Client(zabsim_types::ProcessId(node - servers + 1)),
+    }
+}
+
+/// Something that a process waits for, and that will be the cause of a later step.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Awaited {
+    Timer(usize),
+    Stage(usize),
+    Sleeper(u64),
+    Connection(Lane),
+}
+
+/// The picture as far as it is drawn.
+#[derive(Debug, Default)]
+pub(crate) struct Recorder {
+    picture: Recording,
+    /// The step that each process is in.
+    current: Lookup<Lane, Place>,
+    awaited: Lookup<(Lane, Awaited), Place>,
+    /// Messages under way on each connection, by their sender.
+    under_way: Lookup<(u32, Lane), VecDeque<Place>>,
+    /// Election messages that have reached a server and wait for it to look.
+    votes: Lookup<Lane, VecDeque<Place>>,
+    /// Disk operations that will be answered.
+    disk: BTreeMap<(Lane, zab::Ticket), Place>,
+    /// Appends to a file since its last sync: how many, and their bytes.
+    appended: Lookup<(Lane, zab::FileName), (u32, usize)>,
+    /// The step that closed a connection.
+    closed: Lookup<u32, Place>,
+    states: Lookup<ServerId, ServerState>,
+    /// The ways that are cut, and since when.
+    cut: BTreeMap<(Node, Node), Time>,
+    /// The steps that began and ended a call.
+    calls: Lookup<CallId, (Place, Option<Place>)>,
+}
+
+impl Recorder {
+    /// Something happens.
+    pub(crate) fn record(
+        &mut self,
+        at: Time,
+        place: Where,
+        entry: &Entry<'_>,
+        ends: &RecorderLinks,
+    ) {
+        let lane = match place {
+            Where::World => Lane::World,
+            Where::Server(id) => Lane::Server(ServerId(id)),
+            Where::Client(id) => Lane::Client(zabsim_types::ProcessId(id)),
+            Where::Program(id) => Lane::Program(zabsim_types::ProgramId(id)),
+        };
+        match entry {
+            Entry::ServerInput(input) => self.server_input(at, lane, input, ends),
+            Entry::ServerEffect(effect) => self.server_effect(at, lane, effect, ends),
+            Entry::ClientInput(input) => self.client_input(at, lane, input, ends),
+            Entry::ClientEffect(effect) => self.client_effect(at, lane, effect, ends),
+            Entry::Command(zabsim_client::Command::Sleep { sleeper, .. }) => {
+                self.awaits(lane, Awaited::Sleeper(*sleeper));
+            }
+            Entry::Woken(sleeper) => {
+                let cause = self.awaited(lane, Awaited::Sleeper(*sleeper));
+                self.step(at, lane, StepInput::Program("wakes".into()), cause);
+            }
+            Entry::Process(event) => self.process(at, lane, *event),
+            Entry::Program(event) => {
+                self.step(
+                    at,
+                    lane,
+                    StepInput::Program(program_words(event).into()),
+                    None,
+                );
+            }
+            Entry::Packet {
+                link,
+                is_sent,
+                name,
+                zxid,
+            } => {
+                let said = words::packet(name, *zxid);
+                match is_sent {
+                    true => self.send_by(at, lane, *link, said, ends),
+                    false => self.receive_by(at, lane, *link, said, ends),
+                }
+            }
+            Entry::Command(_) | Entry::Fault { .. } | Entry::Claim(_) | Entry::Bytes { .. } => {}
+        }
+    }
+
+    fn step(&mut self, at: Time, lane: Lane, input: StepInput, cause: Option<Place>) {
+        let step = self.picture.steps.len() as Place;
+        self.picture.steps.push(Step {
+            at,
+            lane,
+            input,
+            cause,
+        });
+        self.current.insert(lane, step);
+    }
+
+    fn awaits(&mut self, lane: Lane, what: Awaited) {
+        if let Some(&step) = self.current.get(&lane) {
+            self.awaited.insert((lane, what), step);
+        }
+    }
+
+    fn awaited(&mut self, lane: Lane, what: Awaited) -> Option<Place> {
+        self.awaited.get(&(lane, what)).copied()
+    }
+
+    // ---- messages ----
+
+    fn send(&mut self, at: Time, from: Lane, to: Lane, said: Said) -> Place {
+        let message = self.picture.messages.len() as Place;
+        self.picture.messages.push(Message {
+            kind: said.kind,
+            from,
+            to,
+            sent: self.current.get(&from).copied(),
+            sent_at: at,
+            received: None,
+            received_at: None,
+            zxid: said.zxid,
+            text: said.text,
+        });
+        message
+    }
+
+    fn send_by(&mut self, at: Time, lane: Lane, link: u32, said: Said, ends: &RecorderLinks) {
+        let message = self.send(at, lane, ends.other(link, lane), said);
+        let way = self.under_way.entry((link, lane)).or_default();
+        way.push_back(message);
+    }
+
+    /// The message that arrives by a link. One that nobody sent was said by the nemesis in a client's name.
+    fn receive_by(&mut self, at: Time, lane: Lane, link: u32, said: Said, ends: &RecorderLinks) {
+        let from = ends.other(link, lane);
+        let way = self.under_way.get_mut(&(link, from));
+        let message = match way.and_then(VecDeque::pop_front) {
+            Some(message) => message,
+            None => {
+                let message = self.send(at, from, lane, said);
+                self.picture.messages[message as usize].sent = None;
+                message
+            }
+        };
+        self.receive(at, lane, message);
+    }
+
+    fn receive(&mut self, at: Time, lane: Lane, mut message: Place) {
+        if self.picture.messages[message as usize].received.is_some() {
+            // It was repeated on its way.
+            let again = self.picture.messages[message as usize].clone();
+            message = self.picture.messages.len() as Place;
+            self.picture.messages.push(again);
+        }
+        let step = self.picture.steps.len() as Place;
+        let received = &mut self.picture.messages[message as usize];
+        received.received = Some(step);
+        received.received_at = Some(at);
+        let cause = received.sent;
+        self.step(at, lane, StepInput::Message(message), cause);
+    }
+
+    /// The number of the message that was sent last, for an election message to carry.
+    pub(crate) fn last_message(&self) -> Place {
+        (self.picture.messages.len() as Place).saturating_sub(1)
+    }
+
+    /// An election message has reached a server, which takes it in now or later.
+    pub(crate) fn vote_arrives(&mut self, to: Node, message: Place) {
+        let lane = Lane::Server(ServerId(to as u8 + 1));
+        self.votes.entry(lane).or_default().push_back(message);
+    }
+
+    // ---- servers ----
+
+    fn server_input(
+        &mut self,
+        at: Time,
+        lane: Lane,
+        input: &zabsim_server::Input,
+        ends: &RecorderLinks,
+    ) {
+        use zabsim_server::Input;
+        match input {
+            Input::Zab(input) => self.zab_input(at, lane, input, ends),
+            Input::Timer(timer) => {
+                let cause = self.awaited(lane, Awaited::Timer(timer_slot(*timer)));
+                self.step(at, lane, StepInput::Timer(words::timer(*timer)), cause);
+            }
+            Input::Run(stage) => {
+                let cause = self.awaited(lane, Awaited::Stage(stage_slot(*stage)));
+                self.step(at, lane, StepInput::Stage(words::stage(*stage)), cause);
+            }
+            Input::ClientOpened { conn } => {
+                let client = ends.other(conn.0 as u32, lane);
+                let cause = self.awaited(client, Awaited::Connection(lane));
+                self.link(at, lane, format!("{client} connects"), cause);
+            }
+            Input::ClientFrame { conn, frame } => {
+                let said = words::client_frame(frame);
+                self.receive_by(at, lane, conn.0 as u32, said, ends);
+            }
+            Input::ClientClosed { conn } => self.broken(at, lane, conn.0 as u32, ends),
+            Input::ExpireSession { session } => {
+                let what = format!("is told to end session {session}");
+                self.step(at, lane, StepInput::Process(what.into()), None);
+            }
+        }
+    }
+
+    fn zab_input(&mut self, at: Time, lane: Lane, input: &zab::Input, ends: &RecorderLinks) {
+        use zab::Input;
+        match input {
+            Input::Boot => {
+                let cause = self.current.get(&lane).copied();
+                self.step(at, lane, StepInput::Process("starts".into()), cause);
+            }
+            Input::DiskDone { ticket } | Input::ReadDone { ticket, .. } => {
+                self.disk_answers(at, lane, Some(*ticket), None);
+            }
+            Input::DiskFailed { file, .. } => self.disk_answers(at, lane, None, *file),
+            Input::Message { link, message } => {
+                let said = words::message(message);
+                self.receive_by(at, lane, link.0 as u32, said, ends);
+            }
+            Input::Notification { from, notification } => {
+                let waiting = self.votes.entry(lane).or_default().pop_front();
+                let message = waiting.unwrap_or_else(|| {
+                    let said = words::notification(notification);
+                    self.send(at, Lane::Server(ServerId(from.0)), lane, said)
+                });
+                self.receive(at, lane, message);
+            }
+            Input::LinkOpened { peer, outgoing, .. } => {
+                let peer = Lane::Server(ServerId(peer.0));
+                let (cause, what) = match outgoing {
+                    true => (
+                        self.awaited(lane, Awaited::Connection(peer)),
+                        format!("is connected to {peer}"),
+                    ),
+                    false => (
+                        self.awaited(peer, Awaited::Connection(lane)),
+                        format!("{peer} connects"),
+                    ),
+                };
+                self.link(at, lane, what, cause);
+            }
+            Input::ConnectFailed { peer } => {
+                let peer = Lane::Server(ServerId(peer.0));
+                let cause = self.awaited(lane, Awaited::Connection(peer));
+                self.link(at, lane, format!("cannot connect to {peer}"), cause);
+            }
+            Input::LinkBroken { link } => self.broken(at, lane, link.0 as u32, ends),
+            // The application's inputs never come from outside.
+            _ => {}
+        }
+    }
+
+    fn link(&mut self, at: Time, lane: Lane, what: String, cause: Option<Place>) {
+        self.step(at, lane, StepInput::Link(what.into()), cause);
+    }
+
+    fn broken(&mut self, at: Time, lane: Lane, link: u32, ends: &RecorderLinks) {
+        let other = ends.other(link, lane);
+        let cause = self.closed.get(&link).copied();
+        let what = format!("loses its connection with {other}");
+        self.link(at, lane, what, cause);
+    }
+
+    fn server_effect(
+        &mut self,
+        at: Time,
+        lane: Lane,
+        effect: &zabsim_server::Effect,
+        ends: &RecorderLinks,
+    ) {
+        use zabsim_server::Effect;
+        match effect {
+            Effect::Zab(effect) => self.zab_effect(at, lane, effect, ends),
+            Effect::SetTimer { timer, .. } => self.awaits(lane, Awaited::Timer(timer_slot(*timer))),
+            Effect::Schedule(stage) => self.awaits(lane, Awaited::Stage(stage_slot(*stage))),
+            Effect::Frame { conn, frame } => {
+                self.send_by(at, lane, conn.0 as u32, words::server_frame(frame), ends);
+            }
+            Effect::CloseClient { conn } => self.closes(lane, conn.0 as u32),
+            Effect::Note(_) => {}
+        }
+    }
+
+    fn closes(&mut self, lane: Lane, link: u32) {
+        if let Some(&step) = self.current.get(&lane) {
+            self.closed.insert(link, step);
+        }
+    }
+
+    fn zab_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect, ends: &RecorderLinks) {
+        use zab::Effect;
+        match effect {
+            Effect::Notify { to, notification } => {
+                let to = Lane::Server(ServerId(to.0));
+                self.send(at, lane, to, words::notification(notification));
+            }
+            Effect::Connect { peer } => {
+                let peer = Lane::Server(ServerId(peer.0));
+                self.awaits(lane, Awaited::Connection(peer));
+            }
+            Effect::Send { link, message } => {
+                self.send_by(at, lane, link.0 as u32, words::message(message), ends);
+            }
+            Effect::CloseLink { link } => self.closes(lane, link.0 as u32),
+            Effect::Disk(op) => self.disk_asked(at, lane, op),
+            Effect::RoleChanged(role) => self.role(at, lane, role),
+            Effect::Note(zab::Note::Established { .. }) => {
+                if let Some(role) = self.latest_role(lane).cloned() {
+                    let established = true;
+                    self.picture.roles.push(RoleChange {
+                        at,
+                        established,
+                        ..role
+                    });
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn latest_role(&self, lane: Lane) -> Option<&RoleChange> {
+        let mut roles = self.picture.roles.iter().rev();
+        roles.find(|role| Lane::Server(role.server) == lane)
+    }
+
+    fn role(&mut self, at: Time, lane: Lane, role: &zab::Role) {
+        let Lane::Server(server) = lane else {
+            return;
+        };
+        let leads = role.state == zab::PeerState::Leading;
+        // A leader is established until it leads no longer, whatever phase it goes on to.
+        let before = self.latest_role(lane).filter(|_| leads);
+        let established = before.is_some_and(|before| before.established);
+        self.picture.roles.push(RoleChange {
+            at,
+            server,
+            state: words::state(role.state),
+            phase: words::phase(role.phase),
+            epoch: role.epoch.0,
+            leader: role.leader.map(|leader| ServerId(leader.0)),
+            established,
+        });
+    }
+
+    fn disk_asked(&mut self, at: Time, lane: Lane, op: &zab::DiskOp) {
+        use zab::DiskOp;
+        let (kind, file) = disk_event(op);
+        let mut name = file.map(ToString::to_string).unwrap_or_default();
+        let ticket = match op {
+            DiskOp::Append { file, bytes } => {
+                let (count, len) = self.appended.entry((lane, *file)).or_default();
+                *count += 1;
+                *len += bytes.len();
+                return;
+            }
+            DiskOp::Sync { file, ticket } => {
+                if let Some((count, len)) = self.appended.remove(&(lane, *file)) {
+                    let appends = if count == 1 { "append" } else { "appends" };
+                    name = format!("{name}: {count} {appends}, {len} bytes");
+                }
+                *ticket
+            }
+            DiskOp::Replace { ticket, .. }
+            | DiskOp::Rename { ticket, .. }
+            | DiskOp::Truncate { ticket, .. }
+            | DiskOp::Delete { ticket, .. }
+            | DiskOp::List { ticket }
+            | DiskOp::Read { ticket, .. } => *ticket,
+        };
+        let (Lane::Server(server), Some(&asked)) = (lane, self.current.get(&lane)) else {
+            return;
+        };
+        let place = self.picture.disk.len() as Place;
+        self.disk.insert((lane, ticket), place);
+        self.picture.disk.push(DiskWork {
+            server,
+            kind: kind.into(),
+            file: name,
+            asked,
+            since: at,
+            until: None,
+            failed: false,
+        });
+    }
+
+    /// The disk answers. A failure does not say to which operation: it is the oldest on its file, or the oldest of all.
+    fn disk_answers(
+        &mut self,
+        at: Time,
+        lane: Lane,
+        ticket: Option<zab::Ticket>,
+        file: Option<zab::FileName>,
+    ) {
+        let file = file.map(|file| file.to_string()).unwrap_or_default();
+        let disk = &self.picture.disk;
+        let place = match ticket {
+            Some(ticket) => self.disk.remove(&(lane, ticket)),
+            None => self
+                .disk
+                .iter()
+                .filter(|((of, _), _)| *of == lane)
+                .map(|(_, place)| *place)
+                .find(|place| disk[*place as usize].file.starts_with(&file)),
+        };
+        let Some(place) = place else {
+            let what = format!("the disk fails: {file}");
+            return self.link(at, lane, what, None);
+        };
+        let work = &mut self.picture.disk[place as usize];
+        work.until = Some(at);
+        work.failed = ticket.is_none();
+        let cause = work.asked;
+        self.step(at, lane, StepInput::Disk(place), Some(cause));
+    }
+
+    // ---- processes ----
+
+    fn process(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
+        let state = match event {
+            ProcessEvent::Crashes => Liveness::Down,
+            ProcessEvent::Pauses => Liveness::Paused,
+            ProcessEvent::Starts | ProcessEvent::Resumes => Liveness::Up,
+        };
+        let word = StepInput::Process(event.word().into());
+        self.picture.lives.push(Life { at, lane, state });
+        match event {
+            // The boot that follows is the step.
+            ProcessEvent::Starts => {}
+            ProcessEvent::Crashes => {
+                self.step(at, lane, word, None);
+                self.disk.retain(|(of, _), _| *of != lane);
+                self.appended.retain(|(of, _), _| *of != lane);
+                self.awaited.retain(|(of, _), _| *of != lane);
+                self.votes.remove(&lane);
+            }
+            // What is left of the step under way is carried out behind it: that step goes on.
+            ProcessEvent::Pauses | ProcessEvent::Resumes => {
+                let under_way = self.current.get(&lane).copied();
+                self.step(at, lane, word, None);
+                if let Some(step) = under_way {
+                    self.current.insert(lane, step);
+                }
+            }
+        }
+    }
+
+    // ---- what the world looks up after each event ----
+
+    /// How far a server has come.
+    pub(crate) fn state(&mut self, at: Time, server: ServerId, state: ServerState) {
+        if self.states.insert(server, state) != Some(state) {
+            let change = StateChange { at, server, state };
+            self.picture.states.push(change);
+        }
+    }
+
+    /// The ways that are cut now.
+    pub(crate) fn cuts(&mut self, at: Time, servers: u32, cut: impl Iterator<Item = (Node, Node)>) {
+        let mut before = std::mem::take(&mut self.cut);
+        for way in cut {
+            let since = before.remove(&way).unwrap_or(at);
+            self.cut.insert(way, since);
+        }
+        for ((from, to), since) in before {
+            self.picture.cuts.push(Cut {
+                from: lane_of(from, servers),
+                to: lane_of(to, servers),
+                since,
+                until: at,
+            });
+        }
+    }
+
+    // ---- faults ----
+
+    /// A fault did something.
+    pub(crate) fn struck(&mut self, at: Time, label: &str, kind: &str, what: &str) {
+        self.picture.faults.push(FaultSpan {
+            label: label.to_string(),
+            kind: Word::Owned(kind.to_string()),
+            what: what.to_string(),
+            lanes: words::lanes_in(what),
+            since: at,
+            until: at,
+        });
+    }
+
+    /// What a fault did lasts until it is told to be over, or to the end.
+    pub(crate) fn lasts(&mut self, label: &str) {
+        if let Some(fault) = self.latest(label) {
+            fault.until = Time(u64::MAX);
+        }
+    }
+
+    /// What a fault did is undone.
+    pub(crate) fn over(&mut self, at: Time, label: &str) {
+        if let Some(fault) = self.latest(label)
+            && fault.until > at
+        {
+            fault.until = at;
+        }
+    }
+
+    fn latest(&mut self, label: &str) -> Option<&mut FaultSpan> {
+        let mut faults = self.picture.faults.iter_mut().rev();
+        faults.find(|fault| fault.label == label)
+    }
+}
+
+/// The zxid, in the words that all rooms share.
+fn shared(zxid: zab::Zxid) -> Zxid {
+    Zxid(zxid.0)
+}

@@ -1,0 +1,123 @@
+//! The picture of a run of which only the files are left: what its report and its clients' history tell. Steps, messages and disks are in
+//! neither, and of the servers' roles only what the story names.
+
+use super::Recorder;
+use zabsim_collections::CompactSort;
+use zabsim_types::recording::{Lane, Life, Liveness, Recording, RoleChange};
+use zabsim_types::run::{ELECTED, RunReport, Topic};
+use zabsim_types::{HistoryEvent, ServerId, Time};
+
+/// The file with the picture of a test's run, beside its `run.json`: nobody but the test could draw it again.
+pub const PICTURE: &str = "picture.json";
+
+/// Makes a picture of a saved run without making the run again, for a build that would make another run of it.
+pub fn picture_of_saved(report: &RunReport, history: &[HistoryEvent]) -> Recording {
+    let mut recorder = Recorder::default();
+    for fault in &report.faults {
+        let at = Time::from_ms(fault.at_ms);
+        recorder.struck(at, &fault.kind, &fault.kind, &fault.what);
+    }
+    recorder.picture.lives = lives(report);
+    recorder.picture.roles = roles(report);
+    let lanes = (report.servers as u8, report.clients);
+    let end = Time::from_ms(report.virtual_ms);
+    recorder.finish(end, lanes, history, report.violation.clone(), &[])
+}
+
+/// Servers are down from a crash until they are heard of again.
+fn lives(report: &RunReport) -> Vec<Life> {
+    let servers = (1..=report.servers as u8).map(|id| Lane::Server(ServerId(id)));
+    let mut lives = Vec::new();
+    for lane in servers {
+        let (name, mut up) = (lane.to_string(), true);
+        lives.push(Life {
+            at: Time::ZERO,
+            lane,
+            state: Liveness::Up,
+        });
+        for line in report.timeline.iter().filter(|line| line.who == name) {
+            let is_up = line.topic != Topic::Death;
+            if is_up != up {
+                up = is_up;
+                let state = if up { Liveness::Up } else { Liveness::Down };
+                let at = line.at;
+                lives.push(Life { at, lane, state });
+            }
+        }
+    }
+    lives.compact_sort_by_key(|life| life.at);
+    lives
+}
+
+/// What servers did in the protocol, as the story says it.
+fn roles(report: &RunReport) -> Vec<RoleChange> {
+    let mut roles: Vec<RoleChange> = Vec::new();
+    for line in &report.timeline {
+        let server = line.who.strip_prefix('s').and_then(|id| id.parse().ok());
+        let Some(server) = server.map(ServerId) else {
+            continue;
+        };
+        let number = |word: &str| {
+            let rest = line.what.strip_prefix(word)?;
+            rest.trim_start_matches('s').parse::<u32>().ok()
+        };
+        let followed = |word| number(word).map(|id| ServerId(id as u8));
+        let (state, phase, leader) = match line.topic {
+            Topic::Leader => ("leading", "broadcast", Some(server)),
+            Topic::Role if line.what == ELECTED => ("leading", "discovery", Some(server)),
+            Topic::Role => match (followed("follows "), followed("observes ")) {
+                (Some(leader), _) => ("following", "broadcast", Some(leader)),
+                (_, Some(leader)) => ("observing", "broadcast", Some(leader)),
+                _ => ("looking", "election", None),
+            },
+            Topic::Death => ("looking", "stopped", None),
+            _ => continue,
+        };
+        let before = roles.iter().rev().find(|role| Some(role.server) == leader);
+        roles.push(RoleChange {
+            at: line.at,
+            server,
+            state: state.into(),
+            phase: phase.into(),
+            epoch: number("leads epoch ")
+                .or(before.map(|role| role.epoch))
+                .unwrap_or_default(),
+            leader,
+            established: line.topic == Topic::Leader,
+        });
+    }
+    roles
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::Plan;
+    use crate::{RunOptions, run};
+
+    /// Who is up and who leads is the same as in the picture that the run itself drew.
+    #[test]
+    fn the_story_tells_who_leads() {
+        let options = RunOptions {
+            draw: true,
+            ..RunOptions::default()
+        };
+        let mut plan = Plan::of(3, 0);
+        plan.safety_us = 20_000_000;
+        plan.faults = crate::draw_faults(4, "standard", &plan);
+        let outcome = run(&plan, 4, Vec::new(), options);
+        let drawn = outcome.picture.expect("it was to be drawn");
+        let told = picture_of_saved(&outcome.report, &outcome.history);
+        let leaders = |picture: &Recording| -> Vec<(Time, ServerId, u32)> {
+            let mut leaders: Vec<_> = (picture.roles.iter())
+                .filter(|role| role.established)
+                .map(|role| (role.at, role.server, role.epoch))
+                .collect();
+            // One who goes on to another phase is told again.
+            leaders.dedup_by_key(|(_, server, epoch)| (*server, *epoch));
+            leaders
+        };
+        assert!(!leaders(&told).is_empty());
+        assert_eq!(leaders(&told), leaders(&drawn));
+    }
+}

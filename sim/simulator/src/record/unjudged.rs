@@ -1,0 +1,45 @@
+//! Locks that a run used and did not judge.
+
+use zabsim_collections::Lookup;
+use zabsim_types::run::{RunReport, judges_holders};
+use zabsim_types::{
+    CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, ZPath, parent_of,
+};
+
+/// What looks like a lock, and whose holder nobody knows: the run passes whoever believes to hold it.
+pub fn unjudged_lock(report: &RunReport, history: &[HistoryEvent]) -> Option<String> {
+    let checks = report.checks.iter();
+    match judges_holders(checks.map(|check| (&*check.name, check.examined))) {
+        true => None,
+        false => contended(history),
+    }
+}
+
+/// An ephemeral node that somebody found taken, or a node below which several stand in line.
+fn contended(history: &[HistoryEvent]) -> Option<String> {
+    let mut asked: Lookup<(ProcessId, CallId), &ZPath> = Lookup::new();
+    let mut lines: Lookup<&str, ProcessId> = Lookup::new();
+    history.iter().find_map(|event| match &event.kind {
+        HistoryKind::Invoke {
+            id,
+            request: Op::Create { mode, path, .. },
+        } => match mode {
+            CreateMode::Ephemeral => {
+                asked.insert((event.process, *id), path);
+                None
+            }
+            CreateMode::EphemeralSequential => {
+                let line = parent_of(path)?;
+                let first = lines.entry(line).or_insert(event.process);
+                (*first != event.process).then(|| line.to_string())
+            }
+            _ => None,
+        },
+        HistoryKind::Fail {
+            id,
+            error: ErrorCode::NodeExists,
+            ..
+        } => asked.get(&(event.process, *id)).map(ToString::to_string),
+        _ => None,
+    })
+}

@@ -1,0 +1,388 @@
+//! What a client still waits for at the end of a history: since when, and who could end it. As far as its own words tell: what it wants
+//! of a recipe, what it asks for again and again, what has no answer, or what it watches.
+
+use crate::record::client_timeline::in_words;
+use std::collections::BTreeSet;
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_types::{
+    CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, RecipeEvent, RecipeStep, Reply,
+    SessionChange, Time, ZPath,
+};
+
+/// Who asks for the same so many times in a row, and is refused each time, waits for something else to happen.
+const REFUSALS_MIN: u32 = 3;
+
+/// What a client waits for, in words; `dead` are those who will do nothing about it any more.
+pub(crate) fn open_end(
+    history: &[HistoryEvent],
+    client: ProcessId,
+    dead: &BTreeSet<ProcessId>,
+) -> Option<String> {
+    let mut waits = Waits::default();
+    for event in history {
+        waits.read(event, event.process == client);
+    }
+    waits.in_words(dead)
+}
+
+#[derive(Default)]
+struct Waits<'a> {
+    /// What the client has asked for and has no answer to.
+    asked: Lookup<CallId, (Time, &'a Op)>,
+    /// What it wants of recipes.
+    wanted: Lookup<&'a ZPath, (Time, &'a str)>,
+    /// What it was refused last: how many times in a row, since when, and why.
+    refused: Option<(&'a Op, u32, Time, ErrorCode)>,
+    /// What it watches, and has not heard of since.
+    watched: Lookup<&'a ZPath, Time>,
+    /// Who has what others want.
+    holders: Lookup<&'a ZPath, (ProcessId, Time)>,
+    /// Who made a node, and when.
+    makers: Lookup<ZPath, (ProcessId, Time)>,
+    /// Nodes that somebody is about to make.
+    making: LookupSet<CallId>,
+}
+
+impl<'a> Waits<'a> {
+    fn read(&mut self, event: &'a HistoryEvent, is_own: bool) {
+        match &event.kind {
+            HistoryKind::Invoke { id, request } => {
+                if matches!(request, Op::Create { .. }) {
+                    self.making.insert(*id);
+                }
+                if is_own {
+                    self.asked.insert(*id, (event.time, request));
+                }
+            }
+            HistoryKind::Ok { id, result, .. } => {
+                if self.making.remove(id)
+                    && let Reply::Created { path, .. } = result
+                {
+                    self.makers
+                        .insert(path.clone(), (event.process, event.time));
+                }
+                self.answered(*id, event.time, None);
+            }
+            HistoryKind::Fail { id, error, .. } => {
+                self.making.remove(id);
+                self.answered(*id, event.time, Some(*error));
+            }
+            HistoryKind::Info { id, .. } => {
+                self.making.remove(id);
+                self.asked.remove(id);
+            }
+            HistoryKind::Watch { event, .. } if is_own => {
+                self.watched.remove(&event.path);
+            }
+            HistoryKind::Session {
+                change: SessionChange::Expired | SessionChange::Closed,
+            } if is_own => self.watched.clear(),
+            HistoryKind::Recipe(step) => self.recipe(event, step, is_own),
+            _ => {}
+        }
+    }
+
+    fn answered(&mut self, id: CallId, at: Time, error: Option<ErrorCode>) {
+        let Some((_, op)) = self.asked.remove(&id) else {
+            return;
+        };
+        self.refused = error.map(|error| match self.refused {
+            Some((last, times, since, why)) if why == error && last.path() == op.path() => {
+                (op, times + 1, since, error)
+            }
+            _ => (op, 1, at, error),
+        });
+        let watched = match op {
+            Op::GetData { path, watch: true }
+            | Op::GetChildren {
+                path, watch: true, ..
+            } if error.is_none() => Some(path),
+            // Whether or not the node is there.
+            Op::Exists { path, watch: true } => Some(path),
+            _ => None,
+        };
+        if let Some(path) = watched {
+            self.watched.entry(path).or_insert(at);
+        }
+    }
+
+    fn recipe(&mut self, event: &HistoryEvent, recipe: &'a RecipeEvent, is_own: bool) {
+        let object = &recipe.object;
+        let wanted = match recipe.step {
+            RecipeStep::LockWanted => "for the lock",
+            RecipeStep::ElectionEntered => "for its election at",
+            RecipeStep::ShareWanted => "to hold",
+            RecipeStep::LockAcquired { .. }
+            | RecipeStep::LeaderElected { .. }
+            | RecipeStep::ShareHeld { .. } => {
+                if is_own {
+                    self.wanted.remove(object);
+                }
+                self.holders.insert(object, (event.process, event.time));
+                return;
+            }
+            RecipeStep::LockReleased { .. }
+            | RecipeStep::LockLost { .. }
+            | RecipeStep::LeaderResigned { .. }
+            | RecipeStep::ShareEnded { .. } => {
+                let holder = self.holders.get(object).map(|(holder, _)| *holder);
+                if holder == Some(event.process) {
+                    self.holders.remove(object);
+                }
+                return;
+            }
+            _ => return,
+        };
+        if is_own {
+            self.wanted.insert(object, (event.time, wanted));
+        }
+    }
+
+    fn in_words(&self, dead: &BTreeSet<ProcessId>) -> Option<String> {
+        if let Some((object, (since, what))) =
+            self.wanted.in_order().min_by_key(|(_, (since, _))| *since)
+        {
+            let holder = match self.holders.get(*object) {
+                Some((holder, at)) if dead.contains(holder) => format!(
+                    "c{} has had it since {at} and is dead, and nobody else gives it up",
+                    holder.0
+                ),
+                Some((holder, at)) => format!(
+                    "c{} has had it since {at} and has not given it up",
+                    holder.0
+                ),
+                None => "nobody is known to have it".to_string(),
+            };
+            return Some(format!(
+                "it has waited {what} {object} since {since}; {holder}"
+            ));
+        }
+        if let Some((op, times @ REFUSALS_MIN.., since, why)) = self.refused {
+            return Some(format!(
+                "it has asked for \"{}\" again and again since {since}, and was refused {times} times, with {why}{}",
+                in_words(op),
+                self.maker(op.path(), dead)
+            ));
+        }
+        if let Some((since, asked)) = self
+            .asked
+            .in_order()
+            .map(|(_, asked)| asked)
+            .min_by_key(|(since, _)| *since)
+        {
+            return Some(format!(
+                "it has waited for the answer to \"{}\" since {since}",
+                in_words(asked)
+            ));
+        }
+        let (path, since) = self.watched.in_order().max_by_key(|(_, since)| **since)?;
+        Some(format!(
+            "it has waited for a change of {path}, which it watches, since {since}{}",
+            self.maker(Some(path), dead)
+        ))
+    }
+
+    /// Who made a node, and can remove it.
+    fn maker(&self, path: Option<&ZPath>, dead: &BTreeSet<ProcessId>) -> String {
+        let Some((maker, at)) = path.and_then(|path| self.makers.get(path)) else {
+            return String::new();
+        };
+        let is_dead = match dead.contains(maker) {
+            true => ", and is dead",
+            false => "",
+        };
+        format!("; c{} made that node at {at}{is_dead}", maker.0)
+    }
+}
+
+/// Why a test is stuck, for who reads it: the client that has waited longest comes first, with who could end that, and servers that do
+/// their work are left out. A message that names no client stays as it is.
+pub fn longest_first(message: &str) -> String {
+    let (mut why, mut clients) = (Vec::new(), Vec::<(&str, Vec<&str>)>::new());
+    for part in message.split("; ") {
+        match (part.split_once(": it has "), clients.last_mut()) {
+            (Some((who, what)), _) if is_client(who) => clients.push((who, vec![what])),
+            (_, Some((_, more))) => more.push(part),
+            (_, None) => why.push(part),
+        }
+    }
+    // Who watches something may also have nothing else to do.
+    clients.compact_sort_by_key(|(_, what)| (what[0].starts_with(WATCHES), since(what[0])));
+    let Some(((who, what), others)) = clients.split_first() else {
+        return message.to_string();
+    };
+    let is_at_work = |part: &&str| part.contains(" waits for nothing: it serves");
+    if why.iter().any(is_at_work) {
+        why.retain(|part| !is_at_work(part) && !part.ends_with(" leads"));
+    }
+    let others = match others.len() {
+        0 => String::new(),
+        1 => format!("\n{} waits, too", others[0].0),
+        more => format!("\n{more} other clients wait, too"),
+    };
+    format!("{}; {who} has {}{others}", why.join("; "), what.join("; "))
+}
+
+/// How it begins that a client waits to be told of a change.
+const WATCHES: &str = "waited for a change of ";
+
+fn is_client(name: &str) -> bool {
+    let number = name.strip_prefix('c');
+    number.is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
+/// The time behind the first `since` of a text, in seconds and milliseconds.
+fn since(text: &str) -> Option<(u64, u64)> {
+    let (_, time) = text.split_once(" since ")?;
+    let (seconds, rest) = time.split_once('.')?;
+    let (ms, _) = rest.split_once('s')?;
+    Some((seconds.parse().ok()?, ms.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zabsim_types::{CreateMode, SessionId, Xid, Zxid};
+
+    fn event(ms: u64, client: u32, kind: HistoryKind) -> HistoryEvent {
+        HistoryEvent {
+            time: Time::from_ms(ms),
+            process: ProcessId(client),
+            session: SessionId(7),
+            kind,
+        }
+    }
+
+    fn step(ms: u64, client: u32, step: RecipeStep) -> HistoryEvent {
+        let object = "/locks/ledger".into();
+        event(
+            ms,
+            client,
+            HistoryKind::Recipe(RecipeEvent { object, step }),
+        )
+    }
+
+    fn ask(ms: u64, client: u32, id: u64, request: Op) -> HistoryEvent {
+        let id = CallId(id);
+        event(ms, client, HistoryKind::Invoke { id, request })
+    }
+
+    fn create() -> Op {
+        Op::Create {
+            path: "/office".into(),
+            data: None,
+            mode: CreateMode::Persistent,
+            with_stat: false,
+            acl: Default::default(),
+        }
+    }
+
+    fn ok(ms: u64, client: u32, id: u64, result: Reply) -> HistoryEvent {
+        let kind = HistoryKind::Ok {
+            id: CallId(id),
+            zxid: Zxid::new(1, 1),
+            xid: Xid(1),
+            conn: 1,
+            result,
+        };
+        event(ms, client, kind)
+    }
+
+    fn end(history: &[HistoryEvent], client: u32, dead: &[u32]) -> Option<String> {
+        let dead = dead.iter().map(|client| ProcessId(*client)).collect();
+        open_end(history, ProcessId(client), &dead)
+    }
+
+    #[test]
+    fn who_still_waits_is_told_with_what_for_and_who_has_it() {
+        let token = Zxid::new(1, 1);
+        let mut history = vec![
+            step(30, 1, RecipeStep::LockWanted),
+            step(31, 1, RecipeStep::LockAcquired { token }),
+            step(40, 2, RecipeStep::LockWanted),
+        ];
+        assert_eq!(end(&history, 1, &[]), None);
+        let waits =
+            "it has waited for the lock /locks/ledger since 0.040s; c1 has had it since 0.031s";
+        assert_eq!(
+            end(&history, 2, &[]),
+            Some(format!("{waits} and has not given it up"))
+        );
+        assert_eq!(
+            end(&history, 2, &[1]),
+            Some(format!("{waits} and is dead, and nobody else gives it up"))
+        );
+        let request = Op::Delete {
+            path: "/a".into(),
+            version: -1,
+        };
+        history.push(ask(50, 1, 9, request));
+        assert_eq!(
+            end(&history, 1, &[]).as_deref(),
+            Some("it has waited for the answer to \"delete /a\" since 0.050s")
+        );
+    }
+
+    /// Without a recipe: one that asks for the same again and again, and one that waits to be told.
+    #[test]
+    fn who_could_end_it_is_whoever_made_the_node() {
+        let path: ZPath = "/office".into();
+        let mut history = vec![
+            ask(10, 1, 1, create()),
+            ok(
+                11,
+                1,
+                1,
+                Reply::Created {
+                    path: path.clone(),
+                    stat: None,
+                },
+            ),
+        ];
+        for id in 2..5 {
+            history.push(ask(id * 10, 2, id, create()));
+            let kind = HistoryKind::Fail {
+                id: CallId(id),
+                zxid: Zxid::new(1, 1),
+                xid: Xid(1),
+                conn: 1,
+                error: ErrorCode::NodeExists,
+            };
+            history.push(event(id * 10 + 1, 2, kind));
+        }
+        assert_eq!(
+            end(&history, 2, &[]).as_deref(),
+            Some(
+                "it has asked for \"create /office\" again and again since 0.021s, and was refused 3 times, with NodeExists (-110); \
+                 c1 made that node at 0.011s"
+            )
+        );
+        history.push(ask(70, 3, 7, Op::GetData { path, watch: true }));
+        let data = Reply::Data {
+            data: None,
+            stat: Default::default(),
+        };
+        history.push(ok(71, 3, 7, data));
+        assert_eq!(
+            end(&history, 3, &[1]).as_deref(),
+            Some(
+                "it has waited for a change of /office, which it watches, since 0.071s; c1 made that node at 0.011s, and is dead"
+            )
+        );
+    }
+
+    #[test]
+    fn who_has_waited_longest_is_named_first() {
+        let message = "the test still waits after 3600 s; s3 leads; s1 waits for nothing: it serves (apply queue 0); \
+                       s2 waits for nothing: it serves (apply queue 0); c1: it has waited for a change of /a, which it watches, since 0.900s; \
+                       c2: it has waited for the lock /l since 12.500s; c1 has had it since 2.000s and is dead, and nobody else gives it up; \
+                       c3: it has waited for the lock /l since 9.750s; c1 has had it since 2.000s and is dead, and nobody else gives it up";
+        assert_eq!(
+            longest_first(message),
+            "the test still waits after 3600 s; c3 has waited for the lock /l since 9.750s; \
+             c1 has had it since 2.000s and is dead, and nobody else gives it up\n2 other clients wait, too"
+        );
+        let servers = "the test still waits after 3600 s; no leader is established; s1 is down; s3 waits for votes";
+        assert_eq!(longest_first(servers), servers);
+    }
+}

@@ -1,0 +1,617 @@
+//! A run from its start to its verdict.
+//!
+//! Safety phase (workload under faults), then the world heals, then the liveness phase: a leader must be established and
+//! every connected client must finish (or have its next operation answered), within 60 ticks plus the election's longest
+//! pause; then everything settles, and the checks of the whole run are made. A run that does not finish says in words who
+//! waits for what.
+//!
+//! Each run has an operating system thread of its own: madsim fixes the keys of `HashMap` for a thread.
+
+pub(crate) mod catalog;
+pub(crate) mod live;
+mod without_log;
+
+#[cfg(feature = "madsim")]
+use crate::environment::executor::Madsim;
+use crate::environment::executor::{Bare, Executor};
+use crate::environment::external::{ExternalSettings, RecordedInputs};
+use crate::environment::panics;
+use crate::environment::program::Program;
+use crate::environment::server_process::Software;
+use crate::environment::software::{RealSoftware, StandIns};
+use crate::environment::wall;
+use crate::plan::{Ensemble, Plan};
+use crate::record::accused;
+use crate::record::claims;
+use crate::record::client_timeline;
+use crate::record::coverage::history_marks;
+use crate::record::trace::TraceLine;
+use crate::simulator::{Ending, NOTIFY_TICKS_MAX, World};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::panic::AssertUnwindSafe;
+use std::time::{Duration, Instant};
+use without_log::Searched;
+use zabsim_model::checks::Pieces;
+use zabsim_model::{CommittedLog, Options, Settings, Staleness, znode};
+use zabsim_types::recording::{ProgramLane, Recording};
+use zabsim_types::run::{
+    CheckReport, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Topic, Verdict, Violation,
+};
+use zabsim_types::{HistoryEvent, Id, Time};
+
+/// What programs run on. The trace is the same on each.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Runtime {
+    /// madsim, a node for each client: it simulates `Instant`, randomness and hash keys for them too. Exists only where the
+    /// program is built with `--cfg madsim`, and is the default there.
+    #[cfg(feature = "madsim")]
+    #[default]
+    Madsim,
+    /// No runtime, only our own few lines.
+    #[cfg_attr(not(feature = "madsim"), default)]
+    Bare,
+}
+
+/// How to run.
+#[derive(Clone, Debug, Default)]
+pub struct RunOptions {
+    /// What programs run on.
+    pub runtime: Runtime,
+    /// Whether the trace is kept, to be read. The hash is always made.
+    pub keep_trace: bool,
+    /// Whether the run's picture is drawn.
+    pub draw: bool,
+}
+
+/// What came of a run.
+#[derive(Clone, Debug)]
+pub struct RunOutcome {
+    /// What it says of itself.
+    pub report: RunReport,
+    /// What the clients saw.
+    pub history: Vec<HistoryEvent>,
+    /// What the checks of its history were told: of the servers, and of its end.
+    pub options: Options,
+    /// What the servers committed, by which the history was checked. None where it was not: after a panic, or where
+    /// something was said to the servers that is in no history.
+    pub log: Option<CommittedLog>,
+    /// What the world did, if it was to be kept.
+    pub trace: Option<Trace>,
+    /// The run's picture, if it was to be drawn.
+    pub picture: Option<Recording>,
+    /// What came in from outside, if anything could.
+    pub inputs: Option<RecordedInputs>,
+    /// What real servers printed, by the names of files for it: `s1.log`.
+    pub server_logs: BTreeMap<String, Vec<u8>>,
+}
+
+/// What the world did, event by event. Displayed one event a line.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Trace {
+    /// The lines, in order.
+    pub lines: Vec<TraceLine>,
+}
+
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.lines.iter().try_for_each(|line| writeln!(f, "{line}"))
+    }
+}
+
+/// Runs a plan with a seed. `programs` belong to the clients in their order; clients without one carry out the plan's
+/// explicit operations only.
+///
+/// # Panics
+/// Where the plan is none that [`validate`](crate::validate) accepts, or has fewer clients than there are programs.
+pub fn run(plan: &Plan, seed: u64, programs: Vec<Program>, options: RunOptions) -> RunOutcome {
+    assert_clients_for(plan, &programs);
+    run_world(
+        plan,
+        seed,
+        options,
+        Box::new(move |world| {
+            world.start(programs);
+            phases(world)
+        }),
+    )
+}
+
+/// As [`run`], but `drive` says how long the safety phase is, and brings clients from outside meanwhile.
+pub(crate) fn run_live_world(
+    plan: &Plan,
+    seed: u64,
+    programs: Vec<Program>,
+    options: RunOptions,
+    settings: ExternalSettings,
+    drive: impl FnOnce(&mut World) + Send + 'static,
+) -> RunOutcome {
+    assert_clients_for(plan, &programs);
+    let mut plan = plan.clone();
+    if let Some(configuration) = &settings.first_configuration {
+        plan.ensemble.rules.first_configuration = Some(configuration.clone());
+    }
+    run_world(
+        &plan,
+        seed,
+        options,
+        Box::new(move |world| {
+            world.allow_external(settings);
+            world.start(programs);
+            drive(world);
+            world.close_all_external();
+            finish(world)
+        }),
+    )
+}
+
+fn assert_clients_for(plan: &Plan, programs: &[Program]) {
+    assert!(
+        programs.len() <= plan.clients as usize,
+        "{} programs for {} clients",
+        programs.len(),
+        plan.clients
+    );
+}
+
+/// What brings a world to its end.
+type Act = Box<dyn FnOnce(&mut World) -> Ending + Send>;
+
+/// Makes a world on a thread of its own, lets `act` bring it to its end, and checks it.
+pub(crate) fn run_world(plan: &Plan, seed: u64, options: RunOptions, act: Act) -> RunOutcome {
+    if let Err(why) = crate::validate(plan) {
+        panic!("the plan '{}' cannot be run: {why}", plan.name);
+    }
+    let plan = plan.clone();
+    on_its_own_thread(move || {
+        let started = wall::now();
+        let software = software(&plan.ensemble);
+        let mut world = World::new(
+            plan,
+            seed,
+            software,
+            executor(options.runtime),
+            options.keep_trace,
+        );
+        world.prepare_foreign(|plan, program| {
+            run(plan, 1, vec![program], RunOptions::default());
+        });
+        world.recorder = options.draw.then(Box::default);
+        let ending = guarded(&mut world, act);
+        conclude(world, ending, started)
+    })
+}
+
+/// What runs on the servers.
+fn software(ensemble: &Ensemble) -> Box<dyn Software> {
+    match ensemble.foreign {
+        Some(_) => Box::new(StandIns),
+        None => Box::new(RealSoftware),
+    }
+}
+
+/// Calls `f` on a fresh thread.
+fn on_its_own_thread<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
+    let thread = std::thread::Builder::new()
+        .name("zabsim run".to_string())
+        .spawn(f)
+        .expect("a thread");
+    match thread.join() {
+        Ok(value) => value,
+        Err(panic) => std::panic::resume_unwind(panic),
+    }
+}
+
+/// The executor of a runtime.
+pub(crate) fn executor(runtime: Runtime) -> Box<dyn Executor> {
+    match runtime {
+        #[cfg(feature = "madsim")]
+        Runtime::Madsim => Box::new(Madsim::new()),
+        Runtime::Bare => Box::new(Bare::default()),
+    }
+}
+
+/// Does something with a world and catches its panic.
+fn guarded(world: &mut World, act: impl FnOnce(&mut World) -> Ending) -> Ending {
+    let caught = panics::caught(AssertUnwindSafe(|| act(world)));
+    caught.unwrap_or_else(Ending::Panicked)
+}
+
+fn phases(world: &mut World) -> Ending {
+    world.run_until(Time(world.plan.safety_us));
+    finish(world)
+}
+
+/// The phases after the safety phase.
+pub(crate) fn finish(world: &mut World) -> Ending {
+    if let Some(ending) = ended_early(world) {
+        return ending;
+    }
+    // Clients from outside may have lived to see it.
+    if !world.healed {
+        world.heal();
+    }
+    match settle(world) {
+        Ending::Finished { .. } if world.start_last_reads() => settle(world),
+        ending => ending,
+    }
+}
+
+/// Waits for the clients of a healed world, and then for its servers.
+fn settle(world: &mut World) -> Ending {
+    let tick_us = u64::from(world.plan.ensemble.tick_ms) * 1_000;
+    let deadline = world
+        .now
+        .plus((LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us);
+    if !run_while(world, deadline, tick_us / 2, |world| !world.all_finished())
+        && let Some(why) = world.stuck()
+    {
+        let ending = match world.bereft() {
+            Some(of_whom) => Ending::Bereft(of_whom),
+            None => Ending::Stuck(why),
+        };
+        return ended_early(world).unwrap_or(ending);
+    }
+    // What is under way arrives, and the servers catch up with one another.
+    let deadline = deadline.plus(LIVENESS_TICKS * tick_us);
+    let settled = run_while(world, deadline, tick_us / 2, |world| !world.has_settled());
+    if let Some(ending) = ended_early(world) {
+        return ending;
+    }
+    if !settled {
+        return Ending::Stuck(format!(
+            "every client is done, but the servers do not come to agree: {}",
+            world.servers_wait_for()
+        ));
+    }
+    Ending::Finished {
+        quiet: world.clients.iter().all(|client| !client.runs_program()),
+    }
+}
+
+/// Ticks within which a healed ensemble must serve again.
+const LIVENESS_TICKS: u64 = 60;
+
+/// Runs in small steps as long as `unfinished`; whether that came to an end in time.
+fn run_while(
+    world: &mut World,
+    deadline: Time,
+    step_us: u64,
+    unfinished: impl Fn(&mut World) -> bool,
+) -> bool {
+    while unfinished(world) {
+        if world.halted() || world.now >= deadline {
+            return false;
+        }
+        world.run_until(world.now.plus(step_us));
+    }
+    true
+}
+
+fn ended_early(world: &World) -> Option<Ending> {
+    if world.violated {
+        return Some(Ending::Violated);
+    }
+    let panicked = world.panicked.clone().map(Ending::Panicked);
+    panicked.or_else(|| world.endless.clone().map(Ending::Stuck))
+}
+
+/// Makes the checks of the whole run, and the report.
+pub(crate) fn conclude(mut world: World, ending: Ending, started: Instant) -> RunOutcome {
+    let server_logs = world.take_server_logs();
+    let checking = wall::now();
+    let options = options(&world, &ending);
+    // After a panic the servers' state is not to be trusted, but what the checks had seen by then is evidence. Without a record they
+    // have seen nothing.
+    let (mut ending, mut violation, mut checks) = (ending, None, Vec::new());
+    let (mut of_history, mut log, mut about) = (Duration::ZERO, None, Vec::new());
+    let mut doubt = None;
+    if matches!(ending, Ending::Panicked(_)) || !world.is_recorded {
+        checks = world.checks.reports();
+    } else {
+        let judged = panics::caught(AssertUnwindSafe(|| {
+            world.check_at_end();
+            violation = world.checks.violation();
+            checks = world.checks.reports();
+            world.release_servers();
+            // What was said by hand is in no history: the committed log would have what nobody asked for.
+            let judging = wall::now();
+            let found = match world.wires.is_empty() {
+                true if world.plan.ensemble.is_opaque() => {
+                    let mut found = None;
+                    match without_log::judge(&world, &options, &mut checks) {
+                        Searched::Explained(witness) => log = Some(witness),
+                        Searched::Wrong(wrong) => found = Some(wrong),
+                        Searched::Undecided(perhaps) => doubt = Some(perhaps),
+                    }
+                    found
+                }
+                true => check_history(&mut world, &options, &mut checks, &mut log, &mut about),
+                false => None,
+            };
+            of_history = judging.elapsed();
+            violation = violation.take().or(found);
+            // Clients that were told so are the better witnesses.
+            if let Some((report, lost)) = world.foreign_durability() {
+                checks.retain(|check| check.examined > 0);
+                checks.push(report);
+                violation = violation.take().or(lost);
+            }
+        }));
+        if let Err(message) = judged {
+            ending = Ending::Panicked(format!("in a check: {message}"));
+        }
+    }
+    let checked = checking.elapsed() + Duration::from_nanos(world.checks_ns());
+    checks.push(liveness(&world, &ending));
+    let at_ms = world.now.as_ms();
+    let (verdict, violation) = match (violation, ending) {
+        (_, Ending::Panicked(message)) => {
+            let violation = Violation {
+                check: "panic".to_string(),
+                at_ms,
+                message,
+            };
+            (Verdict::Crashed, Some(violation))
+        }
+        (Some(violation), _) => (Verdict::Fail, Some(violation)),
+        (None, Ending::Stuck(message)) => {
+            let violation = Violation {
+                check: "liveness".to_string(),
+                at_ms,
+                message,
+            };
+            (Verdict::Stuck, Some(violation))
+        }
+        (None, Ending::Finished { .. } | Ending::Bereft(_)) => match world.failed_program() {
+            Some((verdict, violation)) => (verdict, Some(violation)),
+            None if doubt.is_some() => (Verdict::Undecided, doubt),
+            None => (Verdict::Pass, None),
+        },
+        (None, Ending::Violated) => unreachable!("the run was stopped by a violation"),
+    };
+    let untriggered = world.untriggered();
+    let (events, virtual_ms) = (world.trace.events(), world.now.as_ms());
+    let mut records = std::mem::take(&mut world.records);
+    records.reached.extend(history_marks(&records.history));
+    let dead = world.clients.iter().filter(|client| !client.alive);
+    let dead = dead.map(|client| client.id).collect();
+    let mut timeline = std::mem::take(&mut records.timeline);
+    let programs = world.program_lanes();
+    if let (Verdict::Fail, Some(violation)) = (verdict, &violation) {
+        timeline.push(TimelineEntry {
+            // It knows its millisecond only, and stands behind all that led to it.
+            at: Time::from_ms(violation.at_ms).plus(999),
+            who: String::new(),
+            topic: Topic::Violation,
+            what: match violation.message.contains("; both could know from ") {
+                true => format!(
+                    "{} is violated: the time to notice is over",
+                    violation.check
+                ),
+                false => format!("{} is violated", violation.check),
+            },
+        });
+        timeline.extend(accused::lines(&records.history, violation, |client| {
+            let of = |program: &&ProgramLane| program.clients.contains(&client);
+            let program = programs.iter().find(of);
+            program.map_or_else(|| format!("c{}", client.0), |program| program.name.clone())
+        }));
+    }
+    timeline.extend(claims::lines(&records.history, &options.unaware));
+    let timeline = client_timeline::told_with(timeline, &records.history, &dead, &programs);
+    let picture = world.recorder.take().map(|recorder| {
+        let lanes = (world.servers.len() as u8, world.clients.len() as u32);
+        let violation = violation.clone();
+        let mut picture = recorder.finish(world.now, lanes, &records.history, violation, &about);
+        picture.programs = programs;
+        picture
+    });
+    let inputs = world.external.take().map(|external| external.recorded());
+    // Those from outside, and those of a test, are in no plan.
+    let clients = match inputs.is_some() || world.is_of_a_test() {
+        true => world.clients.len() as u32,
+        false => world.plan.clients,
+    };
+    let (plan, seed) = (world.plan.clone(), world.seed);
+    let (hash, lines) = world.finish();
+    let wall = started.elapsed();
+    let seed = format!("{seed:#018x}");
+    let report = RunReport {
+        schema: RUN_SCHEMA,
+        version: env!("CARGO_PKG_VERSION").to_string(),
+        reproduce: format!("cargo run --release -- run {} --seed {seed}", plan.name),
+        scenario: plan.name,
+        about: plan.about,
+        seed,
+        planted: ids(plan.bugs),
+        consulted: ids(zab::reached_bugs()),
+        as_expected: verdict == Verdict::Pass,
+        unmet: Vec::new(),
+        verdict,
+        trace_hash: format!("{hash:016x}"),
+        events,
+        virtual_ms,
+        wall_ms: wall.as_nanos() as f64 / 1e6,
+        checks_share: (checked.as_secs_f64() / wall.as_secs_f64()).min(1.0),
+        history_share: (of_history.as_secs_f64() / wall.as_secs_f64()).min(1.0),
+        servers: plan.ensemble.servers(),
+        clients,
+        client_ops: records.ops,
+        elections: records.elections,
+        faults: records.faults,
+        refused: records.refused,
+        untriggered,
+        reached: records
+            .reached
+            .into_iter()
+            .map(|(mark, count)| Reached {
+                mark: mark.to_string(),
+                count,
+            })
+            .collect(),
+        timeline,
+        checks,
+        violation,
+        inputs: inputs.as_ref().map(|inputs| inputs.inputs.len() as u64),
+        scenario_toml: String::new(),
+    };
+    RunOutcome {
+        report,
+        history: records.history,
+        options,
+        log,
+        trace: lines.map(|lines| Trace { lines }),
+        picture,
+        inputs,
+        server_logs,
+    }
+}
+
+/// The bugs' ids, in the catalog's order.
+fn ids(bugs: zab::InjectedBugs) -> Vec<String> {
+    bugs.iter().map(|bug| bug.to_string()).collect()
+}
+
+/// The liveness phase as a check. It examines the leader and every client that lived to see it.
+fn liveness(world: &World, ending: &Ending) -> CheckReport {
+    let clients = world.clients.iter().filter(|client| client.alive).count() as u64;
+    let (ok, examined, detail) = match ending {
+        Ending::Finished { quiet: true } => (true, clients + 1, "everybody finished".to_string()),
+        Ending::Finished { quiet: false } => {
+            let detail = "everybody had an answer; some programs go on".to_string();
+            (true, clients + 1, detail)
+        }
+        Ending::Stuck(why) => (false, clients + 1, why.clone()),
+        Ending::Bereft(of_whom) => (true, 0, format!("not judged: {of_whom}")),
+        Ending::Violated | Ending::Panicked(_) => {
+            (true, 0, "not judged: the run ended before".to_string())
+        }
+    };
+    CheckReport {
+        name: "liveness".to_string(),
+        ok,
+        examined,
+        detail,
+    }
+}
+
+/// How old an answer may be where no fault is at work. A server serves on for syncLimit ticks at most after it last heard of
+/// its leader, and a leader for one tick more after its quorum left it, because it looks once a tick; what left a server
+/// before is a message, a write and a turn of the stages away from the client. Two ticks are to spare, and the drift of clocks.
+fn staleness_bound_us(plan: &Plan) -> u64 {
+    let tick_us = u64::from(plan.ensemble.tick_ms) * 1_000;
+    let climate = &plan.climate;
+    let ways = [
+        climate.link_us,
+        climate.client_link_us,
+        climate.fsync_us,
+        climate.read_us,
+        climate.stage_us,
+    ];
+    let way_us: u64 = ways.iter().map(|(_, most)| most).sum();
+    let bound_us = (u64::from(plan.ensemble.sync_limit) + 3) * tick_us + 4 * way_us;
+    bound_us + bound_us * u64::from(climate.clock_drift_ppm_max) / 1_000_000
+}
+
+/// What the servers were told, in the model's words.
+fn settings(plan: &Plan) -> Settings {
+    let zabsim_server::Rules {
+        extended_types,
+        enforce_quota,
+        first_configuration,
+        super_digest,
+        guard_delete_container,
+        frame_bytes_max,
+        first_sequence,
+        first_version,
+        unused_container_ms,
+        connections_max: _,
+        outstanding_max: _,
+    } = plan.ensemble.rules.clone();
+    // Real servers cannot be told where their numbers begin.
+    let (first_sequence, first_version) = match plan.ensemble.foreign {
+        Some(_) => (0, 1),
+        None => (first_sequence, first_version),
+    };
+    // A real ensemble names its members even where they cannot change.
+    let is_real_ensemble = plan.ensemble.foreign.is_some() && plan.ensemble.servers() > 1;
+    let fixed_members = is_real_ensemble.then(|| plan.first_members().into());
+    Settings {
+        extended_types,
+        enforce_quota,
+        reconfig_enabled: first_configuration.is_some(),
+        first_configuration: first_configuration.or(fixed_members),
+        super_digest,
+        guard_delete_container,
+        max_frame: frame_bytes_max,
+        first_sequence,
+        first_version,
+        unused_container_ms,
+        local_sessions: plan.ensemble.local_sessions,
+        upgrade_local_sessions: plan.ensemble.upgrade_local_sessions,
+    }
+}
+
+/// What the checks of histories must know of the run.
+fn options(world: &World, ending: &Ending) -> Options {
+    let ensemble = &world.plan.ensemble;
+    Options {
+        leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
+        // Of other servers nobody knows when all is delivered.
+        quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { quiet: true },
+        staleness: Some(Staleness {
+            bound_ms: staleness_bound_us(&world.plan).div_ceil(1_000),
+            unrest: world.records.fault_periods.spans(world.now),
+        }),
+        settings: settings(&world.plan),
+        identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
+        unaware: world.unaware(),
+        own_writes_first: world.plan.ensemble.foreign.is_none(),
+        events_name_changes: world.plan.ensemble.foreign.is_none()
+            || znode::name_changes(&world.records.history),
+        ..Options::default()
+    }
+}
+
+/// What the checks of histories say of a run that goes on, from `since` on; and whether a piece ends here.
+pub(crate) fn judge_piece(
+    world: &mut World,
+    pieces: &mut Pieces,
+    since: Time,
+) -> (Vec<zabsim_model::checks::Report>, bool) {
+    // What is under way has not come to its end, quietly or not.
+    let options = options(world, &Ending::Violated);
+    let ends = world.is_at_rest();
+    let (history, log) = (&world.records.history, world.log.so_far());
+    pieces.check(history, log, &options, since, ends)
+}
+
+/// Holds the history against the committed log and the reference model.
+fn check_history(
+    world: &mut World,
+    options: &Options,
+    checks: &mut Vec<CheckReport>,
+    log: &mut Option<CommittedLog>,
+    about: &mut Vec<u32>,
+) -> Option<Violation> {
+    let witness = match std::mem::take(&mut world.log).into_witness() {
+        Ok(witness) => witness,
+        Err(why) => {
+            return Some(Violation {
+                check: "committed-log".to_string(),
+                at_ms: world.now.as_ms(),
+                message: format!("a committed transaction cannot be read: {why}"),
+            });
+        }
+    };
+    let witness = log.insert(witness);
+    let reports = zabsim_model::check_all(&world.records.history, Some(witness), options);
+    let first = zabsim_model::checks::first_violation(&reports).cloned();
+    let found = reports.iter().find(|report| report.violation == first);
+    if let Some(report) = found.filter(|_| first.is_some()) {
+        about.clone_from(&report.about);
+    }
+    checks.extend(reports.into_iter().map(CheckReport::from));
+    first
+}

@@ -1,0 +1,93 @@
+//! Connections by hand.
+
+use std::time::Duration;
+use zabsim::ensemble;
+use zabsim_types::run::Verdict;
+use zabsim_types::{
+    ClientFrame, ConnectReply, ConnectRequest, ErrorCode, Op, Reply, ServerFrame, SessionId, Xid,
+    Zxid,
+};
+
+fn connect(of: Option<&ConnectReply>, password: [u8; 16]) -> ClientFrame {
+    ClientFrame::Connect(ConnectRequest {
+        last_zxid_seen: Zxid::ZERO,
+        timeout_ms: 5_000,
+        session: of.map_or(SessionId::NONE, |of| of.session),
+        password,
+        read_only: false,
+    })
+}
+
+/// The tutorial: a session, a request, and what no client would do.
+#[test]
+fn frames_are_said_and_heard_by_hand() {
+    ensemble(3).check([1, 2], |sim| async move {
+        // Until the followers, too, serve.
+        sim.sleep(Duration::from_secs(1)).await;
+        let connection = sim.raw_connection(1).await;
+        connection.send(connect(None, [0; 16]));
+        let Some(ServerFrame::Connected(session)) = connection.next().await else {
+            panic!("it is accepted");
+        };
+        let (xid, path) = (Xid(1), "/a".into());
+        let watch = false;
+        let op = Op::Exists { path, watch };
+        connection.send(ClientFrame::Request { xid, op });
+        let reply = connection.next().await;
+        let absent = Err(ErrorCode::NoNode);
+        assert!(matches!(&reply, Some(ServerFrame::Reply { result, .. }) if *result == absent));
+
+        let thief = sim.raw_connection(2).await;
+        thief.send(connect(Some(&session), [0; 16]));
+        let refused = thief.next().await;
+        assert!(matches!(&refused, Some(ServerFrame::Connected(reply)) if reply.timeout_ms == 0));
+        assert!(thief.next().await.is_none() && thief.is_closed());
+        assert!(connection.try_next().is_none() && !connection.is_closed());
+
+        let owner = sim.raw_connection(2).await;
+        owner.send(connect(Some(&session), session.password));
+        assert!(matches!(
+            owner.next().await,
+            Some(ServerFrame::Connected(_))
+        ));
+        let op = Op::CloseSession;
+        owner.send(ClientFrame::Request { xid, op });
+        let closed = owner.next().await;
+        assert!(matches!(
+            closed,
+            Some(ServerFrame::Reply {
+                result: Ok(Reply::Closed),
+                ..
+            })
+        ));
+    });
+}
+
+/// What is said by hand leaves transactions that no client of the history asked for.
+#[test]
+fn a_run_with_a_raw_connection_is_not_judged_by_its_history() {
+    let outcome = ensemble(3).outcome(1, |sim| async move {
+        sim.sleep(Duration::from_secs(1)).await;
+        let connection = sim.raw_connection(1).await;
+        connection.send(connect(None, [0; 16]));
+        connection.next().await.expect("it is accepted");
+        let op = Op::Create {
+            path: "/a".into(),
+            data: None,
+            mode: zabsim_types::CreateMode::Persistent,
+            with_stat: false,
+            acl: zabsim_types::Acl::OPEN,
+        };
+        let xid = Xid(1);
+        connection.send(ClientFrame::Request { xid, op });
+        connection.next().await.expect("it is answered");
+    });
+    assert_eq!(outcome.report.verdict, Verdict::Pass);
+    let checks = &outcome.report.checks;
+    assert!(checks.iter().any(|check| check.name == "agreement"));
+    assert!(
+        !checks
+            .iter()
+            .any(|check| check.name == "linearizable-writes")
+    );
+}
