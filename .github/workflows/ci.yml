@@ -17,3 +17,12 @@ jobs:
           name: campaign
           path: target/campaign
           if-no-files-found: ignore
+
+  # Every example of the manual, those too that build a release or a project of their own.
+  examples:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: dtolnay/rust-toolchain@stable
+      - uses: Swatinem/rust-cache@v2
+      - run: tests/servers/run --install && .ci/examples

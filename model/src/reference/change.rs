@@ -167,8 +167,8 @@ impl Model {
     }
 
     fn begin(&mut self, stamp: Stamp) {
-        debug_assert!(
-            stamp.zxid >= self.last,
+        assert!(
+            !zabsim_types::DEBUG_ASSERTIONS || stamp.zxid >= self.last,
             "{} after {}",
             stamp.zxid,
             self.last

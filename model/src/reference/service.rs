@@ -240,7 +240,10 @@ impl Service {
         for path in self.model.swept_at(self.now_ms) {
             let stamp = self.stamp(SessionId::NONE);
             let removed = self.model.write(&Op::DeleteContainer { path }, stamp);
-            debug_assert!(removed.is_ok(), "{removed:?}");
+            assert!(
+                !zabsim_types::DEBUG_ASSERTIONS || removed.is_ok(),
+                "{removed:?}"
+            );
             notices.append(&mut self.notices());
         }
         notices

@@ -48,3 +48,7 @@ pub use watch::{AddWatchMode, WatcherType};
 // By these names they were published first.
 #[doc(hidden)]
 pub use {recording as picture, text as spell};
+
+/// Whether this build has debug assertions, for crates whose own are switched off for the sake of the standard library's.
+#[doc(hidden)]
+pub const DEBUG_ASSERTIONS: bool = cfg!(debug_assertions);
