@@ -79,7 +79,7 @@ fn hangs_panics_and_deaths_are_reported_with_their_seeds_and_the_others_run() {
         ("eat", "crashed", "process"),
     ];
     let mut campaign =
-        "campaign small.toml --seeds 1..20 --out night --watchdog 15s --memory 512 --no-shrink"
+        "campaign small.toml --seeds 1..20 --out night --watchdog 8s --memory 512 --no-shrink"
             .to_string();
     for (at, (plant, _, _)) in plants.iter().enumerate() {
         campaign.push_str(&format!(" --plant {plant}@{}", at + 3));
@@ -127,7 +127,7 @@ fn hangs_panics_and_deaths_are_reported_with_their_seeds_and_the_others_run() {
     let silent = silent.and_then(|f| f.saved.as_ref()).expect("saved");
     place.refused(&format!("replay night/{silent}"), "there is no report");
     let text = fs::read_to_string(place.path("night/summary.txt")).expect("a text");
-    for word in ["5 distinct failures", "stack overflow", "no end after 15s"] {
+    for word in ["5 distinct failures", "stack overflow", "no end after 8s"] {
         assert!(text.contains(word), "{word}: {text}");
     }
     let junit = fs::read_to_string(place.path("night/junit.xml")).expect("JUnit's");

@@ -43,8 +43,8 @@ use zabsim_types::{HistoryEvent, Id, Time};
 /// What programs run on. The trace is the same on each.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Runtime {
-    /// madsim, a node for each client: it simulates `Instant`, randomness and hash keys for them too. Exists only where the
-    /// program is built with `--cfg madsim`, and is the default there.
+    /// madsim, a node for each client: it simulates `Instant`, randomness and hash keys for them too. Exists only with the
+    /// feature `madsim`, which `zabsim` asks for under `--cfg madsim`, and is the default there.
     #[cfg(feature = "madsim")]
     #[default]
     Madsim,

@@ -125,6 +125,7 @@ fn on_both(
 
 /// The first thing that the house stands on: what a runtime draws for itself never enters a run.
 #[test]
+#[cfg_attr(not(feature = "madsim"), ignore = "takes --features madsim")]
 fn explicit_operations_have_the_same_trace_bare_and_under_madsim() {
     let mut plan = plan(2, 2);
     for n in 0..40 {
@@ -150,6 +151,7 @@ fn explicit_operations_have_the_same_trace_bare_and_under_madsim() {
 
 /// Programs that sleep, ask side by side and share memory are woken one after the other, on both.
 #[test]
+#[cfg_attr(not(feature = "madsim"), ignore = "takes --features madsim")]
 fn programs_have_the_same_trace_bare_and_under_madsim() {
     let programs = || -> Vec<Program> {
         let shared = std::sync::Arc::new(std::sync::Mutex::new(Vec::new()));
@@ -229,6 +231,7 @@ impl Drop for OpensWhenDropped {
 
 /// Programs that share memory and are woken together go on in one order, whether another program woke them or its death.
 #[test]
+#[cfg_attr(not(feature = "madsim"), ignore = "takes --features madsim")]
 fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
     let (clients, rounds) = (8, 10);
     let programs = || -> Vec<Program> {
