@@ -166,6 +166,3 @@ fn in_rounds(
     }
     given_up
 }
-
-#[cfg(test)]
-mod tests;

@@ -5,10 +5,10 @@ mod limits;
 mod orders;
 mod parts;
 
-use super::models::registers::{Access, Lists, NOTHING};
-use super::models::*;
-use super::*;
 use proptest::prelude::*;
+use zabsim_histories::linear::models::registers::{Access, Lists, NOTHING};
+use zabsim_histories::linear::models::*;
+use zabsim_histories::linear::*;
 
 /// Linearizability by its definition: is there any order of the calls that took effect which respects real time and which the object
 /// allows? (Herlihy and Wing, "Linearizability", 1990, section 2.)

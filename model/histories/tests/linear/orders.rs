@@ -1,7 +1,7 @@
 //! The replay of a witness against the definition of a legal order.
 
 use super::*;
-use crate::linear::order::{Misfit, replay, replay_order};
+use zabsim_histories::linear::order::{Misfit, replay, replay_order};
 
 /// Whether an order is a linearization, pair by pair (Herlihy and Wing, section 2): nobody comes after one that was called after he
 /// had returned, and each answer is right in its turn.
