@@ -16,7 +16,10 @@ jobs:
   long:
     runs-on: ubuntu-latest
     timeout-minutes: 355
+    # As in ci.yml.
+    container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
     steps:
+      - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
       - uses: Swatinem/rust-cache@v2

@@ -4,7 +4,7 @@
 //! ones, of up to a million operations on 50 nodes by 10 clients: with the committed log as the witness, as a run of ours is
 //! judged, and without it, as `zabsim check` judges what others bring.
 //!
-//! `cargo bench -p zabsim-model --bench znode`. The least of a few repetitions, the processor's time, of one core.
+//! `cargo bench --profile night -p zabsim-model --bench znode`. The least of a few repetitions, the processor's time, of one core.
 
 use cpu_time::ProcessTime;
 use peak_alloc::PeakAlloc;

@@ -1,6 +1,6 @@
 //! What it costs to decide a history, for each shape that people have: nanoseconds and bytes for each operation.
 //!
-//! `cargo bench -p zabsim-histories --bench linear`; a word of a row's name behind `--` measures only such rows. Histories are generated
+//! `cargo bench --profile night -p zabsim-histories --bench linear`; a word of a row's name behind `--` measures only such rows. Histories are generated
 //! and lie in memory as a reader hands them over: calls with numbered values. The time is the processor's, from there to the verdict; of
 //! a few repetitions the least stands for the cost, the others for the machine's noise. The bytes are the most that were
 //! in use at once, the calls themselves included.

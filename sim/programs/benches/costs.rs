@@ -1,4 +1,4 @@
-//! What it costs to run a program in the simulation, part by part, and outside: `cargo bench -p zabsim-programs`.
+//! What it costs to run a program in the simulation, part by part, and outside: `cargo bench --profile night -p zabsim-programs`.
 #![allow(
     clippy::print_stdout,
     clippy::disallowed_methods,

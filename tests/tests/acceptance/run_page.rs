@@ -389,7 +389,7 @@ do = {{ create = "/{long}", data = "\u202Egnihton\u0007\u0000" }}
 }
 
 /// More than two hundred thousand events: what is drawn for them all depends on the window's size, and not on their number. How long
-/// that takes is measured by `cargo bench -p zabsim-tests`.
+/// that takes is measured by `cargo bench --profile night -p zabsim-tests`.
 #[test]
 fn a_large_run_is_drawn_in_few_strokes() {
     let Some(mut browser) = Browser::start("a_large_run_is_drawn_in_few_strokes") else {
