@@ -37,7 +37,7 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         return Err(Fault::new(0, what));
     }
     for call in &calls.calls {
-        if !object.operations().contains(&call.f.as_str()) {
+        if !object.knows(&call.f) {
             return Err(Fault::new(
                 call.line,
                 format!(

@@ -10,7 +10,7 @@ use super::{Fault, fields};
 use crate::linear::{NEVER, Position};
 use serde_json::Value;
 use std::sync::Arc;
-use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_collections::{CompactSort, Lookup};
 
 /// What became of a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -77,8 +77,8 @@ pub struct Calls {
     pub span: Option<(i64, i64)>,
     /// Whether keys were taken out of the pairs that they stood in.
     pub(super) is_unpaired: bool,
-    open: Lookup<i64, usize>,
-    seen: LookupSet<i64>,
+    /// For each process, the place of the call that it waits for.
+    open: Lookup<i64, Option<usize>>,
     last_index: Option<i64>,
     entries: Position,
     /// Of calls that were one entry each: when they were called and when they ended.
@@ -99,17 +99,27 @@ impl Calls {
 
     /// How many calls were neither answered nor given up by the last entry.
     pub fn open(&self) -> usize {
-        self.open.len()
+        let open = self.open.in_any_order();
+        open.filter(|(_, call)| call.is_some()).count()
     }
 
     /// How many calls have met that fate.
     pub fn count(&self, fate: Fate) -> usize {
-        self.calls.iter().filter(|call| call.fate == fate).count()
+        self.counts()[fate as usize]
+    }
+
+    /// How many have met each, in the order of [`Fate`].
+    pub fn counts(&self) -> [usize; 3] {
+        let mut counts = [0; 3];
+        for call in &self.calls {
+            counts[call.fate as usize] += 1;
+        }
+        counts
     }
 
     /// The place of the call that a process waits for.
     pub(super) fn open_of(&self, process: i64) -> Option<usize> {
-        self.open.get(&process).copied()
+        *self.open.get(&process)?
     }
 
     /// What follows stands in this file.
@@ -119,7 +129,12 @@ impl Calls {
     }
 
     /// Takes the next entry.
-    pub fn push(&mut self, entry: Entry) -> Result<(), Fault> {
+    pub fn push(&mut self, mut entry: Entry) -> Result<(), Fault> {
+        self.take(&mut entry)
+    }
+
+    /// Takes what it keeps out of the next entry, which is large and stays where it is.
+    pub(super) fn take(&mut self, entry: &mut Entry) -> Result<(), Fault> {
         let line = entry.line;
         let fault = |what: String| Err(Fault::new(line, what));
         // Where there are no numbers yet, some write −1 everywhere, or 0.
@@ -146,26 +161,21 @@ impl Calls {
             }
             return Ok(());
         };
-        self.seen.insert(process);
-        self.processes = self.seen.len();
+        let open = self.open.entry(process).or_insert_with(|| {
+            self.processes += 1;
+            None
+        });
         self.entries += 1;
         if self.entries == NEVER {
             return fault("more entries than can be checked at once".to_owned());
         }
-        if let Some(whole) = entry.whole {
-            self.push_whole(
-                process,
-                Entry {
-                    whole: None,
-                    ..entry
-                },
-                whole,
-            );
+        if let Some(whole) = entry.whole.take() {
+            self.push_whole(process, entry, whole);
             return Ok(());
         }
         match entry.kind {
             Kind::Invoke => {
-                if let Some(open) = self.open.insert(process, self.calls.len()) {
+                if let Some(open) = open.replace(self.calls.len()) {
                     let open = &self.calls[open];
                     return fault(format!(
                         "process {process} calls `{}` while its `{}` of line {} is still open",
@@ -175,9 +185,9 @@ impl Calls {
                 self.calls.push(RawCall {
                     line,
                     process,
-                    f: entry.f,
-                    key: entry.key,
-                    argument: entry.value,
+                    f: std::mem::take(&mut entry.f),
+                    key: entry.key.take(),
+                    argument: entry.value.take(),
                     fate: Fate::Unknown,
                     result: Value::Null,
                     error: false,
@@ -187,7 +197,7 @@ impl Calls {
                 });
             }
             kind => {
-                let Some(open) = self.open.remove(&process) else {
+                let Some(open) = open.take() else {
                     if kind == Kind::Info {
                         self.notes += 1;
                         return Ok(());
@@ -209,20 +219,20 @@ impl Calls {
                 }
                 call.error = entry.error.is_some()
                     || entry.value.as_str().is_some_and(|text| text == "timed-out");
-                call.result = entry.value;
+                call.result = entry.value.take();
             }
         }
         Ok(())
     }
 
-    fn push_whole(&mut self, process: i64, entry: Entry, whole: Whole) {
+    fn push_whole(&mut self, process: i64, entry: &mut Entry, whole: Whole) {
         self.wholes.push((whole.call, whole.end));
         self.calls.push(RawCall {
             line: entry.line,
             process,
-            f: entry.f,
-            key: entry.key,
-            argument: entry.value,
+            f: std::mem::take(&mut entry.f),
+            key: entry.key.take(),
+            argument: entry.value.take(),
             fate: entry.kind.into(),
             result: whole.result,
             error: entry.error.is_some(),

@@ -138,14 +138,12 @@ fn explaining(effort: Effort) -> Effort {
 
 /// Which object the calls of registers are in the words of.
 fn registers_of(calls: &Calls) -> Object {
-    let has = |f: &str| calls.calls.iter().any(|call| call.f == f);
-    if has("get") || has("put") {
-        Object::Kv
-    } else if has("cas") {
-        Object::Cas
-    } else {
-        Object::Register
-    }
+    let told = calls.calls.iter().find_map(|call| match call.f.as_str() {
+        "get" | "put" => Some(Object::Kv),
+        "cas" => Some(Object::Cas),
+        _ => None,
+    });
+    told.unwrap_or(Object::Register)
 }
 
 fn decide_parts<S: Spec + 'static>(

@@ -7,7 +7,8 @@ use super::plain::Plain;
 use super::source::Source;
 use super::table::Heading;
 use super::text::NO_TEXT;
-use super::{fields, lines, maps, usual};
+use super::usual::Usual;
+use super::{fields, lines, maps};
 use serde_json::Value;
 
 pub use super::entry::{Entry, Format, Kind, Whole};
@@ -39,6 +40,7 @@ pub struct Entries<'s, 'a> {
     /// The columns of a table.
     heading: Option<Heading>,
     needs: Needs,
+    usual: Usual,
 }
 
 /// How long a log may speak of other things before its first entry.
@@ -59,6 +61,7 @@ impl<'s, 'a> Entries<'s, 'a> {
             found: false,
             heading: None,
             needs: Needs::default(),
+            usual: Usual::default(),
         };
         let mut has_heading = false;
         loop {
@@ -134,12 +137,15 @@ impl<'s, 'a> Entries<'s, 'a> {
 
     /// The next entry; `None` at the end.
     pub fn read_next(&mut self) -> Result<Option<Entry>, Fault> {
-        // Handed on as it is: an entry is large, and taking it out of its result would copy it.
-        let entry = self.next_entry();
-        if matches!(entry, Ok(None)) {
+        let is_maps = matches!(self.format, Format::Edn | Format::Json) && self.first.is_none();
+        if is_maps && self.source.takes_line_end_before(b'{') {
+            return self.next_map(self.source.line());
+        }
+        let entry = self.next_entry()?;
+        if entry.is_none() {
             self.needs.check()?;
         }
-        entry
+        Ok(entry)
     }
 
     fn next_entry(&mut self) -> Result<Option<Entry>, Fault> {
@@ -179,10 +185,10 @@ impl<'s, 'a> Entries<'s, 'a> {
     fn next_map(&mut self, line: u64) -> Result<Option<Entry>, Fault> {
         let json = self.format != Format::Edn;
         let mut plain = Plain::new(self.source.ahead()?, json);
-        if let Some(entry) = usual::entry(&mut plain, line) {
+        if let Some(entry) = self.usual.entry(&mut plain, line) {
             let length = plain.taken();
             self.source.take_of_line(length);
-            self.needs.push(&entry, Has::ALL);
+            self.needs.push(&entry, &Has::ALL);
             return Ok(Some(entry));
         }
         match Reader::new(self.source, json).value()? {
@@ -193,7 +199,7 @@ impl<'s, 'a> Entries<'s, 'a> {
 
     fn entry(&mut self, value: Value, line: u64) -> Result<Option<Entry>, Fault> {
         let (entry, has) = maps::entry(value, line)?;
-        self.needs.push(&entry, has);
+        self.needs.push(&entry, &has);
         if entry.f == fields::ETCD && entry.whole.is_some() {
             self.format = Format::Etcd;
         }
@@ -242,7 +248,7 @@ impl<'s, 'a> Entries<'s, 'a> {
         let Some((entry, has)) = heading.entry(text, line)? else {
             return Ok(None);
         };
-        self.needs.push(&entry, has);
+        self.needs.push(&entry, &has);
         Ok(Some((entry, Format::Table)))
     }
 }

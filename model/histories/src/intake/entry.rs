@@ -68,6 +68,7 @@ pub struct Entry {
 
 impl Entry {
     /// Its process, if that is a client: what others say is a note.
+    #[inline]
     pub(super) fn client(&self) -> Option<i64> {
         self.process.as_i64().filter(|process| *process >= 0)
     }

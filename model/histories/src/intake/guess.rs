@@ -24,10 +24,7 @@ impl Object {
     /// [`guess`](Object::guess), and what told it.
     pub fn guess_why(calls: &Calls) -> Option<(Object, &'static str)> {
         let has = |f: &str| calls.calls.iter().any(|call| call.f == f);
-        let knows_all = |object: &Object| {
-            let operations = object.operations();
-            (calls.calls.iter()).all(|call| operations.contains(&call.f.as_str()))
-        };
+        let knows_all = |object: &Object| calls.calls.iter().all(|call| object.knows(&call.f));
         let first = Object::ALL.into_iter().find(knows_all)?;
         Some(match first {
             // Sums and elements are both added. What is read tells: a number or a collection.

@@ -7,14 +7,13 @@
 use super::Fault;
 use super::entry::{Entry, Kind};
 use super::fields::{CALL, END, ERROR, INPUT, KIND, OPERATION, OUTPUT, PROCESS, RETURNED, VALUE};
-use std::collections::BTreeMap;
 
 /// Operations that change something to a value.
-const WRITES: &[&str] = &[
-    "write", "cas", "put", "append", "add", "remove", "enqueue", "transfer", "txn",
+const WRITES: [&str; 9] = [
+    "add", "append", "cas", "enqueue", "put", "remove", "transfer", "txn", "write",
 ];
 /// Operations that are told a value.
-const READS: &[&str] = &["read", "get", "contains", "dequeue", "drain", "txn"];
+const READS: [&str; 6] = ["contains", "dequeue", "drain", "get", "read", "txn"];
 
 pub(super) fn writes(f: &str) -> bool {
     WRITES.contains(&f)
@@ -57,75 +56,31 @@ impl Has {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+/// What is known of a field that entries need.
+#[derive(Default)]
 enum Need {
-    End,
-    Argument,
-    Result,
+    /// None has needed it.
+    #[default]
+    Unseen,
+    /// None has had it: the line of the first, and the names of its fields.
+    Lacking(u64, Vec<String>),
+    Met,
 }
 
-/// The line of an entry without what it needs, and the names of its fields.
-type Lacking = (u64, Vec<String>);
-
-/// What the entries of a file need, by operation: the first one without it, as long as none has it.
-#[derive(Default)]
-pub(super) struct Needs(BTreeMap<Need, BTreeMap<String, Option<Lacking>>>);
-
-impl Needs {
-    /// Looks at the next entry.
-    pub fn push(&mut self, entry: &Entry, has: Has) {
-        if entry.client().is_none() {
-            return;
-        }
-        let is_whole = entry.whole.is_some();
-        let is_call = is_whole || entry.kind == Kind::Invoke;
-        let needs = [
-            (Need::End, is_whole, has.end),
-            (Need::Argument, is_call && writes(&entry.f), has.argument),
-            (
-                Need::Result,
-                entry.kind == Kind::Ok && reads(&entry.f),
-                has.result || !has.has_other(),
-            ),
-        ];
-        for (need, _, is_there) in needs.into_iter().filter(|(_, is_needed, _)| *is_needed) {
-            let f = match need {
-                Need::End => "",
-                _ => &entry.f,
-            };
-            let of_need = self.0.entry(need).or_default();
-            match of_need.get_mut(f) {
-                Some(first) if is_there => *first = None,
-                Some(_) => {}
-                None => {
-                    let first = (!is_there).then(|| (entry.line, has.names.clone()));
-                    of_need.insert(f.to_owned(), first);
-                }
-            }
+impl Need {
+    #[inline]
+    fn see(&mut self, is_there: bool, entry: &Entry, has: &Has) {
+        match self {
+            Need::Met => {}
+            _ if is_there => *self = Need::Met,
+            Need::Unseen => *self = Need::Lacking(entry.line, has.names.clone()),
+            Need::Lacking(..) => {}
         }
     }
 
-    /// To be called behind the last entry: an error if no entry had what all need.
-    pub fn check(&self) -> Result<(), Fault> {
-        let all = self.0.iter().flat_map(|(need, of_need)| {
-            let lacking = of_need
-                .iter()
-                .filter_map(|(f, first)| Some((f, first.as_ref()?)));
-            lacking.map(move |(f, first)| (need, f, first))
-        });
-        let Some((need, f, (line, names))) = all.into_iter().next() else {
+    fn check(&self, what: &str, known: &[&[&str]]) -> Result<(), Fault> {
+        let Need::Lacking(line, names) = self else {
             return Ok(());
-        };
-        let (what, known) = match need {
-            Need::End => (
-                "operations have a start, and none has an end".to_owned(),
-                vec![END],
-            ),
-            Need::Argument => (format!("no `{f}` has a value"), vec![VALUE, INPUT]),
-            Need::Result => (
-                format!("no `{f}` has what it returned"),
-                vec![VALUE, OUTPUT, RETURNED],
-            ),
         };
         let what = format!(
             "{what}. The fields here are {}; it is looked for in {}: give the field or column one of these names",
@@ -133,5 +88,51 @@ impl Needs {
             known.concat().join(", ")
         );
         Err(Fault::new(*line, what))
+    }
+}
+
+/// What the entries of a file need, by operation.
+#[derive(Default)]
+pub(super) struct Needs {
+    end: Need,
+    arguments: [Need; WRITES.len()],
+    results: [Need; READS.len()],
+}
+
+impl Needs {
+    /// Looks at the next entry.
+    #[inline]
+    pub fn push(&mut self, entry: &Entry, has: &Has) {
+        if entry.client().is_none() {
+            return;
+        }
+        let is_whole = entry.whole.is_some();
+        if is_whole {
+            self.end.see(has.end, entry, has);
+        }
+        let is_its = |f: &&str| *f == entry.f;
+        if (is_whole || entry.kind == Kind::Invoke)
+            && let Some(at) = WRITES.iter().position(is_its)
+        {
+            self.arguments[at].see(has.argument, entry, has);
+        }
+        if entry.kind == Kind::Ok
+            && let Some(at) = READS.iter().position(is_its)
+        {
+            self.results[at].see(has.result || !has.has_other(), entry, has);
+        }
+    }
+
+    /// To be called behind the last entry: an error if no entry had what all need.
+    pub fn check(&self) -> Result<(), Fault> {
+        (self.end).check("operations have a start, and none has an end", &[END])?;
+        for (f, need) in WRITES.iter().zip(&self.arguments) {
+            need.check(&format!("no `{f}` has a value"), &[VALUE, INPUT])?;
+        }
+        for (f, need) in READS.iter().zip(&self.results) {
+            let what = format!("no `{f}` has what it returned");
+            need.check(&what, &[VALUE, OUTPUT, RETURNED])?;
+        }
+        Ok(())
     }
 }

@@ -81,6 +81,7 @@ impl Object {
     }
 
     /// The operations that it knows.
+    #[inline]
     pub fn operations(self) -> &'static [&'static str] {
         match self {
             Object::Register => &["read", "write"],
@@ -94,5 +95,13 @@ impl Object {
             Object::Bank => &["read", "transfer"],
             Object::Etcd => &[fields::ETCD],
         }
+    }
+
+    /// Whether it has that operation.
+    #[inline]
+    pub(super) fn knows(self, f: &str) -> bool {
+        // Byte by byte: names are short, and `==` calls the C library for each.
+        let is_it = |known: &&str| known.len() == f.len() && known.bytes().eq(f.bytes());
+        self.operations().iter().any(is_it)
     }
 }

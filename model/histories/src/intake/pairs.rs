@@ -26,14 +26,18 @@ impl Pairs {
     }
 
     /// In place of [`Calls::push`].
-    #[inline]
     pub fn push(&mut self, calls: &mut Calls, mut entry: Entry) -> Result<(), Fault> {
+        self.take(calls, &mut entry)
+    }
+
+    #[inline]
+    fn take(&mut self, calls: &mut Calls, entry: &mut Entry) -> Result<(), Fault> {
         if let Some(process) = entry.client()
-            && self.take_apart(calls, process, &mut entry).is_none()
+            && self.take_apart(calls, process, entry).is_none()
         {
             self.put_together(calls);
         }
-        calls.push(entry)
+        calls.take(entry)
     }
 
     /// Pushes all entries that are left, and tells after each how many bytes were read.
@@ -43,11 +47,17 @@ impl Pairs {
         entries: &mut Entries<'_, '_>,
         read: &mut dyn FnMut(u64),
     ) -> Result<(), Fault> {
-        while let Some(entry) = entries.read_next()? {
-            read(entries.read());
-            self.push(calls, entry)?;
+        loop {
+            // Taking an entry out of its result would copy it.
+            match &mut entries.read_next() {
+                Ok(Some(entry)) => {
+                    read(entries.read());
+                    self.take(calls, entry)?;
+                }
+                Ok(None) => return Ok(()),
+                Err(fault) => return Err(fault.clone()),
+            }
         }
-        Ok(())
     }
 
     /// In place of [`Calls::finish`].
@@ -75,7 +85,7 @@ impl Pairs {
             return None;
         }
         if entry.kind == Kind::Invoke {
-            if entry.key.is_some() || !Object::Cas.operations().contains(&entry.f.as_str()) {
+            if entry.key.is_some() || !Object::Cas.knows(&entry.f) {
                 return None;
             }
             entry.key = Some(key.take());

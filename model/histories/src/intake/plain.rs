@@ -8,6 +8,9 @@ use serde_json::{Map, Value};
 /// How deep values lie in each other here.
 const DEPTH_MAX: u32 = 8;
 
+/// So many digits always fit into 64 bits.
+const DIGITS_MAX: usize = 19;
+
 /// For each byte, whether names are made of it.
 const IS_IN_NAME: [bool; 256] = {
     let mut table = [false; 256];
@@ -19,6 +22,46 @@ const IS_IN_NAME: [bool; 256] = {
     }
     table
 };
+
+/// Bytes that were read, and are looked for again. Sixteen are compared at once; more are never found.
+#[derive(Clone, Copy)]
+pub(super) struct Literal {
+    bytes: u128,
+    mask: u128,
+    length: usize,
+}
+
+impl Literal {
+    fn new(read: &[u8]) -> Literal {
+        let (mut bytes, mut mask, length) = ([0; 16], [0; 16], read.len());
+        match bytes.get_mut(..length) {
+            Some(start) => {
+                start.copy_from_slice(read);
+                mask[..length].fill(u8::MAX);
+            }
+            // Outside of the mask.
+            None => bytes[0] = 1,
+        }
+        let [bytes, mask] = [bytes, mask].map(u128::from_le_bytes);
+        Literal {
+            bytes,
+            mask,
+            length,
+        }
+    }
+
+    /// What follows it, if a slice begins with it.
+    #[inline]
+    fn rest_of<'a>(&self, slice: &'a [u8]) -> Option<&'a [u8]> {
+        let start = u128::from_le_bytes(*slice.first_chunk()?);
+        (start & self.mask == self.bytes).then(|| &slice[self.length..])
+    }
+}
+
+#[inline]
+fn ends_word(rest: &[u8]) -> bool {
+    matches!(rest, [b' ' | b',' | b'}' | b']', ..])
+}
 
 /// What is left of the slice. After a `None` it is of no more use.
 pub(super) struct Plain<'a> {
@@ -64,13 +107,43 @@ impl<'a> Plain<'a> {
         is_next
     }
 
+    /// Takes what has no meaning; whether there was any.
+    pub fn takes_blanks(&mut self) -> bool {
+        let before = self.rest.len();
+        self.peek();
+        self.rest.len() < before
+    }
+
+    /// What `read` finds, and the bytes that it takes.
+    pub fn literal<T>(
+        &mut self,
+        read: impl FnOnce(&mut Self) -> Option<T>,
+    ) -> Option<(Literal, T)> {
+        let start = self.rest;
+        let found = read(self)?;
+        Some((Literal::new(&start[..start.len() - self.rest.len()]), found))
+    }
+
+    /// Takes those bytes, if they are the next.
+    #[inline]
+    pub fn takes_literal(&mut self, literal: &Literal) -> bool {
+        let rest = literal.rest_of(self.rest);
+        rest.map(|rest| self.rest = rest).is_some()
+    }
+
+    /// The same, if a word ends behind them.
+    #[inline]
+    pub fn takes_word(&mut self, literal: &Literal) -> bool {
+        let rest = literal.rest_of(self.rest).filter(|rest| ends_word(rest));
+        rest.map(|rest| self.rest = rest).is_some()
+    }
+
     /// Takes so many bytes, if they are a whole word.
     #[inline]
     fn word_of(&mut self, length: usize) -> Option<&'a [u8]> {
         let word;
         (word, self.rest) = self.rest.split_at_checked(length)?;
-        let ends = matches!(self.rest, [b' ' | b',' | b'}' | b']', ..]);
-        (ends && length > 0).then_some(word)
+        (ends_word(self.rest) && length > 0).then_some(word)
     }
 
     #[inline]
@@ -102,27 +175,38 @@ impl<'a> Plain<'a> {
     }
 
     /// A whole number of 64 bits.
-    #[inline]
+    #[inline(always)]
     pub fn integer(&mut self) -> Option<i64> {
         let is_negative = self.takes(b'-');
-        let (mut number, mut length) = (0i64, 0);
-        for digit in self.rest.iter().take_while(|byte| byte.is_ascii_digit()) {
-            number = (number.checked_mul(10)?).checked_add(i64::from(digit - b'0'))?;
+        let (mut number, mut length) = (0u64, 0);
+        for digit in self.rest.iter().map(|byte| byte.wrapping_sub(b'0')) {
+            if digit > 9 {
+                break;
+            }
+            number = number.wrapping_mul(10).wrapping_add(digit.into());
             length += 1;
         }
-        self.word_of(length)?;
+        self.word_of(length).filter(|_| length <= DIGITS_MAX)?;
+        let number = i64::try_from(number).ok()?;
         Some(if is_negative { -number } else { number })
     }
 
     /// Any value.
+    #[inline]
     pub fn value(&mut self) -> Option<Value> {
         self.nested(DEPTH_MAX)
     }
 
+    #[inline(always)]
     fn nested(&mut self, depth_left: u32) -> Option<Value> {
-        let within = depth_left.checked_sub(1)?;
-        Some(match self.peek()? {
-            b'0'..=b'9' | b'-' => self.integer()?.into(),
+        match self.peek()? {
+            b'0'..=b'9' | b'-' => self.integer().map(Value::from),
+            first => self.no_number(first, depth_left.checked_sub(1)?),
+        }
+    }
+
+    fn no_number(&mut self, first: u8, within: u32) -> Option<Value> {
+        Some(match first {
             b'"' | b':' => self.text()?.into(),
             b'[' => {
                 self.rest = &self.rest[1..];

@@ -118,6 +118,19 @@ impl<'a> Source<'a> {
         self.read += length as u64;
     }
 
+    /// Takes the end of a line, if that comes next and that byte behind it.
+    #[inline]
+    pub(super) fn takes_line_end_before(&mut self, byte: u8) -> bool {
+        let length = match self.input.at_hand() {
+            [b'\n', next, ..] if *next == byte => 1,
+            [b'\r', b'\n', next, ..] if *next == byte => 2,
+            _ => return false,
+        };
+        self.take_of_line(length);
+        self.line += 1;
+        true
+    }
+
     /// Whether what follows begins with a key as JSON writes it, in quotes.
     pub fn looks_like_json(&mut self) -> Result<bool, Fault> {
         // A vector may begin with its process.

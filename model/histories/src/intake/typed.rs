@@ -69,7 +69,14 @@ impl<R: BufRead> Whole<R> {
         }
     }
 
+    /// What follows, without reading more.
+    #[inline]
+    pub fn at_hand(&self) -> &[u8] {
+        &self.bytes[self.taken..]
+    }
+
     /// Takes what comes next, and the rest of a letter that it ends in.
+    #[cold]
     fn refill(&mut self) -> io::Result<()> {
         self.bytes.clear();
         self.taken = 0;
@@ -116,7 +123,7 @@ impl<R: BufRead> BufRead for Whole<R> {
         if self.taken == self.bytes.len() {
             self.refill()?;
         }
-        Ok(&self.bytes[self.taken..])
+        Ok(self.at_hand())
     }
 
     #[inline]

@@ -5,44 +5,119 @@
 use super::entry::{Entry, Kind};
 use super::fields;
 use super::maps::operation;
-use super::plain::Plain;
+use super::plain::{Literal, Plain};
 use serde_json::Value;
 
-/// The entry, if it has a process, a type, an operation and a value under these very names.
-#[inline]
-pub(super) fn entry(plain: &mut Plain<'_>, line: u64) -> Option<Entry> {
-    let (mut process, mut kind, mut f, mut value) = (None, None, None, None);
-    let (mut key, mut error, mut index, mut time) = (None, None, None, None);
-    let unless_nil = |value: Value| (!value.is_null()).then_some(value);
-    if !plain.takes(b'{') {
-        return None;
-    }
-    while !plain.takes(b'}') {
-        match plain.name()? {
-            b"process" => process = Some(plain.integer()?),
-            b"type" => kind = Some(Kind::spelled(plain.name()?)?),
-            b"f" => f = Some(plain.text().filter(|f| !f.starts_with(':'))?),
-            b"value" => value = Some(plain.value()?),
-            b"index" => index = Some(plain.integer()?),
-            b"time" => time = Some(plain.integer()?),
-            b"key" => key = unless_nil(plain.value()?),
-            b"error" => error = unless_nil(plain.value()?),
-            other if means_nothing(other) => drop(plain.value()?),
-            _ => return None,
+/// How many spellings of operations are remembered. A history has a handful.
+const OPERATIONS_MAX: usize = 16;
+
+/// What follows a value in an entry, or its opening brace.
+#[derive(Clone, Copy)]
+enum Next {
+    Process,
+    Type,
+    F,
+    Value,
+    Index,
+    Time,
+    Key,
+    Error,
+    Other,
+    End,
+}
+
+/// Reads such entries. A program writes them all alike, so what stands between two values is first compared with what stood there before.
+#[derive(Default)]
+pub(super) struct Usual {
+    layout: Vec<(Literal, Next)>,
+    /// Operations as they are written, and as the models have them.
+    operations: Vec<(Literal, String)>,
+}
+
+impl Usual {
+    /// The entry, if it has a process, a type, an operation and a value under these very names.
+    #[inline]
+    pub fn entry(&mut self, plain: &mut Plain<'_>, line: u64) -> Option<Entry> {
+        let (mut process, mut kind, mut f, mut value) = (None, None, None, None);
+        let (mut key, mut error, mut index, mut time) = (None, None, None, None);
+        let unless_nil = |value: Value| (!value.is_null()).then_some(value);
+        if !plain.takes(b'{') {
+            return None;
         }
+        for at in 0.. {
+            let next = match self.layout.get(at) {
+                Some((before, next)) if plain.takes_literal(before) => *next,
+                _ => self.learn(plain, at)?,
+            };
+            match next {
+                Next::Process => process = Some(plain.integer()?),
+                Next::Type => kind = Some(Kind::spelled(plain.name()?)?),
+                Next::F => f = Some(self.operation(plain)?),
+                Next::Value => value = Some(plain.value()?),
+                Next::Index => index = Some(plain.integer()?),
+                Next::Time => time = Some(plain.integer()?),
+                Next::Key => key = unless_nil(plain.value()?),
+                Next::Error => error = unless_nil(plain.value()?),
+                Next::Other => drop(plain.value()?),
+                Next::End => break,
+            }
+        }
+        Some(Entry {
+            line,
+            process: process?.into(),
+            kind: kind?,
+            f: f?,
+            key,
+            value: value?,
+            error,
+            index,
+            time,
+            whole: None,
+        })
     }
-    Some(Entry {
-        line,
-        process: process?.into(),
-        kind: kind?,
-        f: operation(f?),
-        key,
-        value: value?,
-        error,
-        index,
-        time,
-        whole: None,
-    })
+
+    /// Reads up to the next value, and expects the same at this place of the next entry.
+    #[inline(never)]
+    fn learn(&mut self, plain: &mut Plain<'_>, at: usize) -> Option<Next> {
+        let (before, next) = plain.literal(|plain| {
+            if plain.takes(b'}') {
+                return Some(Next::End);
+            }
+            let next = match plain.name()? {
+                b"process" => Next::Process,
+                b"type" => Next::Type,
+                b"f" => Next::F,
+                b"value" => Next::Value,
+                b"index" => Next::Index,
+                b"time" => Next::Time,
+                b"key" => Next::Key,
+                b"error" => Next::Error,
+                other if means_nothing(other) => Next::Other,
+                _ => return None,
+            };
+            // Only the blank behind `:f` tells it from the beginning of `:foo`.
+            plain.takes_blanks().then_some(next)
+        })?;
+        match self.layout.get_mut(at) {
+            Some(known) => *known = (before, next),
+            None => self.layout.push((before, next)),
+        }
+        Some(next)
+    }
+
+    #[inline]
+    fn operation(&mut self, plain: &mut Plain<'_>) -> Option<String> {
+        let mut known = self.operations.iter();
+        if let Some((_, f)) = known.find(|(written, _)| plain.takes_word(written)) {
+            return Some(f.clone());
+        }
+        let (written, f) = plain.literal(|plain| plain.text().filter(|f| !f.starts_with(':')))?;
+        let f = operation(f);
+        if self.operations.len() < OPERATIONS_MAX {
+            self.operations.push((written, f.clone()));
+        }
+        Some(f)
+    }
 }
 
 /// Whether a field of that name is one that recorders add for themselves: `:node`.
@@ -66,7 +141,7 @@ mod tests {
 
     /// What may stand in an entry, rightly or not.
     const PIECES: &str = "| |,|:|\"|\\|\n|\t|;|#|#_|/|-|+|.5|N|e3|0|9223372036854775808|[|]|{|}|(|nil|null|X|é|\u{a0}|\u{201c}\
-        | :value 1| :Value 1| :result 2| :err 3| :start 4| :key nil| :type :info| :process :nemesis| :status \":ok\"\
+        | :value 1| :fo :w| :Value 1| :result 2| :err 3| :start 4| :key nil| :type :info| :process :nemesis| :status \":ok\"\
         |,\"val\":1|,\":f\":\"cas\"|,\"f\":\":read\"|,\"time\":\"7\"|,\"call\":1|,\"key\":null";
 
     fn read(text: &str) -> Result<Vec<Entry>, Fault> {
@@ -80,7 +155,8 @@ mod tests {
         for (text, json) in [(EDN, false), (JSON, true)] {
             let length = |text: &str| {
                 let mut plain = Plain::new(text.as_bytes(), json);
-                super::entry(&mut plain, 1).map(|_| plain.taken())
+                let entry = super::Usual::default().entry(&mut plain, 1);
+                entry.map(|_| plain.taken())
             };
             assert_eq!(length(text), Some(text.len()));
             assert_eq!(length(&text[..text.len() - 1]), None);

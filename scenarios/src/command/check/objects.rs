@@ -29,6 +29,7 @@ struct History {
     /// What told which object it is.
     why: &'static str,
     calls: Calls,
+    counts: [usize; 3],
 }
 
 /// The files of one history: mostly one.
@@ -228,6 +229,7 @@ fn read(inputs: Inputs, model: Option<Object>, output: &mut Output<'_>) -> Resul
         marks_end,
         object,
         why,
+        counts: calls.counts(),
         calls,
     })
 }
@@ -296,14 +298,10 @@ fn no_guess(calls: &Calls) -> String {
 }
 
 impl History {
-    fn counts(&self) -> [usize; 3] {
-        [Fate::Ok, Fate::Refused, Fate::Unknown].map(|fate| self.calls.count(fate))
-    }
-
     /// What is told before the search.
     fn understood(&self) -> String {
         let calls = &self.calls;
-        let [ok, refused, unknown] = self.counts();
+        let [ok, refused, unknown] = self.counts;
         let mut text = format!(
             "{}: {}, about a {} ({})\n  {}, {}: {ok} ok, {refused} refused, {unknown} with unknown outcome",
             self.name,
@@ -538,7 +536,7 @@ impl History {
 
     fn as_json(&self, verdict: &Verdict, wall_ms: f64) -> Value {
         let calls = &self.calls;
-        let [ok, failed, unknown] = self.counts();
+        let [ok, failed, unknown] = self.counts;
         let mut value = json!({
             "file": self.file,
             "format": self.format.name(),
