@@ -73,8 +73,15 @@ impl DiskOnlyRecovery {
         };
         let epochs = offline.ok().map(|o| (o.accepted, o.current));
         m.server_mut(id).disk.reload(files, read, epochs);
-        snapshots_within(d, m.server(id));
-        oldest_leads_on(d, m.server(id), files);
+        let server = m.server(id);
+        if !server.may_misread() {
+            // Its history was just made of these very bytes.
+            for (name, synced) in server.disk.history.segments() {
+                self.looked[id.0 as usize].insert(name, synced);
+            }
+        }
+        snapshots_within(d, server);
+        oldest_leads_on(d, server, files);
     }
 
     /// `id` has entered another phase while its disk holds these files durably.
