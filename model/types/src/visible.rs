@@ -27,14 +27,22 @@ pub fn shown(text: &str) -> String {
 /// JSON with the same value, and escapes for what would not be seen.
 pub fn visible_json(json: &str) -> String {
     let mut text = String::with_capacity(json.len() + 1);
-    for letter in json.chars() {
+    let mut rest = json;
+    loop {
+        // Nearly all of it is plain ASCII.
+        let plain = rest.bytes().position(|byte| !matches!(byte, b' '..=b'~'));
+        let (plain, others) = rest.split_at(plain.unwrap_or(rest.len()));
+        text.push_str(plain);
+        let Some(letter) = others.chars().next() else {
+            return text;
+        };
         // Outside of texts, JSON has none of these but tabs.
         match sign(letter) == letter || letter == '\t' {
             true => text.push(letter),
             false => text.push_str(&format!("\\u{:04x}", u32::from(letter))),
         }
+        rest = &others[letter.len_utf8()..];
     }
-    text
 }
 
 fn sign(c: char) -> char {
