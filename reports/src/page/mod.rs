@@ -61,7 +61,8 @@ pub fn run_page(page: &RunPage<'_>) -> io::Result<String> {
         "picture": columns::of(page.picture),
     });
     let mut packed = ZlibEncoder::new(Vec::new(), Compression::best());
-    serde_json::to_writer(&mut packed, &data)?;
+    // In one piece: the encoder clears its whole buffer for each write.
+    packed.write_all(data.to_string().as_bytes())?;
     packed.flush()?;
     let data = STANDARD.encode(packed.finish()?);
     let (style, script) = (
