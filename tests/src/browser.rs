@@ -10,8 +10,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use tempfile::TempDir;
 
-/// Names that a Chromium goes by.
-const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
+/// Names that a Chromium goes by. The first has no windows, and is the lightest.
+const NAMES: [&str; 5] = [
+    "chromium-headless-shell",
+    "chromium",
+    "chromium-browser",
+    "google-chrome",
+    "chrome",
+];
 
 /// Says where the browser is, and that there must be one.
 const SETTING: &str = "ZABSIM_BROWSER";
@@ -34,7 +40,7 @@ impl Browser {
         let named = std::env::var_os(SETTING).map(PathBuf::from);
         let Some(program) = named.or_else(|| NAMES.iter().find_map(|name| on_path(name))) else {
             // Past the test harness, which keeps the words of a test that passes to itself.
-            let told = format!("{test}: NOT RUN, there is no {} on the PATH\n", NAMES[0]);
+            let told = format!("{test}: NOT RUN, there is no chromium on the PATH\n");
             let _ = std::io::stderr().write_all(told.as_bytes());
             return None;
         };
