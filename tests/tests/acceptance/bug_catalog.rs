@@ -17,11 +17,12 @@ fn every_switch_is_consulted() {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
         read_all(&Path::new(root).join(folder).join("src"), &mut sources);
     }
+    let lines = sources.lines().map(str::trim);
+    let declared: Vec<&str> = lines.filter(|line| line.contains(" unless ")).collect();
     for bug in Bug::ALL {
-        let rules: Vec<&str> = sources
-            .lines()
-            .filter_map(|line| line.trim().strip_suffix(&format!(" unless {bug:?};")))
-            .collect();
+        let end = format!(" unless {bug:?};");
+        let rules = declared.iter().filter_map(|line| line.strip_suffix(&end));
+        let rules: Vec<&str> = rules.collect();
         let is_asked = |rule: &&str| {
             sources.contains(&format!(".{rule}()")) || sources.contains(&format!("Bugs::{rule}"))
         };
