@@ -21,7 +21,7 @@ jobs:
           path: target/campaign
           if-no-files-found: ignore
 
-  # Every example of the manual, those too that build a release or a project of their own; and the links of the documentation.
+  # Every example of the manual, those too that build a release or a project of their own, or take real servers; and the links of the documentation.
   examples:
     runs-on: ubuntu-latest
     container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
@@ -31,4 +31,5 @@ jobs:
       - uses: dtolnay/rust-toolchain@stable
       - uses: Swatinem/rust-cache@v2
       - run: tests/servers/run --install && .ci/examples
+      - run: tests/servers/between --zabsim target/release/zabsim
       - run: RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --workspace

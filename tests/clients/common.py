@@ -11,7 +11,7 @@ import subprocess
 HERE = pathlib.Path(__file__).resolve().parent
 BUILT = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent.parent / "target")).resolve()
 JARS = "/usr/share/java"
-PACKAGES = ["libzookeeper-java", "default-jdk-headless", "libcurator-recipes-java", "junit5", "zookeeper-bin", "python3-pip"]
+PACKAGES = ["libzookeeper-java", "default-jdk-headless", "libcurator-recipes-java", "junit5", "zookeeper-bin", "python3-pip", "python3-venv"]
 CURATOR = ["curator-client", "curator-framework", "curator-recipes", "guava"]
 JAVA_CLASSES = BUILT / "clients-java"
 KAZOO = BUILT / "clients-kazoo"
