@@ -150,6 +150,28 @@ mod tests {
         std::iter::from_fn(|| entries.read_next().transpose()).collect()
     }
 
+    /// An entry with these fields among usual ones, read here and by the general reader. The first of a file is always that one's, so
+    /// that the second gives the layout.
+    fn by_both(usual: &str, fields: &str) -> [Result<Vec<Entry>, Fault>; 2] {
+        [' ', '\t'].map(|blank| {
+            let indented = usual.replacen('{', "{ ", 1);
+            read(&format!(
+                "{usual}\n{indented}\n{{{blank}{fields}}}\n{usual}\n"
+            ))
+        })
+    }
+
+    #[test]
+    fn a_word_that_begins_as_the_one_before_is_another() {
+        for fields in [
+            ":type :ok, :f :read, :value7 :process 3",
+            ":type :ok, :f :read:value 7, :process 3",
+        ] {
+            let [quick, general] = by_both(EDN, fields);
+            assert_eq!(quick, general, "{fields}");
+        }
+    }
+
     #[test]
     fn what_jepsen_writes_is_read_here_and_what_has_a_tab_is_not() {
         for (text, json) in [(EDN, false), (JSON, true)] {
@@ -180,7 +202,7 @@ mod tests {
                 letters.splice(from..to, piece.chars());
             }
             let fields = String::from_iter(letters);
-            let [quick, general] = [' ', '\t'].map(|blank| read(&format!("{usual}\n{{{blank}{fields}}}\n{usual}\n")));
+            let [quick, general] = by_both(usual, &fields);
             prop_assert_eq!(quick, general, "{}", fields);
         }
     }
