@@ -293,8 +293,8 @@ mod tests {
         let saved = message
             .lines()
             .find_map(|line| line.split_once("zabsim explain "));
-        let (_, place) = saved.expect("it is saved");
-        let file = std::path::Path::new(place).join("run.json");
+        let (_, saved_path) = saved.expect("it is saved");
+        let file = std::path::Path::new(saved_path).join("run.json");
         let run = std::fs::read_to_string(&file).expect("the report");
         assert!(run.contains("ZABSIM_SEED=42 cargo test"), "{run}");
     }

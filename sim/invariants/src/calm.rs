@@ -4,7 +4,7 @@
 //! A service that fails and recovers every few seconds satisfies all safety properties. So each
 //! disruption needs a cause within the failure detection timeout: the start or end of a fault, a
 //! crash or restart, or a change of role or configuration. If there is none and all servers are
-//! serving, the ensemble is *quiet*. The simulator determines this in `simulator/quiet.rs`.
+//! serving, the ensemble is *quiet*. The simulator determines this in `simulator/quiescence.rs`.
 //!
 //! A server may always close a client's connection if:
 //!

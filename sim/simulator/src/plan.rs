@@ -311,11 +311,11 @@ impl Plan {
 
     /// Enables reconfiguration if the plan has joiners or a scripted reconfig operation.
     pub(crate) fn with_first_configuration(self) -> Plan {
-        let asked = self
+        let has_reconfig_op = self
             .ops
             .iter()
             .any(|op| matches!(op.op, Op::Reconfig { .. }));
-        match asked || self.ensemble.joiners > 0 {
+        match has_reconfig_op || self.ensemble.joiners > 0 {
             true => self.reconfigurable(),
             false => self,
         }

@@ -20,8 +20,8 @@ const ASSERTIONS: [&str; 5] = [
 /// The path is relative to the workspace root, which is an ancestor of the working directory.
 pub(super) fn source(test: &Location<'_>) -> Option<String> {
     let here = std::env::current_dir().ok()?;
-    let mut places = here.ancestors().map(|above| above.join(test.file()));
-    fs::read_to_string(places.find(|place| place.is_file())?).ok()
+    let mut candidates = here.ancestors().map(|ancestor| ancestor.join(test.file()));
+    fs::read_to_string(candidates.find(|path| path.is_file())?).ok()
 }
 
 /// Whether the run used no recipe and made no claim, and the source has no assertion.

@@ -113,6 +113,6 @@ impl Drop for Held {
     clippy::print_stdout,
     reason = "the simulator reads claims from stdout"
 )]
-fn print_claim(does: &str, what: &str) {
-    println!("{does} {what}");
+fn print_claim(prefix: &str, what: &str) {
+    println!("{prefix} {what}");
 }

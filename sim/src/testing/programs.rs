@@ -141,8 +141,8 @@ impl Programs {
         F: FnOnce(Process) -> Fut,
         Fut: Future<Output = Result<(), Box<dyn Error + Send + Sync>>>,
     {
-        let place = CALL_COUNT.replace(CALL_COUNT.get() + 1);
-        if variable(PROCESS).is_some_and(|mine| mine == place.to_string()) {
+        let call_index = CALL_COUNT.replace(CALL_COUNT.get() + 1);
+        if variable(PROCESS).is_some_and(|mine| mine == call_index.to_string()) {
             run_process(code);
         }
         let claims = ClaimSpec {
@@ -155,7 +155,7 @@ impl Programs {
         };
         let mut programs = self
             .start("process", copies, this_test())
-            .environment(PROCESS, &place.to_string())
+            .environment(PROCESS, &call_index.to_string())
             .environment(SERVERS, "{servers}")
             .environment(NAME, "{name}");
         programs.last().claims.push(claims);
@@ -285,8 +285,8 @@ impl Programs {
             names.len() <= PROCESSES_MAX,
             "the programs and their copies exceed the limit of {PROCESSES_MAX} processes"
         );
-        for (place, name) in names.iter().enumerate() {
-            let is_new = !names[..place].contains(name);
+        for (call_index, name) in names.iter().enumerate() {
+            let is_new = !names[..call_index].contains(name);
             assert!(
                 is_new,
                 "duplicate program name \"{name}\"\nhint: rename one with `named`"
@@ -359,8 +359,10 @@ impl Programs {
             for _ in 0..threads.min(seeds.len()) {
                 scope.spawn(|| {
                     loop {
-                        let place = next.fetch_add(1, Ordering::Relaxed);
-                        let Some(seed) = seeds.get(place) else { return };
+                        let call_index = next.fetch_add(1, Ordering::Relaxed);
+                        let Some(seed) = seeds.get(call_index) else {
+                            return;
+                        };
                         let outcome = self.outcome(*seed);
                         if outcome.report.verdict == Verdict::Pass {
                             let mut unclaimed =
@@ -371,8 +373,8 @@ impl Programs {
                         // Later seeds no longer matter, and the earlier ones have already started.
                         next.store(seeds.len(), Ordering::Relaxed);
                         let mut failed = failed.lock().expect("the mutex is not poisoned");
-                        let first = failed.take().filter(|(first, ..)| *first < place);
-                        *failed = first.or(Some((place, *seed, Box::new(outcome))));
+                        let first = failed.take().filter(|(first, ..)| *first < call_index);
+                        *failed = first.or(Some((call_index, *seed, Box::new(outcome))));
                         return;
                     }
                 });
@@ -410,9 +412,9 @@ mod tests {
             .processes(2, move |me| async move {
                 let is_second = me.name() == "process-2";
                 sleep(Duration::from_secs(begin[usize::from(is_second)]));
-                let office = me.claim("office");
+                let leadership = me.claim("office");
                 sleep(Duration::from_secs(2));
-                drop(office);
+                drop(leadership);
                 Ok(())
             })
     }

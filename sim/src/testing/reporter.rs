@@ -20,7 +20,7 @@ pub(super) struct Reporter {
     /// The test's name, if it has one.
     test: Option<String>,
     /// The call site in the test.
-    place: &'static Location<'static>,
+    location: &'static Location<'static>,
     /// The source file of the call site, read on first use. `None` if it cannot be found.
     source: OnceLock<Option<String>>,
     filter: Filter,
@@ -53,7 +53,7 @@ impl Reporter {
         let name = thread.name().filter(|name| *name != "main");
         Reporter {
             test: name.map(String::from),
-            place: Location::caller(),
+            location: Location::caller(),
             source: OnceLock::new(),
             filter: Box::new(filter),
             has_warned: AtomicBool::new(false),
@@ -112,10 +112,10 @@ impl Reporter {
         );
         match self.save(outcome, seed, &again) {
             None => {}
-            Some(Ok(place)) => {
-                let place = place.display();
-                full += &format!("\nexplain with: zabsim explain {place}");
-                full += &format!("\nHTML report: zabsim report {place} --out run.html");
+            Some(Ok(location)) => {
+                let location = location.display();
+                full += &format!("\nexplain with: zabsim explain {location}");
+                full += &format!("\nHTML report: zabsim report {location} --out run.html");
             }
             Some(Err(why)) => full += &format!("\ncannot save the run: {why}"),
         }
@@ -137,7 +137,7 @@ impl Reporter {
             .name()
             .replace("::", "-")
             .replace([' ', '/', '\\'], "-");
-        let place = built
+        let location = built
             .join("zabsim")
             .join(format!("{name}-{}", short_seed(seed)));
         let report = RunReport {
@@ -146,7 +146,7 @@ impl Reporter {
             reproduce: again.to_string(),
             ..outcome.report.clone()
         };
-        Some(save_into(&place, &report, outcome).map(|()| short(&place)))
+        Some(save_into(&location, &report, outcome).map(|()| short(&location)))
     }
 
     /// Prints the number of runs of a search that passed. `--show-output` displays it.
@@ -187,31 +187,34 @@ impl Reporter {
                  hint: call `client.claim(\"{lock}\")` while a client holds it"
             ));
         }
-        let source = self.source.get_or_init(|| source(self.place)).as_deref()?;
+        let source = self
+            .source
+            .get_or_init(|| source(self.location))
+            .as_deref()?;
         checks_no_client(source, &outcome.history).then(|| {
             format!(
                 "only the servers were checked, because {} has no assertion and no client made \
                  a claim",
-                self.place.file()
+                self.location.file()
             )
         })
     }
 }
 
 /// Makes a path relative to the working directory, if it is inside it.
-fn short(place: &Path) -> PathBuf {
+fn short(location: &Path) -> PathBuf {
     let here = std::env::current_dir().ok();
-    let short = here.and_then(|here| place.strip_prefix(here).ok().map(Path::to_path_buf));
-    short.unwrap_or_else(|| place.to_path_buf())
+    let short = here.and_then(|here| location.strip_prefix(here).ok().map(Path::to_path_buf));
+    short.unwrap_or_else(|| location.to_path_buf())
 }
 
-fn save_into(place: &Path, report: &RunReport, outcome: &RunOutcome) -> io::Result<()> {
+fn save_into(location: &Path, report: &RunReport, outcome: &RunOutcome) -> io::Result<()> {
     // Files from an earlier build belong to a different run.
-    if place.exists() {
-        fs::remove_dir_all(place)?;
+    if location.exists() {
+        fs::remove_dir_all(location)?;
     }
-    fs::create_dir_all(place)?;
-    let mut file = BufWriter::new(File::create(place.join("history.jsonl"))?);
+    fs::create_dir_all(location)?;
+    let mut file = BufWriter::new(File::create(location.join("history.jsonl"))?);
     znode::write(
         &mut file,
         &outcome.options,
@@ -219,12 +222,12 @@ fn save_into(place: &Path, report: &RunReport, outcome: &RunOutcome) -> io::Resu
         outcome.log.as_ref(),
     )?;
     file.flush()?;
-    if let Some(picture) = &outcome.picture {
-        let mut file = BufWriter::new(File::create(place.join(PICTURE))?);
-        serde_json::to_writer(&mut file, picture)?;
+    if let Some(recording) = &outcome.picture {
+        let mut file = BufWriter::new(File::create(location.join(PICTURE))?);
+        serde_json::to_writer(&mut file, recording)?;
         file.flush()?;
     }
-    let mut file = BufWriter::new(File::create(place.join("run.json"))?);
+    let mut file = BufWriter::new(File::create(location.join("run.json"))?);
     serde_json::to_writer_pretty(&mut file, report)?;
     file.flush()
 }
@@ -280,10 +283,10 @@ mod tests {
             line.topic == Topic::Death || line.what == zabsim_types::run::STARTS_AGAIN
         });
         let entries: Vec<_> = entries.map(|line| (&line.who, line.topic)).collect();
-        let [(died, Topic::Death), (back, Topic::Process)] = entries[..] else {
+        let [(crashed, Topic::Death), (restarted, Topic::Process)] = entries[..] else {
             panic!("{entries:?}");
         };
-        assert_eq!(died, back);
+        assert_eq!(crashed, restarted);
     }
 
     #[test]

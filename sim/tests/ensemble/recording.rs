@@ -72,7 +72,7 @@ fn run_with_recording(draw: bool) -> RunOutcome {
     zabsim::run(&plan(), 1, writers(), options)
 }
 
-fn picture() -> Recording {
+fn recording() -> Recording {
     run_with_recording(true)
         .picture
         .expect("recording is enabled")
@@ -91,30 +91,30 @@ fn recording_does_not_change_a_run() {
 
 #[test]
 fn causes_precede_their_effects() {
-    let picture = picture();
+    let recording = recording();
     let mut caused = 0;
-    for (place, step) in picture.steps.iter().enumerate() {
+    for (place, step) in recording.steps.iter().enumerate() {
         if let Some(cause) = step.cause {
             caused += 1;
             assert!((cause as usize) < place, "{place}: {step:?}");
-            let cause = &picture.steps[cause as usize];
+            let cause = &recording.steps[cause as usize];
             assert!(cause.at <= step.at);
             if let StepInput::Message(message) = step.input {
-                let message = &picture.messages[message as usize];
+                let message = &recording.messages[message as usize];
                 assert_eq!((cause.lane, step.lane), (message.from, message.to));
                 assert_eq!(message.received, Some(place as u32));
             }
         }
     }
-    let known = caused * 100 / picture.steps.len();
+    let known = caused * 100 / recording.steps.len();
     assert!(known >= 99, "only {known}% of the steps have a cause");
 }
 
 /// Each received message matches a sent one in kind, recipient and content.
 #[test]
 fn a_write_can_be_followed_from_the_client_to_the_quorum_and_back() {
-    let picture = picture();
-    let write = picture
+    let recording = recording();
+    let write = recording
         .operations
         .iter()
         .find(|operation| {
@@ -124,9 +124,9 @@ fn a_write_can_be_followed_from_the_client_to_the_quorum_and_back() {
     let mut step = write.ended;
     let mut received = Vec::new();
     while let Some(place) = step {
-        let here = &picture.steps[place as usize];
+        let here = &recording.steps[place as usize];
         if let StepInput::Message(message) = here.input {
-            received.push(picture.messages[message as usize].kind.to_string());
+            received.push(recording.messages[message as usize].kind.to_string());
         }
         if Some(place) == write.asked {
             break;
@@ -150,22 +150,22 @@ fn a_write_can_be_followed_from_the_client_to_the_quorum_and_back() {
 
 #[test]
 fn partitions_and_crashes_last_as_long_as_their_faults() {
-    let picture = picture();
-    let [cut, crash] = &picture.faults[..] else {
-        panic!("{:?}", picture.faults);
+    let recording = recording();
+    let [cut, crash] = &recording.faults[..] else {
+        panic!("{:?}", recording.faults);
     };
     assert_eq!(
         (cut.since, cut.until),
         (Time::from_ms(3_000), Time::from_ms(5_000))
     );
     // One server is cut off from two others, in both directions.
-    assert_eq!(picture.cuts.len(), 4);
-    for way in &picture.cuts {
+    assert_eq!(recording.cuts.len(), 4);
+    for way in &recording.cuts {
         assert_eq!((way.since, way.until), (cut.since, cut.until));
     }
     let s2 = Lane::Server(ServerId(2));
     assert_eq!(crash.lanes, [s2]);
-    let lives: Vec<_> = picture
+    let lives: Vec<_> = recording
         .lives
         .iter()
         .filter(|life| life.lane == s2)

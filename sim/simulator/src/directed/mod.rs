@@ -6,8 +6,8 @@ pub(crate) mod sim;
 
 use crate::environment::executor::{self, BoxFuture};
 use crate::plan::Plan;
-use crate::run::{RunOptions, RunOutcome, Runtime, finish, run_world};
-use crate::simulator::World;
+use crate::run::{RunOptions, RunOutcome, Runtime, finish, simulate};
+use crate::simulator::Simulator;
 use crate::simulator::test_requests::TestChannel;
 use sim::Sim;
 use std::future::Future;
@@ -63,14 +63,14 @@ impl Directed {
             runtime: Runtime::Bare,
             ..RunOptions::default()
         };
-        let act = move |world: &mut World| {
-            world.executor = executor::for_test(seed);
-            world.start(Vec::new());
-            match world.direct(self.channel, self.body, TEST_US_MAX) {
-                Ok(()) => finish(world),
+        let act = move |simulator: &mut Simulator| {
+            simulator.executor = executor::for_test(seed);
+            simulator.start(Vec::new());
+            match simulator.run_test(self.channel, self.body, TEST_US_MAX) {
+                Ok(()) => finish(simulator),
                 Err(ending) => ending,
             }
         };
-        run_world(plan, seed, options, Box::new(act))
+        simulate(plan, seed, options, Box::new(act))
     }
 }

@@ -28,7 +28,7 @@ impl RawConnection {
     /// Sends a frame when the test next awaits. The frame is discarded if the connection is closed.
     pub fn send(&self, frame: ClientFrame) {
         self.channel
-            .command(TestRequest::Say(self.mailbox.link, frame));
+            .command(TestRequest::Send(self.mailbox.link, frame));
     }
 
     /// Waits for the next frame. Returns `None` if the connection is closed or was refused.
@@ -61,6 +61,6 @@ impl RawConnection {
 
 impl Drop for RawConnection {
     fn drop(&mut self) {
-        self.channel.command(TestRequest::HangUp(self.mailbox.link));
+        self.channel.command(TestRequest::Close(self.mailbox.link));
     }
 }

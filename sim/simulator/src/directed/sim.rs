@@ -69,7 +69,7 @@ impl Sim {
             after_effects: 0,
             unsynced: Unsynced::Drawn,
         };
-        self.fault(action, Some(FOR_EVER)).await;
+        self.fault(action, Some(FOREVER)).await;
     }
 
     /// Restarts a server that is down.
@@ -98,21 +98,22 @@ impl Sim {
     /// Partitions a client from all servers for `duration`.
     pub async fn cut_client(&self, client: &Client, duration: Duration) {
         let cut = |clients| Action::ClientCut { clients };
-        self.strike_client(client, cut, Some(duration)).await;
+        self.inject_client_fault(client, cut, Some(duration)).await;
     }
 
     /// Pauses a client process for `duration`, as a long garbage collection would. The client sends
     /// and receives nothing, and is not notified of the pause.
     pub async fn pause_client(&self, client: &Client, duration: Duration) {
         let pause = |clients| Action::ClientPause { clients };
-        self.strike_client(client, pause, Some(duration)).await;
+        self.inject_client_fault(client, pause, Some(duration))
+            .await;
     }
 
     /// Crashes a client process. Its session remains until it expires, and its pending futures
     /// never complete.
     pub async fn crash_client(&self, client: &Client) {
         let crash = |clients| Action::ClientCrash { clients };
-        self.strike_client(client, crash, None).await;
+        self.inject_client_fault(client, crash, None).await;
     }
 
     /// Makes the leader expire a client's session immediately, as an administrator can. The client
@@ -122,14 +123,14 @@ impl Sim {
         self.request(TestRequest::Expire(client.clone())).await;
     }
 
-    async fn strike_client(
+    async fn inject_client_fault(
         &self,
         client: &Client,
         action: fn(Vec<u32>) -> Action,
         lasts: Option<Duration>,
     ) {
         let lasts_us = lasts.map(Time::micros);
-        self.request(TestRequest::StrikeClient(client.clone(), action, lasts_us))
+        self.request(TestRequest::ClientFault(client.clone(), action, lasts_us))
             .await;
     }
 
@@ -141,7 +142,7 @@ impl Sim {
             .request(TestRequest::Fault(Box::new(action), lasts_us))
             .await
         {
-            TestResponse::Struck(what) => what,
+            TestResponse::Injected(what) => what,
             other => unreachable!("{other:?}"),
         }
     }
@@ -192,7 +193,7 @@ impl Sim {
 }
 
 /// A fault duration that outlasts any test.
-const FOR_EVER: Duration = Duration::from_secs(1_000_000);
+const FOREVER: Duration = Duration::from_secs(1_000_000);
 
 /// A handle to a spawned task. Awaiting it yields the task's result.
 pub struct Task<T> {

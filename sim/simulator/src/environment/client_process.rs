@@ -36,7 +36,7 @@ pub(crate) struct ClientProcess {
     /// its own session, so `session` and `port` are unused.
     pub(crate) external: Option<Box<ExternalClient>>,
     /// Whether a test controls this client, in which case the simulator does nothing on its behalf.
-    pub(crate) directed: bool,
+    pub(crate) is_test_client: bool,
     pub(crate) alive: bool,
     /// Number of active faults that pause the client.
     pub(crate) paused: u16,
@@ -44,16 +44,16 @@ pub(crate) struct ClientProcess {
     /// The client's pending or established connection, if any.
     pub(crate) link: Option<u32>,
     /// A second connection, on which the client probes another server.
-    pub(crate) trial: Option<u32>,
+    pub(crate) probe: Option<u32>,
     pub(crate) timer: TimerSlot,
     /// History IDs of the in-flight requests, in order.
     pub(crate) open_calls: Vec<CallId>,
     /// Whether the client has ever opened a session.
     pub(crate) opened: bool,
     /// Number of completed requests, including those that failed.
-    pub(crate) answered: u64,
-    /// The value of `answered` when all faults were healed.
-    pub(crate) answered_before_heal: u64,
+    pub(crate) completed: u64,
+    /// The value of `completed` when all faults were healed.
+    pub(crate) completed_before_heal: u64,
 }
 
 impl ClientProcess {
@@ -79,9 +79,9 @@ impl ClientProcess {
     }
 
     /// Whether a fault can affect the client: it is alive and, if external, connected.
-    pub(crate) fn can_be_struck(&self) -> bool {
-        let is_away = |external: &ExternalClient| external.server.is_none();
-        self.alive && !self.external.as_deref().is_some_and(is_away)
+    pub(crate) fn is_fault_target(&self) -> bool {
+        let is_detached = |external: &ExternalClient| external.server.is_none();
+        self.alive && !self.external.as_deref().is_some_and(is_detached)
     }
 
     /// Returns the client's name in reports, such as `c1`.
@@ -112,7 +112,7 @@ pub(crate) struct ExternalClient {
     pub(crate) connections: u32,
     pub(crate) requests: u32,
     /// Number of active faults that keep the client's frames from reaching servers.
-    pub(crate) unanswered: u16,
+    pub(crate) stalls: u16,
     /// The unmodified program that owns this client, if any.
     pub(crate) program: Option<ProgramId>,
 }
@@ -129,6 +129,6 @@ impl ExternalClient {
 
 /// The IP address of a user's program. Programs are numbered from 1.
 pub(crate) fn program_address(program: ProgramId) -> std::net::Ipv4Addr {
-    let place = program.0 - 1;
-    std::net::Ipv4Addr::new(10, 0, 1 + (place / 250) as u8, 1 + (place % 250) as u8)
+    let index = program.0 - 1;
+    std::net::Ipv4Addr::new(10, 0, 1 + (index / 250) as u8, 1 + (index % 250) as u8)
 }

@@ -5,15 +5,15 @@ use zabsim_types::Time;
 
 const MILLION: u64 = 1_000_000;
 
-/// A clock that read `local` at virtual time `world` and has drifted by `ppm` parts per million
+/// A clock that read `local` at `virtual_time` and has drifted by `ppm` parts per million
 /// since. Times are in microseconds.
 #[derive(Clone, Debug)]
 pub(crate) struct Clock {
-    world: u64,
+    virtual_time: u64,
     local: u64,
     ppm: i32,
     /// The drift without faults, in parts per million.
-    own_ppm: i32,
+    base_ppm: i32,
     /// Drifts caused by faults, as (injection, ppm). The newest one applies.
     drifts: Vec<(u32, i32)>,
 }
@@ -22,61 +22,61 @@ impl Clock {
     /// Creates a clock that reads `offset_us` at the start of the run.
     pub(crate) fn new(offset_us: u64, ppm: i32) -> Clock {
         Clock {
-            world: 0,
+            virtual_time: 0,
             local: offset_us,
             ppm: clamped(ppm),
-            own_ppm: clamped(ppm),
+            base_ppm: clamped(ppm),
             drifts: Vec::new(),
         }
     }
 
-    /// Moves the clock's origin from `instead_of_us` to `start_us` and keeps its offset. Call it
+    /// Moves the clock's origin from `old_start_us` to `start_us` and keeps its offset. Call it
     /// only at the start of the run.
-    pub(crate) fn start_at(&mut self, start_us: u64, instead_of_us: u64) {
-        self.local = (self.local + start_us).saturating_sub(instead_of_us);
+    pub(crate) fn start_at(&mut self, start_us: u64, old_start_us: u64) {
+        self.local = (self.local + start_us).saturating_sub(old_start_us);
     }
 
     /// Returns the clock's reading at virtual time `now`, in microseconds.
     #[inline]
     pub(crate) fn read(&self, now: Time) -> u64 {
-        self.local + scaled(now.0 - self.world, self.rate(), MILLION)
+        self.local + scaled(now.0 - self.virtual_time, self.rate(), MILLION)
     }
 
     /// Returns the earliest virtual time, not before `now`, at which the clock reads at least
     /// `local`.
-    pub(crate) fn when(&self, local: u64, now: Time) -> Time {
+    pub(crate) fn time_of_reading(&self, local: u64, now: Time) -> Time {
         let ahead = local.saturating_sub(self.local);
         let rate = self.rate();
         // Round up, so that a timer never fires before its deadline on the local clock.
-        let passed = match ahead.checked_mul(MILLION) {
+        let elapsed = match ahead.checked_mul(MILLION) {
             Some(product) => product.div_ceil(rate),
             None => (u128::from(ahead) * u128::from(MILLION)).div_ceil(u128::from(rate)) as u64,
         };
-        Time((self.world + passed).max(now.0))
+        Time((self.virtual_time + elapsed).max(now.0))
     }
 
     /// Moves the clock forward by `by_us` microseconds.
     pub(crate) fn jump(&mut self, now: Time, by_us: u64) {
         self.local = self.read(now) + by_us;
-        self.world = now.0;
+        self.virtual_time = now.0;
     }
 
-    /// Sets the drift to `ppm` until the injection `strike` ends or a newer one overrides it.
-    pub(crate) fn drift(&mut self, now: Time, strike: u32, ppm: i32) {
-        self.drifts.push((strike, clamped(ppm)));
+    /// Sets the drift to `ppm` until `injection` ends or a newer one overrides it.
+    pub(crate) fn drift(&mut self, now: Time, injection: u32, ppm: i32) {
+        self.drifts.push((injection, clamped(ppm)));
         self.change_rate(now);
     }
 
-    /// Removes the drift caused by the injection `strike`.
-    pub(crate) fn clear_drift(&mut self, now: Time, strike: u32) {
-        self.drifts.retain(|(by, _)| *by != strike);
+    /// Removes the drift caused by `injection`.
+    pub(crate) fn clear_drift(&mut self, now: Time, injection: u32) {
+        self.drifts.retain(|(by, _)| *by != injection);
         self.change_rate(now);
     }
 
     fn change_rate(&mut self, now: Time) {
         self.local = self.read(now);
-        self.world = now.0;
-        self.ppm = self.drifts.last().map_or(self.own_ppm, |(_, ppm)| *ppm);
+        self.virtual_time = now.0;
+        self.ppm = self.drifts.last().map_or(self.base_ppm, |(_, ppm)| *ppm);
     }
 
     /// Whether a fault currently sets the drift.
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_drifts_and_jumps_and_never_goes_back() {
+    fn the_clock_is_monotonic_under_drift_and_jumps() {
         let mut clock = Clock::new(500, 100);
         assert_eq!(clock.read(Time(0)), 500);
         assert_eq!(clock.read(Time(10_000_000)), 10_001_500);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn drifts_end_in_any_order_and_its_own_is_left() {
+    fn clearing_drifts_in_any_order_restores_the_base_rate() {
         for first_to_end in [1, 2] {
             let mut clock = Clock::new(0, 100);
             clock.drift(Time(0), 1, 1_000);
@@ -137,16 +137,16 @@ mod tests {
     }
 
     #[test]
-    fn a_timer_finds_its_own_clock_not_short_of_its_time_and_not_a_microsecond_later() {
+    fn a_timer_fires_exactly_at_its_local_deadline() {
         for ppm in [-500_000, -333, -1, 0, 1, 77, 1_000_000] {
             let clock = Clock::new(123, ppm);
             for local in [124, 1_000, 999_999, 123_456_789] {
-                let at = clock.when(local, Time(0));
+                let at = clock.time_of_reading(local, Time(0));
                 assert!(clock.read(at) >= local, "{ppm} {local}");
                 assert!(clock.read(Time(at.0 - 1)) < local, "{ppm} {local}");
             }
             assert_eq!(
-                clock.when(5, Time(40)),
+                clock.time_of_reading(5, Time(40)),
                 Time(40),
                 "a past deadline is due now"
             );

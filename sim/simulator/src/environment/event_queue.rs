@@ -46,68 +46,68 @@ pub(crate) enum Event {
         sleeper: u32,
     },
     /// A fault fires.
-    Strike { fault: u32 },
+    Inject { fault: u32 },
     /// An active fault ends.
-    Undo { strike: u32 },
+    Undo { injection: u32 },
     /// The next step of a multi-step fault (rolling restart, flapping) is due.
-    Continue { strike: u32, step: u32 },
+    Continue { injection: u32, step: u32 },
     /// A scripted operation is passed to its client.
     Op { op: u32 },
     /// A client's duplicate connection closes.
-    GhostEnd { link: u32 },
+    CloseDuplicate { link: u32 },
 }
 
 /// A queue entry. The *greater* entry is due first, because `BinaryHeap` is a max-heap.
 #[derive(Clone, Copy, Debug)]
-struct Due {
+struct Entry {
     at: Time,
     /// The insertion sequence number. It is unique, so the event itself never affects the order.
     number: u64,
     event: Event,
 }
 
-impl Due {
+impl Entry {
     /// Packs the sort key into one integer, because comparisons dominate the cost of the queue.
     #[inline]
-    fn place(&self) -> u128 {
+    fn sort_key(&self) -> u128 {
         u128::from(self.at.0) << 64 | u128::from(self.number)
     }
 }
 
-impl Ord for Due {
+impl Ord for Entry {
     #[inline]
-    fn cmp(&self, other: &Due) -> Ordering {
-        other.place().cmp(&self.place())
+    fn cmp(&self, other: &Entry) -> Ordering {
+        other.sort_key().cmp(&self.sort_key())
     }
 }
 
-impl PartialOrd for Due {
+impl PartialOrd for Entry {
     #[inline]
-    fn partial_cmp(&self, other: &Due) -> Option<Ordering> {
+    fn partial_cmp(&self, other: &Entry) -> Option<Ordering> {
         Some(self.cmp(other))
     }
     // Specialized because the heap compares only with `<=`.
     #[inline]
-    fn le(&self, other: &Due) -> bool {
-        other.place() <= self.place()
+    fn le(&self, other: &Entry) -> bool {
+        other.sort_key() <= self.sort_key()
     }
 }
 
-impl PartialEq for Due {
-    fn eq(&self, other: &Due) -> bool {
-        self.place() == other.place()
+impl PartialEq for Entry {
+    fn eq(&self, other: &Entry) -> bool {
+        self.sort_key() == other.sort_key()
     }
 }
 
-impl Eq for Due {}
+impl Eq for Entry {}
 
 /// A priority queue of events. Most events are due soon, while hundreds of timers and sleeps are
 /// due much later, so imminent events use a short sorted list and bypass the heap.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     /// Imminent events, sorted so that the last is due first.
-    soon: Vec<Due>,
-    later: BinaryHeap<Due>,
+    soon: Vec<Entry>,
+    later: BinaryHeap<Entry>,
     /// The time of the most recently popped event.
     now: Time,
     scheduled: u64,
@@ -125,7 +125,7 @@ impl Queue {
     /// Schedules `event` after all ordinary events at `at`, even those that are scheduled later.
     pub(crate) fn push_last(&mut self, at: Time, event: Event) {
         self.scheduled += 1;
-        self.later.push(Due {
+        self.later.push(Entry {
             at,
             number: LAST | self.scheduled,
             event,
@@ -148,7 +148,7 @@ impl Queue {
     #[inline]
     pub(crate) fn push(&mut self, at: Time, event: Event) {
         self.scheduled += 1;
-        let due = Due {
+        let due = Entry {
             at,
             number: self.scheduled,
             event,
@@ -156,13 +156,13 @@ impl Queue {
         if at.0.saturating_sub(self.now.0) > SOON_US || self.soon.len() == SOON_MAX {
             return self.later.push(due);
         }
-        let mut place = self.soon.len();
+        let mut index = self.soon.len();
         self.soon.push(due);
-        while place > 0 && self.soon[place - 1].at <= at {
-            self.soon[place] = self.soon[place - 1];
-            place -= 1;
+        while index > 0 && self.soon[index - 1].at <= at {
+            self.soon[index] = self.soon[index - 1];
+            index -= 1;
         }
-        self.soon[place] = due;
+        self.soon[index] = due;
     }
 
     /// Iterates over all pending events in unspecified order.
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn events_come_by_time_and_then_in_the_order_of_their_scheduling() {
+    fn events_are_ordered_by_time_then_insertion() {
         let mut queue = Queue::default();
         let op = |op| Event::Op { op };
         for (at, name) in [(5, 1), (3, 2), (5, 3), (3, 4), (9, 5)] {
@@ -229,6 +229,6 @@ mod tests {
         }
         assert_eq!(order, [(3, op(2)), (3, op(4)), (5, op(1)), (5, op(3))]);
         assert_eq!(queue.next_at(), Some(Time(9)));
-        assert!(size_of::<Due>() <= 32, "events are moved a lot");
+        assert!(size_of::<Entry>() <= 32, "events are moved a lot");
     }
 }

@@ -52,7 +52,7 @@ pub struct ExternalSettings {
 
 /// The wall clock of programs and servers at the start of a run: January 1, 2026, in microseconds
 /// since the Unix epoch.
-pub(crate) const CALENDAR_US: u64 = 1_767_225_600_000_000;
+pub(crate) const WALL_CLOCK_START_US: u64 = 1_767_225_600_000_000;
 
 /// An input to a run from an external client or from the controller of the run.
 #[derive(Clone, PartialEq, Debug)]

@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn who_goes_on_may_not_know_that_the_last_configuration_is_over() {
+    fn survivors_may_still_use_the_previous_configuration() {
         let mut memberships = MembershipHistory::new(QuorumConfig::majority([2, 4].map(PeerId)));
         memberships.observe(&Note::ConfigurationActive(config(6, &[1, 2, 4])));
         assert!(memberships.is_quorum(ids(&[1, 2])));
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn both_count_while_one_is_pending() {
+    fn active_and_pending_configurations_both_need_a_quorum() {
         let mut memberships = MembershipHistory::new(QuorumConfig::majority([1, 2, 3].map(PeerId)));
         assert!(memberships.is_quorum(ids(&[1, 2])));
         let next = config(4, &[3, 4, 5]);
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pending_one_is_lost_when_the_next_epoch_goes_on_without_it() {
+    fn a_new_epoch_drops_a_pending_configuration_that_it_lacks() {
         let mut memberships = MembershipHistory::new(QuorumConfig::majority([1, 2, 3].map(PeerId)));
         let committed = |epoch| Note::Committed {
             zxid: Zxid::new(Epoch(epoch), 1),

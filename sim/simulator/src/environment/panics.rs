@@ -8,33 +8,33 @@ use std::sync::Once;
 
 thread_local! {
     /// Whether this thread is inside `caught`.
-    static WATCHED: Cell<bool> = const { Cell::new(false) };
-    static PLACE: RefCell<Option<String>> = const { RefCell::new(None) };
+    static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
+    static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
 /// Calls `act`. If it panics, returns the panic message and source location as the error.
 pub fn caught<T>(act: impl FnOnce() -> T + UnwindSafe) -> Result<T, String> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
-        let before = std::panic::take_hook();
+        let previous_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            if WATCHED.get() {
-                let place = panic
+            if IS_CATCHING.get() {
+                let location = panic
                     .location()
                     .map(|at| format!("{}:{}", at.file(), at.line()));
-                PLACE.set(place);
+                LOCATION.set(location);
             } else {
-                before(panic);
+                previous_hook(panic);
             }
         }));
     });
-    let watched = WATCHED.replace(true);
+    let was_catching = IS_CATCHING.replace(true);
     let result = std::panic::catch_unwind(act);
-    WATCHED.set(watched);
+    IS_CATCHING.set(was_catching);
     result.map_err(|panic| {
         let message = panic_message(panic.as_ref());
-        match PLACE.take() {
-            Some(place) => format!("{message} ({place})"),
+        match LOCATION.take() {
+            Some(location) => format!("{message} ({location})"),
             None => message,
         }
     })
@@ -54,12 +54,12 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_panic_is_told_with_its_place() {
+    fn a_panic_is_reported_with_its_location() {
         assert_eq!(super::caught(|| 5), Ok(5));
-        let told = super::caught(|| -> u32 { panic!("no log") }).expect_err("it panics");
+        let message = super::caught(|| -> u32 { panic!("no log") }).expect_err("it panics");
         assert!(
-            told.starts_with("no log (") && told.contains("panics.rs:"),
-            "{told}"
+            message.starts_with("no log (") && message.contains("panics.rs:"),
+            "{message}"
         );
     }
 }

@@ -14,7 +14,7 @@ pub(crate) struct ScriptedOps(Arc<Mutex<Inner>>);
 
 #[derive(Default, Debug)]
 struct Inner {
-    asked: LookupSet<usize>,
+    submitted: LookupSet<usize>,
     outcomes: Lookup<usize, Outcome>,
     /// Whether the script has ended, so that no further operation will be submitted.
     is_over: bool,
@@ -27,9 +27,9 @@ impl ScriptedOps {
     }
 
     /// Records that a client submitted `op`. Returns whether this woke a program.
-    pub(crate) fn asked(&self, op: usize) -> bool {
+    pub(crate) fn mark_submitted(&self, op: usize) -> bool {
         self.change(|inner| {
-            inner.asked.insert(op);
+            inner.submitted.insert(op);
         })
     }
 
@@ -51,9 +51,9 @@ impl ScriptedOps {
             how(&mut inner);
             std::mem::take(&mut inner.waiting)
         };
-        let is_news = !waiting.is_empty();
+        let has_waiters = !waiting.is_empty();
         waiting.into_iter().for_each(Waker::wake);
-        is_news
+        has_waiters
     }
 }
 
@@ -67,7 +67,7 @@ pub struct ScriptedOpWatch {
 impl ScriptedOpWatch {
     /// Resolves to `true` when the operation is submitted, or to `false` if the script ends first.
     pub fn asked(&self) -> impl Future<Output = bool> + Send + use<> {
-        self.until(|inner, op| match inner.asked.contains(&op) {
+        self.until(|inner, op| match inner.submitted.contains(&op) {
             true => Some(true),
             false => inner.is_over.then_some(false),
         })
@@ -77,7 +77,7 @@ impl ScriptedOpWatch {
     pub fn outcome(&self) -> impl Future<Output = Option<Outcome>> + Send + use<> {
         self.until(|inner, op| match inner.outcomes.get(&op) {
             Some(outcome) => Some(Some(outcome.clone())),
-            None => (inner.is_over && !inner.asked.contains(&op)).then_some(None),
+            None => (inner.is_over && !inner.submitted.contains(&op)).then_some(None),
         })
     }
 
@@ -86,16 +86,16 @@ impl ScriptedOpWatch {
         self.until(|inner, _| inner.is_over.then_some(()))
     }
 
-    fn until<T>(&self, look: fn(&Inner, usize) -> Option<T>) -> Until<T> {
+    fn until<T>(&self, query: fn(&Inner, usize) -> Option<T>) -> Until<T> {
         let ScriptedOpWatch { ops, op } = self.clone();
-        Until { ops, op, look }
+        Until { ops, op, query }
     }
 }
 
 struct Until<T> {
     ops: ScriptedOps,
     op: usize,
-    look: fn(&Inner, usize) -> Option<T>,
+    query: fn(&Inner, usize) -> Option<T>,
 }
 
 impl<T> Future for Until<T> {
@@ -103,7 +103,7 @@ impl<T> Future for Until<T> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         let mut inner = self.ops.lock();
-        match (self.look)(&inner, self.op) {
+        match (self.query)(&inner, self.op) {
             Some(value) => Poll::Ready(value),
             None => {
                 inner.waiting.push(context.waker().clone());

@@ -66,7 +66,7 @@ impl TimerSlot {
         event: impl Fn(u32) -> Event,
     ) {
         self.target = Some(at);
-        let due = clock.when(at, now);
+        let due = clock.time_of_reading(at, now);
         if self.scheduled.is_none_or(|scheduled| due < scheduled) {
             self.generation += 1;
             self.scheduled = Some(due);
@@ -244,7 +244,7 @@ impl ServerProcess {
     }
 
     /// Discards the volatile state of the current incarnation.
-    pub(crate) fn end_life(&mut self) {
+    pub(crate) fn end_incarnation(&mut self) {
         self.machine = None;
         self.incarnation += 1;
         for timer in &mut self.timers {
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timer_that_is_put_off_again_and_again_keeps_one_event() {
+    fn a_repeatedly_postponed_timer_keeps_one_event() {
         let (mut queue, mut slot, clock) =
             (Queue::default(), TimerSlot::default(), Clock::new(0, 0));
         for at in [10, 20, 30, 25] {

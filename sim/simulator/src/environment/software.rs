@@ -4,9 +4,9 @@ use crate::environment::server_process::{Machine, Software};
 use zabsim_server::{Config, Effect, Input, Monitor, Server};
 
 /// The built-in server, `zabsim-server`.
-pub(crate) struct RealSoftware;
+pub(crate) struct BuiltInSoftware;
 
-impl Software for RealSoftware {
+impl Software for BuiltInSoftware {
     fn files(&self, accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)> {
         zab::format_files_after(accepted)
     }
@@ -39,21 +39,21 @@ impl Machine for Server {
 }
 
 /// Inert placeholders for the built-in servers in a run with real servers (`simulator/hosts`).
-pub(crate) struct StandIns;
+pub(crate) struct PlaceholderSoftware;
 
-struct StandIn;
+struct PlaceholderServer;
 
-impl Software for StandIns {
+impl Software for PlaceholderSoftware {
     fn files(&self, _accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)> {
         Vec::new()
     }
 
     fn start(&self, _config: &Config) -> Box<dyn Machine> {
-        Box::new(StandIn)
+        Box::new(PlaceholderServer)
     }
 }
 
-impl Machine for StandIn {
+impl Machine for PlaceholderServer {
     fn step(&mut self, _: zab::Time, _: Input, _: &mut Vec<Effect>) {}
 
     fn waiting_for(&self) -> String {

@@ -39,7 +39,7 @@
 //!
 //! Silent damage is injected only while a server is down. A running server would keep acknowledging
 //! on top of a log that has already lost its tail, which is never safe. Such damage is therefore
-//! deferred to the server's next crash ([`Ruling::AtNextCrash`]) and evaluated then.
+//! deferred to the server's next crash ([`Decision::AtNextCrash`]) and evaluated then.
 //!
 //! # Reconfiguration
 //!
@@ -58,7 +58,7 @@ use zabsim_types::{ServerId, Zxid};
 
 /// The durable state of a voter that matters for the budget.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Standing {
+pub(crate) struct VoterState {
     /// The currentEpoch on disk.
     pub(crate) epoch: u32,
     /// The last logged zxid. For a damaged disk, this is the value before the damage.
@@ -98,16 +98,16 @@ impl fmt::Display for Refusal {
 
 /// Checks the two conditions from the module documentation for one configuration.
 pub(crate) fn survivable(
-    voters: &BTreeMap<ServerId, Standing>,
+    voters: &BTreeMap<ServerId, VoterState>,
     owed: Zxid,
     is_quorum: &dyn Fn(&BTreeSet<ServerId>) -> bool,
 ) -> Result<(), Refusal> {
-    undamaged_are_a_quorum(voters, is_quorum)?;
-    no_forgetful_leader(voters, owed, is_quorum)
+    check_intact_quorum(voters, is_quorum)?;
+    check_no_lossy_leader(voters, owed, is_quorum)
 }
 
-fn undamaged_are_a_quorum(
-    voters: &BTreeMap<ServerId, Standing>,
+fn check_intact_quorum(
+    voters: &BTreeMap<ServerId, VoterState>,
     is_quorum: &dyn Fn(&BTreeSet<ServerId>) -> bool,
 ) -> Result<(), Refusal> {
     let ids = |intact: bool| -> BTreeSet<ServerId> {
@@ -136,13 +136,13 @@ fn undamaged_are_a_quorum(
 /// A vote as (currentEpoch, last zxid). The server ID is omitted, so a tie can go either way.
 type Vote = (u32, Zxid);
 
-fn no_forgetful_leader(
-    voters: &BTreeMap<ServerId, Standing>,
+fn check_no_lossy_leader(
+    voters: &BTreeMap<ServerId, VoterState>,
     owed: Zxid,
     is_quorum: &dyn Fn(&BTreeSet<ServerId>) -> bool,
 ) -> Result<(), Refusal> {
-    for (&candidate, standing) in voters {
-        let Some(vote) = best_vote_without(owed, standing) else {
+    for (&candidate, voter_state) in voters {
+        let Some(vote) = best_vote_without(owed, voter_state) else {
             continue;
         };
         // Quorums are monotonic, so it suffices to check the largest possible set of followers.
@@ -157,7 +157,7 @@ fn no_forgetful_leader(
                 why: format!(
                     "{candidate} could lead {} in an epoch after {} with a log that ends before {owed}",
                     names(&followers),
-                    standing.epoch,
+                    voter_state.epoch,
                 ),
             });
         }
@@ -167,21 +167,21 @@ fn no_forgetful_leader(
 
 /// Returns the best vote that a voter could cast while it lacks an owed transaction, or `None` if
 /// it cannot vote in that state.
-fn best_vote_without(owed: Zxid, standing: &Standing) -> Option<Vote> {
-    let tail = match standing.health {
+fn best_vote_without(owed: Zxid, voter_state: &VoterState) -> Option<Vote> {
+    let tail = match voter_state.health {
         Health::KnownBad => return None,
-        Health::Intact => standing.tail,
-        Health::Silent => standing.tail.min(Zxid(owed.0.saturating_sub(1))),
+        Health::Intact => voter_state.tail,
+        Health::Silent => voter_state.tail.min(Zxid(owed.0.saturating_sub(1))),
     };
-    (tail < owed).then_some((standing.epoch, tail))
+    (tail < owed).then_some((voter_state.epoch, tail))
 }
 
 /// Returns the worst vote that a voter could cast, or `None` if it cannot vote.
-fn worst_vote(standing: &Standing) -> Option<Vote> {
-    match standing.health {
+fn worst_vote(voter_state: &VoterState) -> Option<Vote> {
+    match voter_state.health {
         Health::KnownBad => None,
-        Health::Intact => Some((standing.epoch, standing.tail)),
-        Health::Silent => Some((standing.epoch, Zxid::ZERO)),
+        Health::Intact => Some((voter_state.epoch, voter_state.tail)),
+        Health::Silent => Some((voter_state.epoch, Zxid::ZERO)),
     }
 }
 
@@ -196,9 +196,9 @@ fn votes_in(config: &zab::Configuration, server: ServerId) -> bool {
 
 /// The decision on a request to damage a disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Ruling {
+pub(crate) enum Decision {
     /// Inject the damage now. The budget has accounted for it.
-    Strike,
+    Inject,
     /// Defer the damage to the server's next crash, when `DamageBudget::crashed` returns it.
     AtNextCrash,
     /// The damage is not survivable and must not be injected.
@@ -210,7 +210,7 @@ pub(crate) enum Ruling {
 pub(crate) struct DamageBudget {
     memberships: MembershipHistory,
     /// The state of every server, since a reconfiguration can make any of them a voter.
-    servers: BTreeMap<ServerId, Standing>,
+    servers: BTreeMap<ServerId, VoterState>,
     committed: Zxid,
     /// The newest epoch that a quorum has acknowledged.
     established: u32,
@@ -235,17 +235,21 @@ impl DamageBudget {
         joiners: impl IntoIterator<Item = ServerId>,
         data_loss_allowed: bool,
     ) -> DamageBudget {
-        let standing = |health| Standing {
+        let voter_state = |health| VoterState {
             epoch: 0,
             tail: Zxid::ZERO,
             health,
         };
         let joiners: BTreeSet<ServerId> = joiners.into_iter().compact_collect();
         let members = first.members().map(|id| ServerId(id.0));
-        let mut servers: BTreeMap<ServerId, Standing> = members
-            .map(|id| (id, standing(Health::Intact)))
+        let mut servers: BTreeMap<ServerId, VoterState> = members
+            .map(|id| (id, voter_state(Health::Intact)))
             .compact_collect();
-        servers.extend(joiners.iter().map(|&id| (id, standing(Health::KnownBad))));
+        servers.extend(
+            joiners
+                .iter()
+                .map(|&id| (id, voter_state(Health::KnownBad))),
+        );
         DamageBudget {
             servers,
             memberships: MembershipHistory::new(first),
@@ -269,12 +273,12 @@ impl DamageBudget {
                 self.established = self.established.max(epoch.0);
                 // The leader's history is now authoritative, regardless of earlier damage to its
                 // disk.
-                self.brought_up_to_date(server);
+                self.mark_resynchronized(server);
             }
             zab::Note::Mark("blank-ready") => {
                 self.unmarked.remove(&server);
             }
-            zab::Note::LearnerUpToDate { learner } => self.brought_up_to_date(ServerId(learner.0)),
+            zab::Note::LearnerUpToDate { learner } => self.mark_resynchronized(ServerId(learner.0)),
             zab::Note::Recovered {
                 last,
                 current,
@@ -285,32 +289,32 @@ impl DamageBudget {
                     true => self.unmarked.insert(server),
                     false => self.unmarked.remove(&server),
                 };
-                if let Some(standing) = self.servers.get_mut(&server) {
-                    standing.tail = Zxid(last.0);
-                    standing.epoch = current.0;
+                if let Some(voter_state) = self.servers.get_mut(&server) {
+                    voter_state.tail = Zxid(last.0);
+                    voter_state.epoch = current.0;
                     // The server recovered without an error, so it is unaware of any loss.
-                    if standing.health == Health::KnownBad && !blank {
-                        standing.health = Health::Silent;
+                    if voter_state.health == Health::KnownBad && !blank {
+                        voter_state.health = Health::Silent;
                     }
                 }
             }
             zab::Note::Logged { zxid }
             | zab::Note::Truncated { to: zxid }
             | zab::Note::SnapshotInstalled { zxid } => {
-                if let Some(standing) = self.servers.get_mut(&server) {
-                    standing.tail = Zxid(zxid.0);
+                if let Some(voter_state) = self.servers.get_mut(&server) {
+                    voter_state.tail = Zxid(zxid.0);
                 }
             }
             zab::Note::CurrentEpoch(epoch) => {
-                if let Some(standing) = self.servers.get_mut(&server) {
-                    standing.epoch = epoch.0;
+                if let Some(voter_state) = self.servers.get_mut(&server) {
+                    voter_state.epoch = epoch.0;
                 }
             }
             _ => {}
         }
     }
 
-    fn brought_up_to_date(&mut self, server: ServerId) {
+    fn mark_resynchronized(&mut self, server: ServerId) {
         if self.is_damaged(server) {
             self.resynchronized.insert(server);
         }
@@ -318,10 +322,10 @@ impl DamageBudget {
 
     /// Records that a server stopped with a fatal error, which means that it detected any damage.
     pub(crate) fn fatal(&mut self, server: ServerId) {
-        if let Some(standing) = self.servers.get_mut(&server)
-            && standing.health == Health::Silent
+        if let Some(voter_state) = self.servers.get_mut(&server)
+            && voter_state.health == Health::Silent
         {
-            standing.health = Health::KnownBad;
+            voter_state.health = Health::KnownBad;
         }
     }
 
@@ -341,43 +345,43 @@ impl DamageBudget {
 
     /// Whether a voter counts as damaged.
     pub(crate) fn is_damaged(&self, server: ServerId) -> bool {
-        let standing = self.servers.get(&server);
-        standing.is_some_and(|standing| standing.health != Health::Intact)
+        let voter_state = self.servers.get(&server);
+        voter_state.is_some_and(|voter_state| voter_state.health != Health::Intact)
     }
 
-    /// Decides whether a fault may damage `server`. `rotten` reports whether a flipped bit remains
+    /// Decides whether a fault may damage `server`. `corrupt` reports whether a flipped bit remains
     /// on a server's disk.
-    pub(crate) fn rule(
+    pub(crate) fn decide(
         &mut self,
         fault: usize,
         server: ServerId,
         damage: Damage,
         up: bool,
-        rotten: &dyn Fn(ServerId) -> bool,
-    ) -> Ruling {
-        self.acquit(rotten);
+        corrupt: &dyn Fn(ServerId) -> bool,
+    ) -> Decision {
+        self.clear_recovered(corrupt);
         if up && damage != Damage::Wipe && !self.data_loss_allowed {
             self.waiting.entry(server).or_default().push(fault);
-            return Ruling::AtNextCrash;
+            return Decision::AtNextCrash;
         }
         let mut after = self.servers.clone();
-        let Some(standing) = after.get_mut(&server) else {
-            return Ruling::Strike;
+        let Some(voter_state) = after.get_mut(&server) else {
+            return Decision::Inject;
         };
-        standing.health = match damage {
+        voter_state.health = match damage {
             Damage::Wipe => Health::KnownBad,
             // A known-bad server does not regain its vote through further damage.
-            Damage::Rot | Damage::BadRead => standing.health.max(Health::Silent),
+            Damage::Rot | Damage::BadRead => voter_state.health.max(Health::Silent),
         };
         let mut configs = self.memberships.all();
         let acknowledged = match configs.any(|(config, _)| votes_in(config, server)) {
-            true => self.acknowledged.max(standing.tail),
+            true => self.acknowledged.max(voter_state.tail),
             false => self.acknowledged,
         };
         if !self.data_loss_allowed
             && let Err(refusal) = self.survivable(&after, self.owed(acknowledged))
         {
-            return Ruling::Refused(refusal);
+            return Decision::Refused(refusal);
         }
         self.servers = after;
         self.acknowledged = acknowledged;
@@ -385,21 +389,25 @@ impl DamageBudget {
         if damage == Damage::Wipe {
             self.unmarked.insert(server);
         }
-        Ruling::Strike
+        Decision::Inject
     }
 
     /// Checks every configuration that some server may still consider current. A leader from an old
     /// configuration must never find a quorum, however old that configuration is.
-    fn survivable(&self, after: &BTreeMap<ServerId, Standing>, owed: Zxid) -> Result<(), Refusal> {
+    fn survivable(
+        &self,
+        after: &BTreeMap<ServerId, VoterState>,
+        owed: Zxid,
+    ) -> Result<(), Refusal> {
         for (config, needed) in self.memberships.all() {
             let voters = after.iter().filter(|(id, _)| votes_in(config, **id));
             let voters = voters
-                .map(|(&id, &standing)| (id, standing))
+                .map(|(&id, &voter_state)| (id, voter_state))
                 .compact_collect();
             let is_quorum = |set: &BTreeSet<ServerId>| config.is_quorum(peers(set.iter().copied()));
             match needed {
                 true => survivable(&voters, owed, &is_quorum)?,
-                false => no_forgetful_leader(&voters, owed, &is_quorum)?,
+                false => check_no_lossy_leader(&voters, owed, &is_quorum)?,
             }
         }
         Ok(())
@@ -415,12 +423,12 @@ impl DamageBudget {
     }
 
     /// Marks as intact the voters that are resynchronized, fit to vote and free of flipped bits.
-    pub(crate) fn acquit(&mut self, rotten: &dyn Fn(ServerId) -> bool) {
+    pub(crate) fn clear_recovered(&mut self, corrupt: &dyn Fn(ServerId) -> bool) {
         let (servers, unmarked) = (&mut self.servers, &self.unmarked);
         self.resynchronized.retain(|&server| {
-            let still_damaged = unmarked.contains(&server) || rotten(server);
-            if let (false, Some(standing)) = (still_damaged, servers.get_mut(&server)) {
-                standing.health = Health::Intact;
+            let still_damaged = unmarked.contains(&server) || corrupt(server);
+            if let (false, Some(voter_state)) = (still_damaged, servers.get_mut(&server)) {
+                voter_state.health = Health::Intact;
             }
             still_damaged
         });

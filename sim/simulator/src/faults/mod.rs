@@ -2,20 +2,20 @@
 //! performs the faults.
 //!
 //! The nemesis observes protocol events ([`Nemesis::observe`]) and fired faults
-//! ([`Nemesis::struck`]). Its only randomness is one stream per fault, keyed by the fault's label.
-//! Removing a fault from a plan therefore does not change the others, which makes shrinking work.
-//! Random faults are generated before the run ([`draw_faults`]) and then treated as scripted.
+//! ([`Nemesis::mark_fired`]). Its only randomness is one stream per fault, keyed by the fault's
+//! label. Removing a fault from a plan therefore does not change the others, which makes shrinking
+//! work. Random faults are generated before the run ([`draw_faults`]) and then treated as scripted.
 //!
 //! The simulator must:
 //!
 //! 1. Schedule [`Nemesis::timed`] and [`Nemesis::ops_at`] at the start.
-//! 2. Call `observe` for each event while [`Nemesis::interested`] is true, and fire the returned
-//!    faults immediately.
+//! 2. Call `observe` for each event while [`Nemesis::has_event_triggers`] is true, and fire the
+//!    returned faults immediately.
 //! 3. Resolve a fault's targets when it fires. If there are none (for example, no leader), retry
-//!    after [`RETRY_US`]. Otherwise call `struck` and schedule the faults that it returns.
+//!    after [`RETRY_US`]. Otherwise call `mark_fired` and schedule the faults that it returns.
 
 pub(crate) mod damage_budget;
-mod draw;
+mod generate;
 mod kinds;
 mod pattern;
 mod target;
@@ -23,7 +23,7 @@ mod target;
 mod tests;
 mod validate;
 
-pub use draw::{PROFILES, draw_faults, draw_host_faults, draw_program_faults};
+pub use generate::{PROFILES, draw_faults, draw_host_faults, draw_program_faults};
 pub use kinds::FAULT_KINDS;
 pub(crate) use pattern::{
     CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, Ends, EventKind, ProtocolEvent, disk_event,
@@ -86,7 +86,7 @@ struct Entry {
     resolver: Resolver,
     /// Number of matching events so far.
     seen: u32,
-    struck: Option<Time>,
+    fired_at: Option<Time>,
 }
 
 impl Nemesis {
@@ -99,7 +99,7 @@ impl Nemesis {
                 fault: fault.clone(),
                 resolver: Resolver::new(seed, fault),
                 seen: 0,
-                struck: None,
+                fired_at: None,
             })
             .collect();
         let ops = plan.ops.iter().map(|op| op.at.clone()).enumerate();
@@ -169,7 +169,7 @@ impl Nemesis {
             resolver: Resolver::new(seed, &fault),
             fault,
             seen: 0,
-            struck: None,
+            fired_at: None,
         });
         self.faults.len() - 1
     }
@@ -214,7 +214,7 @@ impl Nemesis {
     }
 
     /// Whether any fault is waiting for an event.
-    pub(crate) fn interested(&self) -> bool {
+    pub(crate) fn has_event_triggers(&self) -> bool {
         !self.armed.is_empty() || self.dormant.iter().any(|class| !class.is_empty())
     }
 
@@ -239,14 +239,14 @@ impl Nemesis {
             self.armed.push((class, index));
         }
         let mut counts_from = dormant.peek().map_or(NEVER, |Reverse((at, _))| *at);
-        let mut strike = Vec::new();
+        let mut firing = Vec::new();
         self.armed.retain(|&(of, index)| {
             let entry = &mut self.faults[index];
             if of != class {
                 return true;
             }
-            if entry.counts_to_its_turn(event, view) {
-                strike.push(index);
+            if entry.count_match(event, view) {
+                firing.push(index);
                 return false;
             }
             if let Trigger::On { not_before, .. } = entry.fault.trigger {
@@ -255,14 +255,14 @@ impl Nemesis {
             true
         });
         self.counts_from[class] = counts_from;
-        strike.compact_sort();
-        strike
+        firing.compact_sort();
+        firing
     }
 
     /// Records that a fault fired and arms the event triggers that depend on it. Returns the faults
     /// that are scheduled relative to it, with their times.
-    pub(crate) fn struck(&mut self, index: FaultIndex, now: Time) -> Vec<(Time, FaultIndex)> {
-        if self.faults[index].struck.replace(now).is_some() {
+    pub(crate) fn mark_fired(&mut self, index: FaultIndex, now: Time) -> Vec<(Time, FaultIndex)> {
+        if self.faults[index].fired_at.replace(now).is_some() {
             return Vec::new();
         }
         let dependents = self.dependents.get_mut(&self.faults[index].fault.label);
@@ -348,17 +348,17 @@ impl Nemesis {
 
     /// Marks a fault that had no target as done, so that it is not retried.
     pub(crate) fn give_up(&mut self, index: FaultIndex, now: Time) {
-        self.faults[index].struck = Some(now);
+        self.faults[index].fired_at = Some(now);
     }
 
     /// Samples an index below `n` from the fault's own stream.
-    pub(crate) fn place_below(&mut self, index: FaultIndex, n: usize) -> usize {
+    pub(crate) fn sample_index(&mut self, index: FaultIndex, n: usize) -> usize {
         self.faults[index].resolver.below(n as u64) as usize
     }
 
     /// Returns the labels of the scripted faults that never fired.
     pub(crate) fn untriggered(&self) -> Vec<String> {
-        let idle = self.faults.iter().filter(|entry| entry.struck.is_none());
+        let idle = self.faults.iter().filter(|entry| entry.fired_at.is_none());
         idle.map(|entry| entry.fault.label.clone())
             .filter(|label| !label.starts_with(RANDOM_PREFIX))
             .collect()
@@ -367,7 +367,7 @@ impl Nemesis {
 
 impl Entry {
     /// Counts the event if it matches, and returns whether it triggers the fault.
-    fn counts_to_its_turn(&mut self, event: &ProtocolEvent<'_>, view: &dyn View) -> bool {
+    fn count_match(&mut self, event: &ProtocolEvent<'_>, view: &dyn View) -> bool {
         let Trigger::On {
             event: pattern,
             nth,

@@ -40,7 +40,7 @@ pub(crate) enum EventKind<'a> {
         client: u32,
     },
     /// A client receives a watch notification.
-    Told {
+    Notified {
         /// The one-based client number.
         client: u32,
     },
@@ -56,7 +56,7 @@ impl EventKind<'_> {
             EventKind::Disk { op, .. } => class(2, op),
             EventKind::Note(name) => class(3, name),
             EventKind::Reply { .. } => class(4, ""),
-            EventKind::Told { .. } => class(5, ""),
+            EventKind::Notified { .. } => class(5, ""),
         }
     }
 }
@@ -123,7 +123,7 @@ pub(super) fn names_match(pattern: &EventPattern, event: &EventKind<'_>) -> bool
         }
         (EventPattern::Note { note, .. }, EventKind::Note(name)) => note == name,
         (EventPattern::Reply { client }, EventKind::Reply { client: to })
-        | (EventPattern::Told { client }, EventKind::Told { client: to }) => {
+        | (EventPattern::Told { client }, EventKind::Notified { client: to }) => {
             client.is_none_or(|client| client == *to)
         }
         _ => false,

@@ -96,12 +96,12 @@ impl Resolver {
             Target::Follower(n) => one(follower(*n, view)),
             Target::AnyFollower => {
                 let learners = all(view).into_iter().filter(|&s| view.leader() != Some(s));
-                self.draw(1, learners.filter(free).collect(), view)
+                self.sample(1, learners.filter(free).collect(), view)
             }
             Target::Observer(n) => one(nth(view.observers(), *n)),
             Target::Learner => {
                 let learners = view.synchronizing().into_iter().filter(free).collect();
-                self.draw(1, learners, view)
+                self.sample(1, learners, view)
             }
             Target::Sender => one(ends.sender),
             Target::Receiver => one(ends.receiver),
@@ -112,7 +112,9 @@ impl Resolver {
                 voters.filter(|voter| !majority.contains(voter)).collect()
             }
             Target::All | Target::Rest => all(view),
-            Target::Random(n) => self.draw(*n, all(view).into_iter().filter(free).collect(), view),
+            Target::Random(n) => {
+                self.sample(*n, all(view).into_iter().filter(free).collect(), view)
+            }
             Target::Several(_) if target.as_hosts() == Some(HostTarget::Servers) => all(view),
             Target::Several(_) if target.as_hosts().is_some() => Vec::new(),
             Target::Several(targets) => {
@@ -130,7 +132,7 @@ impl Resolver {
 
     /// Picks `count` random servers, preferring those that the fault can affect, and sorts them by
     /// ID.
-    fn draw(&mut self, count: u8, mut from: Vec<ServerId>, view: &dyn View) -> Vec<ServerId> {
+    fn sample(&mut self, count: u8, mut from: Vec<ServerId>, view: &dyn View) -> Vec<ServerId> {
         self.stream.shuffle(&mut from);
         from.compact_sort_by_key(|&server| view.is_up(server) == self.wants_down);
         from.truncate(usize::from(count));
@@ -166,11 +168,11 @@ impl Resolver {
         let mut resolved = vec![Vec::new(); groups.len()];
         // Resolve fixed targets first and pick random ones from the remainder. Otherwise a random
         // pick could land in two groups and create an unintended bridge.
-        for drawn in [false, true] {
+        for random in [false, true] {
             for (group, servers) in groups.iter().zip(&mut resolved) {
                 let targets = group.iter().filter(|target| **target != Target::Rest);
-                for target in targets.filter(|target| is_drawn(target) == drawn) {
-                    let taken = match drawn {
+                for target in targets.filter(|target| is_random(target) == random) {
+                    let taken = match random {
                         true => named.clone(),
                         false => servers.iter().copied().collect(),
                     };
@@ -197,14 +199,14 @@ impl Resolver {
         view: &dyn View,
         ends: Ends,
     ) -> (Vec<ServerId>, Vec<ServerId>) {
-        let nobody = BTreeSet::new();
-        let everyone = matches!(and, Target::All | Target::Rest);
-        if is_drawn(between) && !is_drawn(and) && !everyone {
-            let second = self.resolve(and, view, ends, &nobody);
+        let no_servers = BTreeSet::new();
+        let selects_all = matches!(and, Target::All | Target::Rest);
+        if is_random(between) && !is_random(and) && !selects_all {
+            let second = self.resolve(and, view, ends, &no_servers);
             let first = self.resolve(between, view, ends, &second.iter().copied().collect());
             return (first, second);
         }
-        let first = self.resolve(between, view, ends, &nobody);
+        let first = self.resolve(between, view, ends, &no_servers);
         let second = self.resolve(and, view, ends, &first.iter().copied().collect());
         (first, second)
     }
@@ -238,10 +240,10 @@ impl Resolver {
     }
 }
 
-fn is_drawn(target: &Target) -> bool {
+fn is_random(target: &Target) -> bool {
     match target {
         Target::Random(_) | Target::AnyFollower | Target::Learner => true,
-        Target::Several(targets) => target.as_hosts().is_none() && targets.iter().any(is_drawn),
+        Target::Several(targets) => target.as_hosts().is_none() && targets.iter().any(is_random),
         _ => false,
     }
 }

@@ -1,9 +1,9 @@
 //! Unit tests for the nemesis, with a fake view of the ensemble and synthetic events.
 
-mod draws;
+mod generation;
 mod targets;
 mod triggers;
-mod validity;
+mod validation;
 
 use super::*;
 use crate::plan::Action;

@@ -2,14 +2,14 @@
 //! packet type or an empty group. Each message names the fault, the value found and the allowed
 //! values.
 
+mod configuration;
+
 use super::pattern::{DISK_OPS, FILES, MESSAGES, NOTES};
 use crate::plan::fields::Field;
 use crate::plan::limits::FLAP_CYCLES_MAX;
-use crate::plan::settings::{ENVIRONMENT, SETTINGS};
-use crate::plan::{Action, Ensemble, Environment, EventPattern, Fault, Plan, Target, Trigger};
-use std::collections::BTreeSet;
+use crate::plan::{Action, EventPattern, Fault, Plan, Target, Trigger};
+use configuration::{check_ensemble, check_environment, check_settings};
 use zabsim_collections::Lookup;
-use zabsim_types::ServerId;
 
 /// Maximum number of servers in an ensemble.
 pub const SERVERS_MAX: u32 = 21;
@@ -17,7 +17,7 @@ pub const SERVERS_MAX: u32 = 21;
 /// Maximum tick length in milliseconds. It is bounded because timeouts span many ticks.
 const TICK_MS_MAX: u32 = 3_600_000;
 
-type Checked = Result<(), String>;
+type CheckResult = Result<(), String>;
 
 /// A validation error and its location in the plan.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,7 +53,7 @@ pub enum Part {
 }
 
 /// Returns a function that attaches `part` to an error message.
-fn of(part: Part) -> impl Fn(String) -> (Part, String) {
+fn in_part(part: Part) -> impl Fn(String) -> (Part, String) {
     move |why| (part, why)
 }
 
@@ -64,21 +64,21 @@ pub fn validate(plan: &Plan) -> Result<(), String> {
 
 /// Checks that a plan can run, and returns the first error with its location.
 pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
-    let whole = |message| Invalid {
+    let plan_error = |message| Invalid {
         entry: None,
         message,
     };
     // Programs that bring their own consensus need no ensemble.
     if plan.ensemble.servers() > 0 || plan.clients > 0 || plan.ensemble.foreign.is_some() {
-        ensemble(&plan.ensemble).map_err(whole)?;
+        check_ensemble(&plan.ensemble).map_err(plan_error)?;
     }
-    settings(plan).map_err(whole)?;
-    environment(&plan.climate).map_err(whole)?;
+    check_settings(plan).map_err(plan_error)?;
+    check_environment(&plan.climate).map_err(plan_error)?;
     // Servers never grant less, and a client that assumes less times out on every connection.
-    let least_ms = 2 * plan.ensemble.tick_ms;
-    if plan.clients > 0 && plan.session_timeout_ms < least_ms {
-        return Err(whole(format!(
-            "the session timeout is {} ms, but the minimum is two ticks ({least_ms} ms)",
+    let min_ms = 2 * plan.ensemble.tick_ms;
+    if plan.clients > 0 && plan.session_timeout_ms < min_ms {
+        return Err(plan_error(format!(
+            "the session timeout is {} ms, but the minimum is two ticks ({min_ms} ms)",
             plan.session_timeout_ms
         )));
     }
@@ -86,36 +86,38 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     if !named.is_empty() && !plan.ensemble.read_only_mode {
         let why = "read-only clients require servers with read-only mode\n\
              hint: set `read_only_mode = true`";
-        return Err(whole(why.into()));
+        return Err(plan_error(why.into()));
     }
     if let Some(client) = named.iter().find(|c| !(1..=plan.clients).contains(*c)) {
-        return Err(whole(format!(
+        return Err(plan_error(format!(
             "read-only client {client} does not exist; there are {} clients, numbered from 1",
             plan.clients
         )));
     }
-    let blamed = |index, part, message| Invalid {
+    let fault_error = |index, part, message| Invalid {
         entry: Some(PlanEntry::Fault(index, part)),
         message,
     };
-    let labels = labels(&plan.faults).map_err(|(index, why)| blamed(index, Part::Label, why))?;
-    let known = Known {
+    let labels =
+        index_labels(&plan.faults).map_err(|(index, why)| fault_error(index, Part::Label, why))?;
+    let scope = Scope {
         plan,
         clients: plan.clients,
         labels: &labels,
     };
     for (index, fault) in plan.faults.iter().enumerate() {
-        known.fault(fault).map_err(|(part, why)| {
-            blamed(index, part, format!("fault `{}`: {why}", fault.label))
+        scope.check_fault(fault).map_err(|(part, why)| {
+            fault_error(index, part, format!("fault `{}`: {why}", fault.label))
         })?;
     }
-    no_circles(&plan.faults, &labels).map_err(|(index, why)| blamed(index, Part::Trigger, why))?;
-    flap_cycles(plan).map_err(|(index, why)| blamed(index, Part::Action, why))?;
+    check_no_cycles(&plan.faults, &labels)
+        .map_err(|(index, why)| fault_error(index, Part::Trigger, why))?;
+    check_flap_cycles(plan).map_err(|(index, why)| fault_error(index, Part::Action, why))?;
     for (index, op) in plan.ops.iter().enumerate() {
-        known
-            .client(op.client)
-            .map_err(of(Part::Client))
-            .and_then(|()| known.trigger(&op.at).map_err(of(Part::Trigger)))
+        scope
+            .check_client(op.client)
+            .map_err(in_part(Part::Client))
+            .and_then(|()| scope.check_trigger(&op.at).map_err(in_part(Part::Trigger)))
             .map_err(|(part, why)| Invalid {
                 entry: Some(PlanEntry::Op(index, part)),
                 message: format!("operation {}: {why}", index + 1),
@@ -131,7 +133,7 @@ pub(crate) fn validate_command(
     action: &Action,
     lasts_us: Option<u64>,
 ) -> Result<(), String> {
-    let known = Known {
+    let scope = Scope {
         plan,
         clients,
         labels: &Lookup::new(),
@@ -142,14 +144,14 @@ pub(crate) fn validate_command(
         action: action.clone(),
         lasts_us,
     };
-    known.fault(&fault).map_err(|(_, why)| why)
+    scope.check_fault(&fault).map_err(|(_, why)| why)
 }
 
-fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Checked {
+fn require(holds: bool, otherwise: impl FnOnce() -> String) -> CheckResult {
     if holds { Ok(()) } else { Err(otherwise()) }
 }
 
-fn one_of(what: &str, found: &str, allowed: &[&str]) -> Checked {
+fn one_of(what: &str, found: &str, allowed: &[&str]) -> CheckResult {
     require(allowed.contains(&found), || {
         format!(
             "unknown {what} `{found}`\nhint: use one of {}",
@@ -158,136 +160,14 @@ fn one_of(what: &str, found: &str, allowed: &[&str]) -> Checked {
     })
 }
 
-fn range(what: &str, (least, most): (u64, u64)) -> Checked {
-    require(least <= most, || {
-        format!("{what}: the minimum ({least} µs) exceeds the maximum ({most} µs)")
-    })
-}
-
-fn ensemble(ensemble: &Ensemble) -> Checked {
-    let servers = ensemble.servers();
-    require(ensemble.voters > 0, || {
-        format!("an ensemble needs at least one voter, but 0 of {servers} servers vote")
-    })?;
-    require(servers <= SERVERS_MAX, || {
-        format!("the ensemble has {servers} servers, and the limit is {SERVERS_MAX}")
-    })?;
-    let is_foreign = ensemble.foreign.is_some();
-    let runs_programs = cfg!(all(
-        target_os = "linux",
-        target_arch = "x86_64",
-        target_env = "gnu"
-    ));
-    require(!is_foreign || runs_programs, || {
-        "real servers require Linux on x86-64 with glibc".into()
-    })?;
-    let is_zookeeper = is_foreign && !ensemble.is_opaque();
-    require(!is_zookeeper || ensemble.voters > 1 || servers == 1, || {
-        "ZooKeeper does not support observers or joiners with a single voter\n\
-         hint: set `servers = 2` or more"
-            .into()
-    })?;
-    require(ensemble.tick_ms <= TICK_MS_MAX, || {
-        format!(
-            "the tick is {} ms, and the limit is one hour ({TICK_MS_MAX} ms)",
-            ensemble.tick_ms
-        )
-    })?;
-    weights(ensemble)?;
-    groups(ensemble)
-}
-
-fn is_voter(ensemble: &Ensemble, server: ServerId) -> bool {
-    (1..=ensemble.voters).contains(&server.0)
-}
-
-fn voters_text(ensemble: &Ensemble) -> String {
-    format!("the voters are s1 to s{}", ensemble.voters)
-}
-
-fn weights(ensemble: &Ensemble) -> Checked {
-    for &server in ensemble.weights.keys() {
-        require(is_voter(ensemble, server), || {
-            format!("{server} has a weight, but {}", voters_text(ensemble))
-        })?;
-    }
-    let weight = |server: u8| {
-        ensemble
-            .weights
-            .get(&ServerId(server))
-            .copied()
-            .unwrap_or(1)
-    };
-    require((1..=ensemble.voters).any(|s| weight(s) > 0), || {
-        "all voters have weight 0, so no quorum is possible".into()
-    })
-}
-
-fn groups(ensemble: &Ensemble) -> Checked {
-    let mut seen = BTreeSet::new();
-    for (number, group) in (1..).zip(&ensemble.groups) {
-        require(!group.is_empty(), || {
-            format!("quorum group {number} is empty")
-        })?;
-        for &server in group {
-            require(is_voter(ensemble, server), || {
-                format!(
-                    "quorum group {number} contains {server}, but {}",
-                    voters_text(ensemble)
-                )
-            })?;
-            require(seen.insert(server), || {
-                format!("{server} is in two quorum groups")
-            })?;
-        }
-    }
-    let missing = (1..=ensemble.voters)
-        .map(ServerId)
-        .find(|s| !seen.contains(s));
-    match missing {
-        Some(server) if !ensemble.groups.is_empty() => Err(format!(
-            "{server} is not in a quorum group\nhint: put every voter in exactly one group"
-        )),
-        _ => Ok(()),
-    }
-}
-
-/// Rejects settings with which no run could work. The scenario parser enforces tighter bounds.
-fn settings(plan: &Plan) -> Checked {
-    let mut plain = Plan::of(plan.ensemble.voters, plan.clients);
-    let mut given = Plan {
-        ensemble: plan.ensemble.clone(),
-        climate: plan.climate.clone(),
-        ..plain.clone()
-    };
-    for setting in SETTINGS.iter().chain(ENVIRONMENT) {
-        let key = setting.key;
-        let is_zero = match ((setting.of)(&mut given), (setting.of)(&mut plain)) {
-            (Field::Range(ends), _) => range(&format!("`{key}`"), *ends).map(|()| false)?,
-            (Field::Millis(ms), Field::Millis(default)) => *ms == 0 && *default > 0,
-            (Field::Number(number, bounds), _) => number.get() == 0 && *bounds.start() > 0,
-            _ => false,
-        };
-        require(!is_zero, || format!("`{key}` must be greater than zero"))?;
-    }
-    Ok(())
-}
-
-fn environment(environment: &Environment) -> Checked {
-    require(environment.client_link_us.0 >= 1_000, || {
-        let least = environment.client_link_us.0;
-        format!("the client link latency starts at {least} µs, but the minimum is 1,000 µs")
-    })?;
-    require(environment.clock_drift_ppm_max <= 500_000, || {
-        format!(
-            "the clock drift is {} ppm, and the limit is 500,000",
-            environment.clock_drift_ppm_max
-        )
+fn check_range(what: &str, (min, max): (u64, u64)) -> CheckResult {
+    require(min <= max, || {
+        format!("{what}: the minimum ({min} µs) exceeds the maximum ({max} µs)")
     })
 }
 
 /// Maps labels to fault indexes. Fails with the index of an empty or duplicate label.
-fn labels(faults: &[Fault]) -> Result<Lookup<&str, usize>, (usize, String)> {
+fn index_labels(faults: &[Fault]) -> Result<Lookup<&str, usize>, (usize, String)> {
     let mut labels = Lookup::new();
     for (index, fault) in faults.iter().enumerate() {
         if fault.label.is_empty() {
@@ -310,7 +190,7 @@ pub(super) fn waits_for(fault: &Fault) -> Option<&str> {
     }
 }
 
-fn no_circles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, String)> {
+fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, String)> {
     // The start of the walk that first visited each fault. Each fault is visited once.
     let mut visited_from = vec![None; faults.len()];
     for start in 0..faults.len() {
@@ -331,7 +211,7 @@ fn no_circles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usi
 }
 
 /// Refuses flaps that are so fast and so long that the run would not finish.
-fn flap_cycles(plan: &Plan) -> Result<(), (usize, String)> {
+fn check_flap_cycles(plan: &Plan) -> Result<(), (usize, String)> {
     let mut cycles = 0u64;
     for (index, fault) in plan.faults.iter().enumerate() {
         let Action::Flap { down_us, up_us, .. } = fault.action else {
@@ -359,7 +239,7 @@ fn flap_cycles(plan: &Plan) -> Result<(), (usize, String)> {
 }
 
 /// The servers, clients and labels that a fault may refer to.
-struct Known<'a> {
+struct Scope<'a> {
     plan: &'a Plan,
     /// The current number of clients, which can exceed the plan's during a run.
     clients: u32,
@@ -368,16 +248,17 @@ struct Known<'a> {
 
 /// Which context-dependent targets are valid in this position.
 #[derive(Clone, Copy)]
-struct Context {
+struct AllowedTargets {
     sender: bool,
     receiver: bool,
     rest: bool,
     programs: bool,
 }
 
-impl Known<'_> {
-    fn fault(&self, fault: &Fault) -> Result<(), (Part, String)> {
-        self.trigger(&fault.trigger).map_err(of(Part::Trigger))?;
+impl Scope<'_> {
+    fn check_fault(&self, fault: &Fault) -> Result<(), (Part, String)> {
+        self.check_trigger(&fault.trigger)
+            .map_err(in_part(Part::Trigger))?;
         let (sender, receiver) = match &fault.trigger {
             Trigger::On { event, .. } => (
                 true,
@@ -390,18 +271,18 @@ impl Known<'_> {
             ),
             _ => (false, false),
         };
-        let context = Context {
+        let context = AllowedTargets {
             sender,
             receiver,
             rest: false,
             programs: true,
         };
-        self.action(&fault.action, context)
-            .map_err(of(Part::Action))?;
-        Self::lasts(fault).map_err(of(Part::Lasts))
+        self.check_action(&fault.action, context)
+            .map_err(in_part(Part::Action))?;
+        Self::lasts(fault).map_err(in_part(Part::Lasts))
     }
 
-    fn lasts(fault: &Fault) -> Checked {
+    fn lasts(fault: &Fault) -> CheckResult {
         match fault.lasts_us {
             None => Ok(()),
             Some(0) => Err("`for` must be greater than zero".into()),
@@ -414,7 +295,7 @@ impl Known<'_> {
         }
     }
 
-    fn trigger(&self, trigger: &Trigger) -> Checked {
+    fn check_trigger(&self, trigger: &Trigger) -> CheckResult {
         match trigger {
             Trigger::At(at) => require(at.0 <= self.plan.safety_us, || {
                 let end = zabsim_types::Time(self.plan.safety_us);
@@ -423,18 +304,20 @@ impl Known<'_> {
                      hint: schedule it earlier, or increase `duration`"
                 )
             }),
-            Trigger::After { label, .. } => self.label(label),
+            Trigger::After { label, .. } => self.check_label(label),
             Trigger::On {
                 event, nth, after, ..
             } => {
                 require(*nth > 0, || "`nth` must be at least 1".into())?;
-                after.as_deref().map_or(Ok(()), |label| self.label(label))?;
-                self.pattern(event)
+                after
+                    .as_deref()
+                    .map_or(Ok(()), |label| self.check_label(label))?;
+                self.check_pattern(event)
             }
         }
     }
 
-    fn label(&self, label: &str) -> Checked {
+    fn check_label(&self, label: &str) -> CheckResult {
         require(self.labels.contains_key(label), || {
             let labels: Vec<&str> = self.labels.in_order().map(|(label, _)| *label).collect();
             format!(
@@ -444,8 +327,8 @@ impl Known<'_> {
         })
     }
 
-    fn pattern(&self, pattern: &EventPattern) -> Checked {
-        let nobody_yet = Context {
+    fn check_pattern(&self, pattern: &EventPattern) -> CheckResult {
+        let without_event = AllowedTargets {
             sender: false,
             receiver: false,
             rest: false,
@@ -454,7 +337,7 @@ impl Known<'_> {
         let who = |target: &Option<Target>| {
             target
                 .as_ref()
-                .map_or(Ok(()), |target| self.target(target, nobody_yet))
+                .map_or(Ok(()), |target| self.check_target(target, without_event))
         };
         match pattern {
             EventPattern::Send { message, from, to }
@@ -465,20 +348,20 @@ impl Known<'_> {
             }
             EventPattern::Disk { op, file, at } => {
                 one_of("disk operation", op, DISK_OPS)?;
-                file.as_deref().map_or(Ok(()), file_prefix)?;
+                file.as_deref().map_or(Ok(()), check_file_prefix)?;
                 who(at)
             }
             EventPattern::Note { note, at } => {
-                note_or_mark(note)?;
+                check_note_or_mark(note)?;
                 who(at)
             }
             EventPattern::Reply { client } | EventPattern::Told { client } => {
-                client.map_or(Ok(()), |client| self.client(client))
+                client.map_or(Ok(()), |client| self.check_client(client))
             }
         }
     }
 
-    fn client(&self, client: u32) -> Checked {
+    fn check_client(&self, client: u32) -> CheckResult {
         require((1..=self.clients).contains(&client), || {
             match self.clients {
                 0 => format!("client {client} does not exist; there are no clients"),
@@ -489,12 +372,14 @@ impl Known<'_> {
         })
     }
 
-    fn clients(&self, clients: &[u32]) -> Checked {
+    fn check_clients(&self, clients: &[u32]) -> CheckResult {
         require(self.clients > 0, || "there are no clients".into())?;
-        clients.iter().try_for_each(|&client| self.client(client))
+        clients
+            .iter()
+            .try_for_each(|&client| self.check_client(client))
     }
 
-    fn target(&self, target: &Target, context: Context) -> Checked {
+    fn check_target(&self, target: &Target, context: AllowedTargets) -> CheckResult {
         let ensemble = &self.plan.ensemble;
         let (voters, observers) = (ensemble.voters, ensemble.observers);
         let servers = ensemble.servers() as u8;
@@ -544,13 +429,13 @@ impl Known<'_> {
                 })?;
                 targets
                     .iter()
-                    .try_for_each(|target| self.target(target, context))
+                    .try_for_each(|target| self.check_target(target, context))
             }
             Target::Leader | Target::Majority | Target::Minority | Target::All => Ok(()),
         }
     }
 
-    fn action(&self, action: &Action, context: Context) -> Checked {
+    fn check_action(&self, action: &Action, context: AllowedTargets) -> CheckResult {
         let name = action.key();
         if action.needs_servers() {
             require(self.plan.ensemble.servers() > 0, || {
@@ -572,26 +457,26 @@ impl Known<'_> {
             let key = keyed.key;
             match keyed.field {
                 Field::Servers(target) | Field::MaybeServers(Some(target)) => {
-                    self.target(target, context)?;
+                    self.check_target(target, context)?;
                 }
                 Field::OtherEnd(target) => {
                     let rest = true;
-                    self.target(target, Context { rest, ..context })?;
+                    self.check_target(target, AllowedTargets { rest, ..context })?;
                 }
-                Field::Groups(groups) => self.partition(groups, context)?,
-                Field::Clients(clients, _) => self.clients(clients)?,
+                Field::Groups(groups) => self.check_partition(groups, context)?,
+                Field::Clients(clients, _) => self.check_clients(clients)?,
                 Field::Micros(0) | Field::Millis(0) => {
                     return Err(format!(
                         "`{key}` must be greater than zero\nhint: use a duration such as \"1s\""
                     ));
                 }
-                Field::Range(ends) => range(name, *ends)?,
+                Field::Range(ends) => check_range(name, *ends)?,
                 Field::Number(number, bounds) => require(bounds.contains(&number.get()), || {
-                    let (found, least, most) = (number.get(), bounds.start(), bounds.end());
-                    format!("`{key}` is {found}; expected {least} to {most}")
+                    let (found, min, max) = (number.get(), bounds.start(), bounds.end());
+                    format!("`{key}` is {found}; expected {min} to {max}")
                 })?,
                 Field::Word(word, allowed) => one_of(key, word, allowed)?,
-                Field::File(Some(prefix)) => file_prefix(prefix)?,
+                Field::File(Some(prefix)) => check_file_prefix(prefix)?,
                 Field::MaybeServers(None)
                 | Field::Programs(_)
                 | Field::Micros(_)
@@ -609,7 +494,7 @@ impl Known<'_> {
         })
     }
 
-    fn partition(&self, groups: &[Vec<Target>], context: Context) -> Checked {
+    fn check_partition(&self, groups: &[Vec<Target>], context: AllowedTargets) -> CheckResult {
         require(groups.len() > 1, || {
             format!(
                 "a partition needs at least 2 groups, but this one has {}",
@@ -629,28 +514,30 @@ impl Known<'_> {
             })?;
             for target in group {
                 let rest = true;
-                self.target(target, Context { rest, ..context })
+                self.check_target(target, AllowedTargets { rest, ..context })
                     .map_err(|why| format!("group {number} of the partition: {why}"))?;
             }
         }
         // Random targets in different groups must be distinct, so there must be enough servers.
-        let drawn: u32 = groups.iter().flatten().map(drawn_servers).sum();
+        let random_count: u32 = groups.iter().flatten().map(random_server_count).sum();
         let servers = self.plan.ensemble.servers();
-        require(drawn <= servers, || {
-            format!("the partition selects {drawn} random servers, but the ensemble has {servers}")
+        require(random_count <= servers, || {
+            format!(
+                "the partition selects {random_count} random servers, but the ensemble has {servers}"
+            )
         })
     }
 }
 
-fn drawn_servers(target: &Target) -> u32 {
+fn random_server_count(target: &Target) -> u32 {
     match target {
         Target::Random(n) => u32::from(*n),
-        Target::Several(targets) => targets.iter().map(drawn_servers).sum(),
+        Target::Several(targets) => targets.iter().map(random_server_count).sum(),
         _ => 0,
     }
 }
 
-fn file_prefix(prefix: &str) -> Checked {
+fn check_file_prefix(prefix: &str) -> CheckResult {
     let fits = |file: &&str| {
         file.starts_with(prefix) || (file.ends_with('.') && prefix.starts_with(*file))
     };
@@ -663,7 +550,7 @@ fn file_prefix(prefix: &str) -> Checked {
 }
 
 /// Accepts a known note or any kebab-case word, because the set of coverage marks is open.
-fn note_or_mark(name: &str) -> Checked {
+fn check_note_or_mark(name: &str) -> CheckResult {
     let in_kebab_case = !name.is_empty()
         && name
             .bytes()

@@ -52,14 +52,14 @@ impl RunDirectory {
     fn lock(home: &Path, path: PathBuf, user: u32) -> io::Result<Option<RunDirectory>> {
         loop {
             // If other users can write to the parent, they could redirect our paths with symlinks.
-            make(home)?;
+            create(home)?;
             let found = fs::symlink_metadata(home)?;
             if !found.is_dir() || found.uid() != user || found.mode() & 0o022 != 0 {
                 let why = "it already exists, and other users can write to it";
                 return Err(io::Error::other(why));
             }
             // Between any two steps, another run may finish and remove its directory.
-            match make(&path) {
+            match create(&path) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 made => made?,
             }
@@ -72,8 +72,8 @@ impl RunDirectory {
                 Err(fs::TryLockError::Error(error)) => return Err(error),
                 Ok(()) => {}
             }
-            let is_still_there = fs::metadata(&path).map(|found| found.ino());
-            if is_still_there.ok() != Some(lock.metadata()?.ino()) {
+            let still_exists = fs::metadata(&path).map(|found| found.ino());
+            if still_exists.ok() != Some(lock.metadata()?.ino()) {
                 continue;
             }
             empty(&path)?;
@@ -98,7 +98,7 @@ pub(super) fn empty(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn make(path: &Path) -> io::Result<()> {
+fn create(path: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
         made => made,

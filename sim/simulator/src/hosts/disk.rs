@@ -1,7 +1,7 @@
 //! The disk of a host: real files with an undo log.
 //!
-//! When its processes are killed, the changes that they made ahead of the simulator are rolled back. When
-//! its machine crashes, unsynced changes may be lost too.
+//! When its processes are killed, the changes that they made ahead of the simulator are rolled
+//! back. When its machine crashes, unsynced changes may be lost too.
 //!
 //! An fsync makes its file durable along with all directory changes, as the ext4 and XFS journals
 //! do. With `directory_sync`, a directory change is durable only once that directory is synced.
@@ -26,11 +26,12 @@ const SECTOR: u64 = 512;
 pub(crate) struct Disk {
     directory: PathBuf,
     kept: PathBuf,
-    /// The unsynced writes by inode, and the unsynced directory changes. Each has a sequence number.
+    /// The unsynced writes by inode, and the unsynced directory changes. Each has a sequence
+    /// number.
     writes: Lookup<u64, Vec<(u64, Output)>>,
     names: Vec<(u64, Output)>,
     changes: u64,
-    fate: Stream,
+    crash_stream: Stream,
     directory_sync: bool,
 }
 
@@ -61,7 +62,7 @@ impl Disk {
     pub(crate) fn new(
         directory: PathBuf,
         kept: PathBuf,
-        fate: Stream,
+        crash_stream: Stream,
         directory_sync: bool,
     ) -> Disk {
         Disk {
@@ -70,7 +71,7 @@ impl Disk {
             writes: Lookup::new(),
             names: Vec::new(),
             changes: 0,
-            fate,
+            crash_stream,
             directory_sync,
         }
     }
@@ -154,7 +155,7 @@ impl Disk {
         let names_kept = match unsynced {
             Unsynced::Lost => 0,
             Unsynced::Torn | Unsynced::Kept => names,
-            Unsynced::Drawn => self.fate.below(names as u64 + 1) as usize,
+            Unsynced::Drawn => self.crash_stream.below(names as u64 + 1) as usize,
         };
         let last = changes.iter().rposition(|change| !is_name(change));
         let (mut inodes, mut name) = (InodeIndex::default(), names);
@@ -171,13 +172,13 @@ impl Disk {
                 loss.lost += 1;
                 continue;
             }
-            let fate = match unsynced {
+            let survival = match unsynced {
                 Unsynced::Lost => 0,
                 Unsynced::Torn => u64::from(Some(at) != last) + 1,
                 Unsynced::Kept => 2,
-                Unsynced::Drawn => self.fate.below(3),
+                Unsynced::Drawn => self.crash_stream.below(3),
             };
-            match (fate, torn(change)) {
+            match (survival, torn(change)) {
                 (0, _) => {
                     self.undo(change, &mut inodes)?;
                     loss.lost += 1;

@@ -8,7 +8,7 @@
 use super::disk::{Disk, Loss};
 use super::exit::program_end;
 use crate::environment::clock::Clock;
-use crate::environment::external::{CALENDAR_US, ProgramEnd};
+use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
 use crate::environment::host_event::HostOrder;
 use crate::plan::Unsynced;
 use std::collections::VecDeque;
@@ -76,7 +76,7 @@ impl Host {
             disk,
             shares_files: false,
             clock: Clock::new(0, 0),
-            wall_offset_us: CALENDAR_US,
+            wall_offset_us: WALL_CLOCK_START_US,
             slowdowns: Vec::new(),
             full: Vec::new(),
             fails_next_sync: false,
@@ -236,7 +236,9 @@ impl Host {
             .filter(|process| process.stepping.is_none())?;
         match process.is_interrupted {
             true => Some(now),
-            false => process.wake_us.map(|us| self.clock.when(us, now)),
+            false => process
+                .wake_us
+                .map(|us| self.clock.time_of_reading(us, now)),
         }
     }
 
@@ -302,7 +304,7 @@ impl Host {
         let process = self.process.as_mut()?;
         let start = process.stepping.take()?;
         // Round up, so that no effect appears early.
-        let time = |ns: u64| self.clock.when(ns.div_ceil(1_000), start);
+        let time = |ns: u64| self.clock.time_of_reading(ns.div_ceil(1_000), start);
         let (at, end) = match process.program.wait() {
             Err(error) => (
                 start,

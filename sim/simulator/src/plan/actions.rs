@@ -461,7 +461,7 @@ impl ProgramFault {
     }
 
     /// Whether the fault affects only a program's connections.
-    pub(crate) fn is_of_connections(&self) -> bool {
+    pub(crate) fn affects_only_connections(&self) -> bool {
         match self {
             ProgramFault::Reset
             | ProgramFault::Cut

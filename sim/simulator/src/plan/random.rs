@@ -59,14 +59,14 @@ impl Stream {
     /// Samples uniformly from `least..=most`. Consumes no randomness if the bounds are equal.
     ///
     /// # Panics
-    /// Panics if `least` is greater than `most`.
-    pub fn range(&mut self, (least, most): (u64, u64)) -> u64 {
-        assert!(least <= most, "the range {least} to {most} is empty");
-        if least == most {
-            return least;
+    /// Panics if `min` is greater than `max`.
+    pub fn range(&mut self, (min, max): (u64, u64)) -> u64 {
+        assert!(min <= max, "the range {min} to {max} is empty");
+        if min == max {
+            return min;
         }
-        match (most - least).checked_add(1) {
-            Some(width) => least + self.below(width),
+        match (max - min).checked_add(1) {
+            Some(width) => min + self.below(width),
             None => self.next_u64(),
         }
     }
@@ -98,7 +98,7 @@ mod tests {
 
     /// Pins exact values, because a library update that changed them would change every seed's run.
     #[test]
-    fn a_stream_is_its_name_for_ever() {
+    fn a_named_stream_has_stable_output() {
         let mut stream = Stream::new(7, "link latency", 3);
         let first: Vec<u64> = (0..3).map(|_| stream.next_u64()).collect();
         assert_eq!(

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_refused_with_what_is_allowed() {
+    fn an_invalid_seed_error_lists_the_allowed_forms() {
         for bad in [
             "",
             "x",

@@ -1,8 +1,8 @@
 //! Names of the random streams of a run. **Changing a name changes every run.**
 //!
 //! A [`Stream`](crate::Stream) is keyed by its name, so these strings are data and must not be
-//! reworded. The names of random faults (`KINDS` in `faults/draw/templates.rs`) and fault labels
-//! are hashed into stream indexes, so they are frozen too.
+//! reworded. The names of random faults (`KINDS` in `faults/generate/templates.rs`) and fault
+//! labels are hashed into stream indexes, so they are frozen too.
 
 /// Message latencies. The index is the path.
 pub(crate) const LINK_LATENCY: &str = "link latency";
@@ -13,7 +13,7 @@ pub(crate) const LOST_TAIL: &str = "lost tail";
 /// Latencies of a server's disk operations.
 pub(crate) const DISK: &str = "disk";
 /// The effect of a crash on a disk's unsynced writes. The seed comes from the disk's stream.
-pub(crate) const DISK_FATE: &str = "disk fate";
+pub(crate) const DISK_CRASH: &str = "disk fate";
 /// Offset and drift of a server's clock.
 pub(crate) const CLOCK: &str = "clock";
 /// Delay before a crashed server restarts.
@@ -37,11 +37,11 @@ pub(crate) const PROGRAM_DISK: &str = "program disk";
 /// Latency and loss on a path between hosts. The index identifies both ends.
 pub(crate) const HOST_PATH: &str = "host path";
 /// Thread scheduling and random numbers of a real server. The index identifies the server.
-pub(crate) const FOREIGN: &str = "foreign server";
+pub(crate) const REAL_SERVER: &str = "foreign server";
 /// The unsynced changes that survive a real server's crash. The index identifies the server.
-pub(crate) const FOREIGN_DISK: &str = "foreign disk";
+pub(crate) const REAL_SERVER_DISK: &str = "foreign disk";
 /// Server and lifetime of a duplicate connection. The index is the hash of the fault's label.
-pub(crate) const GHOST: &str = "ghost";
+pub(crate) const DUPLICATE_CONNECTION: &str = "ghost";
 
 /// Delays of the prepare stage. The three stage names are also used in scenario files.
 pub(crate) const PREPARE: &str = "prepare";
@@ -51,9 +51,9 @@ pub(crate) const APPLY: &str = "apply";
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
 /// Fault rates of the `any` profile.
-pub(crate) const NEMESIS_WEATHER: &str = "nemesis weather";
+pub(crate) const NEMESIS_RATES: &str = "nemesis weather";
 /// Start and end times of fault bursts.
-pub(crate) const NEMESIS_STORMS: &str = "nemesis storms";
+pub(crate) const NEMESIS_BURSTS: &str = "nemesis storms";
 /// Whether a fault kind is enabled for a seed. The index is the hash of the kind's name.
 pub(crate) const NEMESIS_SWARM: &str = "nemesis swarm";
 /// One fault in one burst. The index is the hash of the kind's name plus the burst number.

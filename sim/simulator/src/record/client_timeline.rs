@@ -104,7 +104,7 @@ struct TimelineBuilder<'a> {
     /// The owner of each session.
     sessions: Lookup<SessionId, ProcessId>,
     /// Each client's sessions, with the time at which it first saw each.
-    heard: Lookup<ProcessId, Vec<(Time, SessionId)>>,
+    sessions_seen: Lookup<ProcessId, Vec<(Time, SessionId)>>,
     /// Completed scripted writes, as (completion time, zxid, client, operation).
     written: Vec<(Time, Zxid, ProcessId, &'a Op)>,
     /// For each entry of `written`, the highest zxid up to and including it.
@@ -204,10 +204,13 @@ impl<'a> TimelineBuilder<'a> {
             }
             HistoryKind::Session { change } => {
                 if self.sessions.insert(event.session, who) != Some(who) {
-                    self.heard.entry(who).or_default().push((at, event.session));
+                    self.sessions_seen
+                        .entry(who)
+                        .or_default()
+                        .push((at, event.session));
                 }
-                let dies = dead.contains(&who);
-                self.session(at, event, change, dies);
+                let crashes = dead.contains(&who);
+                self.session(at, event, change, crashes);
             }
             HistoryKind::Recipe(step) => {
                 self.clients.entry(who).or_default().session = event.session;
@@ -270,12 +273,14 @@ impl<'a> TimelineBuilder<'a> {
 
     /// Whether the owner of `session` had a newer session by the time `at`.
     fn is_former(&self, session: SessionId, at: Time) -> bool {
-        let heard = self.sessions.get(&session).and_then(|owner| {
-            let heard = self.heard.get(owner)?;
-            let first = heard.iter().position(|(_, other)| *other == session)?;
-            heard.get(first + 1)
+        let sessions_seen = self.sessions.get(&session).and_then(|owner| {
+            let sessions_seen = self.sessions_seen.get(owner)?;
+            let first = sessions_seen
+                .iter()
+                .position(|(_, other)| *other == session)?;
+            sessions_seen.get(first + 1)
         });
-        heard.is_some_and(|(since, _)| *since <= at)
+        sessions_seen.is_some_and(|(since, _)| *since <= at)
     }
 
     /// Describes an earlier completed write that a read missed because its server was lagging, if
@@ -349,7 +354,7 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    fn session(&mut self, at: Time, event: &HistoryEvent, change: &SessionChange, dies: bool) {
+    fn session(&mut self, at: Time, event: &HistoryEvent, change: &SessionChange, crashes: bool) {
         let who = event.process;
         let client = self.clients.entry(who).or_default();
         match change {
@@ -388,7 +393,7 @@ impl<'a> TimelineBuilder<'a> {
                     _ => 0,
                 };
                 let loss = client.loss(unknown);
-                let line = match dies {
+                let line = match crashes {
                     true => self.line(
                         at,
                         who,
@@ -401,7 +406,7 @@ impl<'a> TimelineBuilder<'a> {
                     false => self.line(at, who, Topic::Connection, loss),
                 };
                 let client = self.clients.entry(who).or_default();
-                if dies {
+                if crashes {
                     for hold in std::mem::take(&mut client.holds).into_values() {
                         self.set_end(hold, HoldEnd::HolderCrashed);
                     }
@@ -442,14 +447,14 @@ impl<'a> TimelineBuilder<'a> {
         };
         match event.step {
             RecipeStep::LockAcquired { token } | RecipeStep::ShareHeld { token, .. } => {
-                self.begins(at, who, (object, token), HoldKind::Lock);
+                self.begin_hold(at, who, (object, token), HoldKind::Lock);
             }
             RecipeStep::BarrierEntered { token, .. } => {
-                self.begins(at, who, (object, token), HoldKind::Barrier);
+                self.begin_hold(at, who, (object, token), HoldKind::Barrier);
             }
             RecipeStep::BarrierDone { token }
             | RecipeStep::LockReleased { token }
-            | RecipeStep::ShareEnded { token } => self.ends(at, who, (object, token)),
+            | RecipeStep::ShareEnded { token } => self.release_hold(at, who, (object, token)),
             RecipeStep::LockLost { token } => {
                 if let Some(hold) = self.take_hold(who, (object, token)) {
                     self.set_end(hold, HoldEnd::Lost);
@@ -465,10 +470,10 @@ impl<'a> TimelineBuilder<'a> {
                 self.line(at, who, Topic::RecipeLoss, event);
             }
             RecipeStep::LeaderElected { term } => {
-                self.begins(at, who, (object, term), HoldKind::Leadership);
+                self.begin_hold(at, who, (object, term), HoldKind::Leadership);
             }
             RecipeStep::LeaderResigned { term } => {
-                self.ends(at, who, (object, term));
+                self.release_hold(at, who, (object, term));
                 if self
                     .clients
                     .get(&who)
@@ -489,7 +494,7 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    fn begins(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid), kind: HoldKind) {
+    fn begin_hold(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid), kind: HoldKind) {
         let (object, end) = (what.0.to_string(), HoldEnd::EndOfRun);
         let line = self.line(
             at,
@@ -515,7 +520,7 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     /// Ends a hold that its holder released.
-    fn ends(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid)) {
+    fn release_hold(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid)) {
         if let Some(hold) = self.take_hold(who, what) {
             self.set_end(hold, self.end_of(hold, Some(at)));
         }

@@ -54,7 +54,7 @@ struct Proposal {
 
 impl Log {
     /// Caches the decoded payload of a proposal.
-    pub(crate) fn know(&mut self, txn: &Arc<zab::Txn>, decoded: Txn) {
+    pub(crate) fn cache_decoded(&mut self, txn: &Arc<zab::Txn>, decoded: Txn) {
         if let Some(proposal) = self.proposed.get_mut(&txn.zxid)
             && Arc::ptr_eq(&proposal.txn, txn)
         {
@@ -105,18 +105,18 @@ impl Log {
     /// Whether the creation of `session` is committed and its close is not. A local session is
     /// never open in this sense.
     pub(crate) fn is_open(&mut self, session: SessionId) -> bool {
-        self.look_at_sessions();
+        self.update_open_sessions();
         self.open.contains(&session)
     }
 
     /// Returns all open sessions.
     pub(crate) fn all_open(&mut self) -> Vec<SessionId> {
-        self.look_at_sessions();
+        self.update_open_sessions();
         self.open.iter().copied().collect()
     }
 
     /// Returns the transactions committed so far.
-    pub(crate) fn so_far(&self) -> &CommittedLog {
+    pub(crate) fn committed_so_far(&self) -> &CommittedLog {
         &self.committed
     }
 
@@ -128,12 +128,12 @@ impl Log {
 
     /// Drops the committed transactions but keeps the set of open sessions.
     pub(crate) fn forget(&mut self) {
-        self.look_at_sessions();
+        self.update_open_sessions();
         self.committed.txns.clear();
         self.searched = 0;
     }
 
-    fn look_at_sessions(&mut self) {
+    fn update_open_sessions(&mut self) {
         for txn in &self.committed.txns[self.searched..] {
             match txn.what {
                 TxnKind::CreateSession { .. } => self.open.insert(txn.session),

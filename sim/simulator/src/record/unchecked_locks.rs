@@ -20,7 +20,7 @@ pub fn unjudged_lock(report: &RunReport, history: &[HistoryEvent]) -> Option<Str
 /// clients created sequential ephemeral nodes.
 fn contended(history: &[HistoryEvent]) -> Option<String> {
     let mut pending: Lookup<(ProcessId, CallId), &ZPath> = Lookup::new();
-    let mut lines: Lookup<&str, ProcessId> = Lookup::new();
+    let mut queues: Lookup<&str, ProcessId> = Lookup::new();
     history.iter().find_map(|event| match &event.kind {
         HistoryKind::Invoke {
             id,
@@ -31,9 +31,9 @@ fn contended(history: &[HistoryEvent]) -> Option<String> {
                 None
             }
             CreateMode::EphemeralSequential => {
-                let line = parent_of(path)?;
-                let first = lines.entry(line).or_insert(event.process);
-                (*first != event.process).then(|| line.to_string())
+                let queue = parent_of(path)?;
+                let first = queues.entry(queue).or_insert(event.process);
+                (*first != event.process).then(|| queue.to_string())
             }
             _ => None,
         },

@@ -78,7 +78,7 @@ pub(crate) fn lines(
             about.extend(at_one_node.range(..=*zxid).rev().take(2));
         }
     }
-    let untold = about.into_values().filter(|write| !write.is_shown);
+    let not_shown = about.into_values().filter(|write| !write.is_shown);
     let line = |write: &Write<'_>| {
         let response = (write.response).map_or_else(ToString::to_string, describe_reply);
         let event = TimelineEvent::Operation {
@@ -92,7 +92,7 @@ pub(crate) fn lines(
         };
         TimelineEntry::new(write.at, name(write.who), Topic::Operation, &event)
     };
-    untold.map(line).collect()
+    not_shown.map(line).collect()
 }
 
 /// Describes a write's version condition, or returns an empty string if it has none.

@@ -5,7 +5,7 @@ use zabsim_collections::CompactSort;
 use zabsim_invariants::STEP_CHECKS;
 
 /// Coverage marks in addition to [`zab::MARKS`].
-const WORLD_MARKS: &[(&str, &str)] = &[
+const SIMULATOR_MARKS: &[(&str, &str)] = &[
     (
         "client-out-of-turn",
         "A client sent a frame that its connection's state does not allow.",
@@ -127,7 +127,7 @@ pub fn checks() -> Vec<(&'static str, &'static str)> {
 pub fn marks() -> Vec<(&'static str, &'static str)> {
     let mut marks: Vec<_> = zab::MARKS
         .iter()
-        .chain(WORLD_MARKS)
+        .chain(SIMULATOR_MARKS)
         .chain(HISTORY_MARKS)
         .copied()
         .collect();
@@ -142,12 +142,12 @@ mod tests {
     /// Marks cover each synchronization mode, epoch rule, election branch, recovery path and recipe
     /// edge case.
     #[test]
-    fn there_are_marks_enough_to_steer_by() {
+    fn there_are_enough_coverage_marks() {
         assert!(marks().len() >= 60, "{}", marks().len());
     }
 
     #[test]
-    fn names_are_given_once() {
+    fn names_are_unique() {
         for names in [checks(), marks()] {
             let mut seen = std::collections::BTreeSet::new();
             for (name, about) in names {

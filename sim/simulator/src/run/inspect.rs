@@ -9,27 +9,27 @@ use zabsim_types::{CONFIG_NODE, ServerId};
 impl Live<'_> {
     /// The ensemble's settings.
     pub fn ensemble(&self) -> &Ensemble {
-        &self.world.plan.ensemble
+        &self.simulator.plan.ensemble
     }
 
     /// A server's status. Unlike [`server`](Self::server), this does not walk the tree.
     pub fn server_status(&self, server: ServerId) -> ServerStatus {
-        self.world.server_status(server)
+        self.simulator.server_status(server)
     }
 
     /// A built-in server's nodes, parents before their children. Empty if the server is down.
     pub fn nodes(&self, server: ServerId) -> impl Iterator<Item = NodeState> {
-        let server = self.world.built_in_server(server);
+        let server = self.simulator.built_in_server(server);
         server.into_iter().flat_map(|server| server.nodes())
     }
 
     /// The ensemble's members according to `server`, in the format of `/zookeeper/config`.
     pub fn membership(&self, server: ServerId) -> String {
-        let server = self.world.built_in_server(server);
+        let server = self.simulator.built_in_server(server);
         let data = server.and_then(|server| server.node(&CONFIG_NODE.into())?.data);
         match data.filter(|data| !data.is_empty()) {
             Some(data) => String::from_utf8_lossy(&data).into_owned(),
-            None => self.world.plan.first_members(),
+            None => self.simulator.plan.first_members(),
         }
     }
 }

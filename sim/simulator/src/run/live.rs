@@ -9,8 +9,9 @@ use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
 use crate::faults::validate_command;
 use crate::plan::{Action, Plan};
-use crate::run::{RunOptions, RunOutcome, judge_piece, run_live_world};
-use crate::simulator::World;
+use crate::run::history_checks::check_segment;
+use crate::run::{RunOptions, RunOutcome, simulate_live};
+use crate::simulator::Simulator;
 use std::time::Duration;
 use zabsim_model::checks::{Pieces, Report as CheckReport};
 use zabsim_server::Serves;
@@ -18,7 +19,7 @@ use zabsim_types::{ProgramId, ServerId, SessionId, Time};
 
 /// A handle to a run in progress that accepts external clients.
 pub struct Live<'a> {
-    pub(crate) world: &'a mut World,
+    pub(crate) simulator: &'a mut Simulator,
     pieces: Pieces,
     /// Receives the recorded inputs when the size limit is reached. If `None`, the limit ends the
     /// run.
@@ -26,10 +27,10 @@ pub struct Live<'a> {
 }
 
 impl<'a> Live<'a> {
-    pub(crate) fn new(world: &'a mut World) -> Live<'a> {
+    pub(crate) fn new(simulator: &'a mut Simulator) -> Live<'a> {
         let pieces = Pieces::default();
         Live {
-            world,
+            simulator,
             pieces,
             on_full: None,
         }
@@ -37,19 +38,19 @@ impl<'a> Live<'a> {
 
     /// Returns the current virtual time.
     pub fn now(&self) -> Time {
-        self.world.now
+        self.simulator.now
     }
 
     /// Returns the time of the next scheduled event, or `None` if there is none.
     pub fn next_at(&self) -> Option<Time> {
-        self.world.queue.next_at()
+        self.simulator.queue.next_at()
     }
 
     /// Processes all events that are due at or before `until`.
     pub fn advance(&mut self, until: Time) {
         while !self.is_over() {
-            self.world.run_with_external(until);
-            if !self.leaves_record() {
+            self.simulator.run_with_external(until);
+            if !self.stop_recording_if_full() {
                 return;
             }
         }
@@ -64,15 +65,15 @@ impl<'a> Live<'a> {
 
     /// Whether events are still being recorded and checked.
     pub fn is_recorded(&self) -> bool {
-        self.world.is_recorded
+        self.simulator.is_recorded
     }
 
     /// Stops recording if the record is full and clients may continue. Returns whether it did.
-    fn leaves_record(&mut self) -> bool {
-        let is_full = self.world.is_record_full() && !self.world.halted();
+    fn stop_recording_if_full(&mut self) -> bool {
+        let is_full = self.simulator.is_record_full() && !self.simulator.halted();
         if let Some(on_full) = self.on_full.as_mut().filter(|_| is_full) {
             self.pieces = Pieces::default();
-            on_full(self.world.leave_record());
+            on_full(self.simulator.stop_recording());
             return true;
         }
         false
@@ -80,7 +81,7 @@ impl<'a> Live<'a> {
 
     /// Whether the run accepts no more input because of a violation, a panic or a full record.
     pub fn is_over(&self) -> bool {
-        self.world.is_over()
+        self.simulator.is_over()
     }
 
     /// Validates a fault by the same rules as in a scenario.
@@ -89,8 +90,8 @@ impl<'a> Live<'a> {
     /// Returns a description of the problem, such as a nonexistent server.
     pub fn validate(&self, action: &Action, lasts: Option<Duration>) -> Result<(), String> {
         let lasts_us = lasts.map(Time::micros);
-        let clients = self.world.clients.len() as u32;
-        validate_command(&self.world.plan, clients, action, lasts_us)
+        let clients = self.simulator.clients.len() as u32;
+        validate_command(&self.simulator.plan, clients, action, lasts_us)
     }
 
     /// Advances to `at`, unless that is in the past, and then applies an input.
@@ -107,21 +108,21 @@ impl<'a> Live<'a> {
         if self.is_over() {
             return None;
         }
-        let told = self.world.external_input(input);
-        self.leaves_record();
-        told
+        let result = self.simulator.external_input(input);
+        self.stop_recording_if_full();
+        result
     }
 
     /// Opens a connection to a server.
     pub fn open(&mut self, at: Time, server: ServerId) -> ConnectionId {
         self.input(at, ExternalInput::Open(server));
-        self.world.last_external_connection()
+        self.simulator.last_external_connection()
     }
 
     /// Opens a connection from an unmodified program to a server.
     pub fn connect(&mut self, at: Time, program: ProgramId, server: ServerId) -> ConnectionId {
         self.input(at, ExternalInput::Connect(program, server));
-        self.world.last_external_connection()
+        self.simulator.last_external_connection()
     }
 
     /// Ends all faults now, while external clients continue.
@@ -131,35 +132,35 @@ impl<'a> Live<'a> {
 
     /// Takes the program connections that servers have accepted since the last call.
     pub fn take_accepted(&mut self) -> Vec<ConnectionId> {
-        self.world.take_accepted()
+        self.simulator.take_accepted()
     }
 
     /// Takes the instructions for unmodified programs that were issued since the last call, in
     /// order.
     pub fn take_orders(&mut self) -> Vec<(ProgramId, ProgramOrder)> {
-        self.world.take_program_orders()
+        self.simulator.take_program_orders()
     }
 
     /// Returns the time until which clients can run independently, because nothing can reach them
     /// earlier unless a fault breaks a connection.
     pub fn quiet_until(&self) -> Time {
-        self.world.external_quiet_until()
+        self.simulator.external_quiet_until()
     }
 
     /// Moves the pending outputs for external clients into `outputs`, in order.
     pub fn take_outputs(&mut self, outputs: &mut Vec<ExternalOutput>) {
-        self.world.take_external_outputs(outputs);
+        self.simulator.take_external_outputs(outputs);
     }
 
     /// Returns the leader that is running and can reach a running quorum, if any.
     pub fn leader(&self) -> Option<ServerId> {
-        self.world.working_leader()
+        self.simulator.working_leader()
     }
 
     /// Returns the owner of an ephemeral node on the most up-to-date server, or `None` if there is
     /// no such node.
     pub fn owner(&self, path: &str) -> Option<SessionId> {
-        let views = (self.world.servers.iter()).map(|server| self.server(server.id));
+        let views = (self.simulator.servers.iter()).map(|server| self.server(server.id));
         let newest = views.max_by_key(|view| view.applied)?;
         let mut owners = newest.monitor.ephemerals.into_iter();
         let owner = owners.find(|(_, paths)| paths.iter().any(|own| **own == *path));
@@ -168,34 +169,34 @@ impl<'a> Live<'a> {
 
     /// Returns the client number that faults use for `session`, or `None` if no client has it.
     pub fn client_of(&self, session: SessionId) -> Option<u32> {
-        let mut clients = self.world.clients.iter();
+        let mut clients = self.simulator.clients.iter();
         let client = clients.find(|client| client.session_id() == session)?;
         Some(client.id.0)
     }
 
     /// Returns a server's monitoring view.
     pub fn server(&self, server: ServerId) -> ServerView {
-        self.world.server_view(server)
+        self.simulator.server_view(server)
     }
 
     /// Whether a server is paused and therefore unresponsive.
     pub fn is_paused(&self, server: ServerId) -> bool {
-        self.world.servers[usize::from(server.0) - 1].paused > 0
+        self.simulator.servers[usize::from(server.0) - 1].paused > 0
     }
 
     /// Whether no fault is active and all servers are up, serving and at the same zxid.
     pub fn is_calm(&self) -> bool {
-        self.world.is_calm()
+        self.simulator.is_calm()
     }
 
     /// Whether `session` is open according to the committed log.
     pub fn is_session_open(&mut self, session: SessionId) -> bool {
-        self.world.log.is_open(session)
+        self.simulator.log.is_open(session)
     }
 
     /// Returns all sessions that are open according to the committed log.
     pub fn open_sessions(&mut self) -> Vec<SessionId> {
-        self.world.log.all_open()
+        self.simulator.log.all_open()
     }
 
     /// Checks the responses and claims from `since` onward, given the earlier history. This does
@@ -204,29 +205,33 @@ impl<'a> Live<'a> {
     /// The flag is set if the run is at rest with no open session. That part of the history cannot
     /// affect later events and is not checked again until the run ends.
     pub fn judge(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
-        judge_piece(self.world, &mut self.pieces, since)
+        check_segment(self.simulator, &mut self.pieces, since)
     }
 
     /// Whether any claim was made or still held at or after `since`.
     pub fn has_claims_since(&self, since: Time) -> bool {
-        self.world.has_claims_since(since)
+        self.simulator.has_claims_since(since)
     }
 
     /// Whether there are no sessions, in-flight requests or active faults.
     pub fn is_at_rest(&mut self) -> bool {
-        self.world.is_at_rest()
+        self.simulator.is_at_rest()
     }
 
     /// Whether every running server serves clients. A server that rejoins must apply its history
     /// first.
     pub fn all_serve(&self) -> bool {
-        if self.world.plan.ensemble.foreign.is_some() {
+        if self.simulator.plan.ensemble.foreign.is_some() {
             // Real servers provide no monitoring data.
-            let mut up = self.world.servers.iter().filter(|server| server.is_up());
-            return self.world.may_be_led() && up.all(|server| server.serves());
+            let mut up = self
+                .simulator
+                .servers
+                .iter()
+                .filter(|server| server.is_up());
+            return self.simulator.has_leader_if_observable() && up.all(|server| server.serves());
         }
         let views = self
-            .world
+            .simulator
             .servers
             .iter()
             .map(|server| self.server(server.id));
@@ -250,8 +255,8 @@ pub fn run_live(
     settings: ExternalSettings,
     drive: impl FnOnce(&mut Live<'_>) + Send + 'static,
 ) -> RunOutcome {
-    run_live_world(plan, seed, programs, options, settings, move |world| {
-        drive(&mut Live::new(world));
+    simulate_live(plan, seed, programs, options, settings, move |simulator| {
+        drive(&mut Live::new(simulator));
     })
 }
 
@@ -268,7 +273,7 @@ pub fn run_recorded(
 ) -> RunOutcome {
     let settings = recorded.settings.clone();
     run_live(plan, seed, programs, options, settings, move |live| {
-        let mut unheard = Vec::new();
+        let mut discarded = Vec::new();
         // Free the inputs as they are consumed. The run records them again, which would double the
         // memory.
         let mut inputs = recorded.inputs;
@@ -278,8 +283,8 @@ pub fn run_recorded(
                 inputs.shrink_to_fit();
             }
             live.input(at, input);
-            live.take_outputs(&mut unheard);
-            unheard.clear();
+            live.take_outputs(&mut discarded);
+            discarded.clear();
         }
         live.advance(recorded.end);
     })

@@ -23,10 +23,10 @@ pub(super) fn check(
     let mut merged: Vec<Diagnosed> = Vec::new();
     let logs = lost.iter().map(|lost| &lost.log).chain([log]);
     for (ensemble, log) in logs.enumerate() {
-        let places: Vec<usize> = (0..history.len())
+        let indexes: Vec<usize> = (0..history.len())
             .filter(|at| ensembles[*at] == ensemble)
             .collect();
-        let events: Vec<HistoryEvent> = places.iter().map(|at| history[*at].clone()).collect();
+        let events: Vec<HistoryEvent> = indexes.iter().map(|at| history[*at].clone()).collect();
         let options = Options {
             quiet_end: options.quiet_end && ensemble == lost.len(),
             ..options.clone()
@@ -35,7 +35,7 @@ pub(super) fn check(
         for mut found in reports {
             let report = &mut found.report;
             for at in &mut report.about {
-                *at = places.get(*at as usize).map_or(u32::MAX, |at| *at as u32);
+                *at = indexes.get(*at as usize).map_or(u32::MAX, |at| *at as u32);
             }
             match merged
                 .iter_mut()

@@ -3,7 +3,7 @@
 //! saved run can be displayed without them.
 
 use crate::environment::external::{
-    CALENDAR_US, ExternalInput, ExternalSettings, ProgramEnd, ProgramEvent, RecordedInputs,
+    ExternalInput, ExternalSettings, ProgramEnd, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
 };
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
@@ -46,7 +46,7 @@ pub fn run_with_programs(
     let settings = ExternalSettings {
         link_us: plan.climate.client_link_us,
         session_timeout_ms: None,
-        clock_start_us: Some(CALENDAR_US),
+        clock_start_us: Some(WALL_CLOCK_START_US),
         first_configuration: None,
         record_bytes_max: RECORD_BYTES_MAX,
     };
@@ -57,32 +57,34 @@ pub fn run_with_programs(
 
 fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64) {
     declare(live, &programs);
-    if let Err(why) = live.world.add_programs(programs) {
+    if let Err(why) = live.simulator.add_programs(programs) {
         let failed = ProgramEvent::Ends(ProgramEnd::Failed(why));
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
     }
-    let duration_us = live.world.plan.safety_us;
+    let duration_us = live.simulator.plan.safety_us;
     if live.ensemble().servers() > 0 {
         advance_while(live, Time(START_US.min(duration_us)), |live| {
             !live.all_serve()
         });
     }
-    live.world.start_unblocked_programs();
+    live.simulator.start_unblocked_programs();
     // The supervisor's start timeouts bound this phase.
     advance_while(live, Time(u64::MAX), |live| {
-        live.world.faults_begin().is_none() && live.world.has_live_programs()
+        live.simulator.faults_begin().is_none() && live.simulator.has_live_programs()
     });
-    if let Some(begin) = live.world.faults_begin() {
+    if let Some(begin) = live.simulator.faults_begin() {
         live.advance(begin.plus(duration_us));
     }
     live.heal();
     advance_while(live, live.now().plus(recovery_us), |live| {
-        live.world.has_live_programs()
+        live.simulator.has_live_programs()
     });
-    let deadline = live.world.await_services();
-    advance_while(live, deadline, |live| live.world.has_restarting_services());
-    live.world.finish_programs();
+    let deadline = live.simulator.await_services();
+    advance_while(live, deadline, |live| {
+        live.simulator.has_restarting_services()
+    });
+    live.simulator.finish_programs();
     // A replay handles all events of the last instant too.
     live.advance(live.now());
 }
@@ -169,7 +171,7 @@ pub fn hold_to_claims(programs: &[ProgramSpec], held: &[HeldInCalm], outcome: &m
     }
     let end = Time::from_ms(report.virtual_ms);
     let inputs = outcome.inputs.as_ref();
-    let Some(calm) = inputs.and_then(|inputs| calm_period(programs, held, inputs)) else {
+    let Some(fault_free) = inputs.and_then(|inputs| calm_period(programs, held, inputs)) else {
         let what = quoted(&first.what);
         let found = diagnosis!(
             "not-evaluated",
@@ -177,8 +179,9 @@ pub fn hold_to_claims(programs: &[ProgramSpec], held: &[HeldInCalm], outcome: &m
         );
         return report.blame_with(NOT_EXERCISED, end, found.with("key", "held"), Verdict::Fail);
     };
-    let vacancies = all_held(programs, held)
-        .filter_map(|held| holders::vacancy(&outcome.history, &held.what, held.within_us, &[calm]));
+    let vacancies = all_held(programs, held).filter_map(|held| {
+        holders::vacancy(&outcome.history, &held.what, held.within_us, &[fault_free])
+    });
     if let Some(first) = vacancies.min_by_key(|vacancy| vacancy.due) {
         let mut found = first.diagnosis();
         if inputs.is_some_and(|inputs| inputs.end < first.due) {

@@ -1,7 +1,7 @@
 //! Records claims from all sources in the history, along with the periods in which a holder could
 //! not know that it had lost one. `claim.rs` in `zabsim-types` describes the design.
 
-use super::{World, record_size};
+use super::{Simulator, record_size};
 use crate::record::trace::{Entry, Place};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,13 +47,13 @@ pub(crate) struct Claims {
     /// The end of each claim that is a lease.
     leases: BTreeMap<(Claimant, Arc<str>), Time>,
     /// Number of open claims that end with a session.
-    tied: usize,
+    session_bound: usize,
     unaware: Vec<UnawareSpan>,
     /// Until this time, a session expiry counts as early, meaning that its client could not foresee
     /// it.
     early_until: Time,
     /// The (client, session) pairs that expired early and whose clients have not found out yet.
-    untold: Vec<(usize, SessionId)>,
+    unnotified: Vec<(usize, SessionId)>,
 }
 
 /// How long expiries count as early after a server's clock jumps ahead, in microseconds. The expiry
@@ -73,12 +73,12 @@ struct UnawareSpan {
 
 impl Claims {
     /// Whether any claim is open.
-    pub(super) fn are_any(&self) -> bool {
+    pub(super) fn has_open(&self) -> bool {
         !self.open.is_empty()
     }
 }
 
-impl World {
+impl Simulator {
     /// Starts a claim, or renews it if `who` already holds `what`.
     pub(crate) fn claim(&mut self, who: Claimant, what: Arc<str>, terms: Terms) {
         let session = match terms.end {
@@ -92,8 +92,8 @@ impl World {
         };
         self.claimed(&who, &what, Some(terms));
         let before = self.claims.open.insert((who, what), session);
-        self.claims.tied += usize::from(session.is_some());
-        self.claims.tied -= usize::from(before.flatten().is_some());
+        self.claims.session_bound += usize::from(session.is_some());
+        self.claims.session_bound -= usize::from(before.flatten().is_some());
     }
 
     /// Whether the named holder claims `what` now. An expired lease does not count.
@@ -111,7 +111,7 @@ impl World {
     pub(crate) fn has_claims_since(&self, since: Time) -> bool {
         let late = self.records.history.iter().rev();
         let mut late = late.take_while(|event| event.time >= since);
-        self.claims.are_any() || late.any(|event| matches!(event.kind, HistoryKind::Claim(_)))
+        self.claims.has_open() || late.any(|event| matches!(event.kind, HistoryKind::Claim(_)))
     }
 
     /// Releases a claim and returns whether it was open.
@@ -120,7 +120,7 @@ impl World {
         let Some(session) = self.claims.open.remove(&key) else {
             return false;
         };
-        self.claims.tied -= usize::from(session.is_some());
+        self.claims.session_bound -= usize::from(session.is_some());
         self.claims.leases.remove(&key);
         self.claimed(&key.0, &key.1, None);
         true
@@ -155,7 +155,7 @@ impl World {
         };
         let place = match who {
             Claimant::Client(_) => Place::Client(process.0),
-            Claimant::Named(_) => Place::World,
+            Claimant::Named(_) => Place::Simulator,
         };
         self.record(place, &Entry::Claim(&claim));
         self.records.history.push(HistoryEvent {
@@ -197,17 +197,17 @@ impl World {
 
     /// Releases the claims whose session has a committed close.
     pub(super) fn end_claims_with_sessions(&mut self) {
-        if self.claims.tied == 0 {
+        if self.claims.session_bound == 0 {
             return;
         }
         let (claims, log) = (&self.claims, &mut self.log);
-        let tied = claims.open.iter();
-        let tied = tied.filter_map(|(claim, session)| Some((claim, (*session)?)));
-        let over: Vec<_> = tied
+        let session_bound = claims.open.iter();
+        let session_bound = session_bound.filter_map(|(claim, session)| Some((claim, (*session)?)));
+        let ended: Vec<_> = session_bound
             .filter(|(_, session)| !log.is_open(*session))
             .map(|(claim, _)| claim.clone())
             .collect();
-        for (who, what) in over {
+        for (who, what) in ended {
             self.release(who, what);
         }
     }
@@ -223,7 +223,7 @@ impl World {
 
     /// Records that a holder cannot know of a loss, because it is paused or has not learned of an
     /// unforeseeable event.
-    pub(crate) fn is_unaware(&mut self, who: Claimant) {
+    pub(crate) fn begin_unaware_span(&mut self, who: Claimant) {
         match self.open_span(&who) {
             Some(span) => span.reasons += 1,
             None => self.claims.unaware.push(UnawareSpan {
@@ -235,8 +235,8 @@ impl World {
         }
     }
 
-    /// Removes one cause recorded by `is_unaware`. The period ends with the last cause.
-    pub(crate) fn is_aware_again(&mut self, who: &Claimant) {
+    /// Removes one cause recorded by `begin_unaware_span`. The period ends with the last cause.
+    pub(crate) fn end_unaware_span(&mut self, who: &Claimant) {
         let now = self.now;
         if let Some(span) = self.open_span(who) {
             span.reasons -= 1;
@@ -250,7 +250,7 @@ impl World {
     }
 
     /// Records an event that no holder could foresee.
-    pub(super) fn surprises_all(&mut self) {
+    pub(super) fn excuse_all_holders(&mut self) {
         self.claims.unaware.push(UnawareSpan {
             who: None,
             from: self.now,
@@ -269,32 +269,32 @@ impl World {
         // This runs after every event, so skip it unless there are claims. Local sessions are not
         // in the committed log.
         let is_early = self.now <= self.claims.early_until;
-        if !is_early || !self.claims.are_any() || self.plan.ensemble.local_sessions {
+        if !is_early || !self.claims.has_open() || self.plan.ensemble.local_sessions {
             return;
         }
         for client in 0..self.clients.len() {
             let session = self.clients[client].session_id();
-            let is_known = self.claims.untold.contains(&(client, session));
+            let is_known = self.claims.unnotified.contains(&(client, session));
             let is_connected = self.clients[client].attached_to().is_some();
             if is_known || !is_connected || self.log.is_open(session) {
                 continue;
             }
             if let Some(who) = self.claimant_of(client) {
-                self.claims.untold.push((client, session));
-                self.is_unaware(who);
+                self.claims.unnotified.push((client, session));
+                self.begin_unaware_span(who);
             }
         }
     }
 
     /// Ends a client's excuse when it loses its connection, since it must then assume that its
     /// session may have expired.
-    pub(super) fn is_told_of_end(&mut self, client: usize) {
-        let untold = &mut self.claims.untold;
-        let before = untold.len();
-        untold.retain(|(other, _)| *other != client);
-        for _ in untold.len()..before {
+    pub(super) fn end_expiry_excuse(&mut self, client: usize) {
+        let unnotified = &mut self.claims.unnotified;
+        let before = unnotified.len();
+        unnotified.retain(|(other, _)| *other != client);
+        for _ in unnotified.len()..before {
             if let Some(who) = self.claimant_of(client) {
-                self.is_aware_again(&who);
+                self.end_unaware_span(&who);
             }
         }
     }

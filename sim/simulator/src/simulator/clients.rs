@@ -1,11 +1,11 @@
 //! Event handlers for clients. They step sessions, run programs and record the history.
 
-use super::World;
+use super::Simulator;
 use super::claims::Claimant;
 use crate::environment::client_process::Waiting;
 use crate::environment::event_queue::Event;
 use crate::environment::executor::Outcome;
-use crate::environment::network::{Arrival, Death, Item, LinkKind, Node};
+use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::faults::EventKind;
 use crate::plan::FIRST_REAL_VERSION;
 use crate::plan::{SCRIPTED, scripted_call};
@@ -25,7 +25,7 @@ fn client_clock() -> Clock {
     Clock::new(0, 0)
 }
 
-impl World {
+impl Simulator {
     fn client_place(&self, client: usize) -> Place {
         Place::Client(self.clients[client].id.0)
     }
@@ -40,12 +40,12 @@ impl World {
             process.inbox.push_back(Waiting::Input { link, input });
             return;
         }
-        if link.is_some() && link == process.trial {
+        if link.is_some() && link == process.probe {
             let input = match input {
                 Input::Connected => Input::TrialConnected,
                 Input::Frame(frame) => Input::TrialFrame(frame),
                 _ => {
-                    process.trial = None;
+                    process.probe = None;
                     Input::TrialDisconnected
                 }
             };
@@ -92,16 +92,16 @@ impl World {
         let link = process.link;
         process.session.step(self.now, input, &mut effects);
         if let (Some(why), Some(link)) = (process.session.take_distrust(), link) {
-            self.check_given_up(client, link, why);
+            self.check_dropped_connection(client, link, why);
         }
         for effect in effects.drain(..) {
-            self.carry_out_client(client, effect);
+            self.perform_client_effect(client, effect);
         }
         self.client_effects = effects;
-        self.awake = true;
+        self.has_runnable_tasks = true;
     }
 
-    fn carry_out_client(&mut self, client: usize, effect: Effect) {
+    fn perform_client_effect(&mut self, client: usize, effect: Effect) {
         self.record(self.client_place(client), &Entry::ClientEffect(&effect));
         let node = self.client_node(client);
         match effect {
@@ -109,25 +109,25 @@ impl World {
                 self.clients[client].link = Some(self.connect_client(node, server));
             }
             Effect::Try { server } => {
-                self.clients[client].trial = Some(self.connect_client(node, server));
+                self.clients[client].probe = Some(self.connect_client(node, server));
             }
             Effect::Disconnect => {
                 let link = self.clients[client].link.take();
                 self.close_client_link(node, link);
             }
             Effect::TrialEnd => {
-                let trial = self.clients[client].trial.take();
-                self.close_client_link(node, trial);
+                let probe = self.clients[client].probe.take();
+                self.close_client_link(node, probe);
             }
             Effect::TrialTake => {
                 let process = &mut self.clients[client];
-                let former = std::mem::replace(&mut process.link, process.trial.take());
+                let former = std::mem::replace(&mut process.link, process.probe.take());
                 self.close_client_link(node, former);
                 self.reached("read-only-left");
             }
             Effect::Send(frame) => self.client_sends(node, self.clients[client].link, frame),
             Effect::TrialSend(frame) => {
-                self.client_sends(node, self.clients[client].trial, frame);
+                self.client_sends(node, self.clients[client].probe, frame);
             }
             Effect::SetTimer { at } => {
                 self.clients[client].timer.set(
@@ -149,12 +149,12 @@ impl World {
                         conn,
                         event: event.clone(),
                     };
-                    self.happened(client, kind);
+                    self.record_history(client, kind);
                 }
-                let is_news = !event.kind.is_local();
+                let is_notification = !event.kind.is_local();
                 self.clients[client].port.event(zxid, conn, event);
-                if is_news {
-                    self.triggered_at_client(client, |client| EventKind::Told { client });
+                if is_notification {
+                    self.triggered_at_client(client, |client| EventKind::Notified { client });
                 }
             }
             Effect::Changed { session, change } => self.session_changed(client, session, change),
@@ -191,7 +191,7 @@ impl World {
                 zxid,
                 result,
             } => {
-                process.answered += 1;
+                process.completed += 1;
                 match result {
                     Ok(_) => self.records.ops.ok += 1,
                     Err(_) => self.records.ops.failed += 1,
@@ -213,11 +213,11 @@ impl World {
             SessionId::NONE => process.session_before,
             session => session,
         };
-        self.happened_in(client, session, kind);
+        self.record_history_in(client, session, kind);
         let replied = matches!(outcome, Answered::Replied { .. });
         if call.0 >= SCRIPTED {
             let op = (call.0 - SCRIPTED) as usize;
-            self.awake |= self.scripted.done(op, outcome);
+            self.has_runnable_tasks |= self.scripted.done(op, outcome);
         } else if self.clients[client].external.is_none() {
             self.clients[client].port.complete(call, outcome);
         }
@@ -234,13 +234,13 @@ impl World {
     ) {
         match &change {
             SessionChange::Expired | SessionChange::AuthFailed if session != SessionId::NONE => {
-                self.given_up.push(session);
+                self.abandoned_sessions.push(session);
             }
             SessionChange::Connected { .. } => self.clients[client].opened = true,
-            SessionChange::Disconnected => self.is_told_of_end(client),
+            SessionChange::Disconnected => self.end_expiry_excuse(client),
             _ => {}
         }
-        self.happened_in(
+        self.record_history_in(
             client,
             session,
             HistoryKind::Session {
@@ -248,10 +248,11 @@ impl World {
             },
         );
         self.clients[client].port.changed(session, &change);
-        let over = matches!(change, SessionChange::Expired | SessionChange::AuthFailed);
+        let has_ended = matches!(change, SessionChange::Expired | SessionChange::AuthFailed);
         // A client without a running program reopens its session automatically, because scripted
         // operations may follow.
-        if over && !self.clients[client].runs_program() && !self.clients[client].directed {
+        if has_ended && !self.clients[client].runs_program() && !self.clients[client].is_test_client
+        {
             self.queue.push(
                 self.now,
                 Event::Wake {
@@ -264,12 +265,12 @@ impl World {
     }
 
     /// Adds an event to the history.
-    pub(crate) fn happened(&mut self, client: usize, kind: HistoryKind) {
+    pub(crate) fn record_history(&mut self, client: usize, kind: HistoryKind) {
         let session = self.clients[client].session_id();
-        self.happened_in(client, session, kind);
+        self.record_history_in(client, session, kind);
     }
 
-    fn happened_in(&mut self, client: usize, session: SessionId, kind: HistoryKind) {
+    fn record_history_in(&mut self, client: usize, session: SessionId, kind: HistoryKind) {
         self.records.history.push(HistoryEvent {
             time: self.now,
             process: self.clients[client].id,
@@ -281,9 +282,9 @@ impl World {
     pub(super) fn arrive_at_client(&mut self, arrival: Arrival) {
         let client = arrival.to as usize - self.servers.len();
         match arrival.kind {
-            LinkKind::Ghost => return self.arrive_at_ghost(client, arrival),
+            LinkKind::Duplicate => return self.arrive_at_duplicate(client, arrival),
             LinkKind::External => return self.arrive_at_external(arrival),
-            LinkKind::Zab | LinkKind::Client | LinkKind::Wire => {}
+            LinkKind::Zab | LinkKind::Client | LinkKind::Raw => {}
         }
         let link = arrival.link;
         let kind = arrival.kind;
@@ -294,20 +295,20 @@ impl World {
             item => unreachable!("{item:?} at a client"),
         };
         match kind {
-            LinkKind::Wire => self.arrive_by_wire(client, link, input),
+            LinkKind::Raw => self.arrive_at_raw_connection(client, link, input),
             _ => self.client_input(client, Some(link), input),
         }
     }
 
     /// Runs the woken programs and performs their commands until all of them are blocked.
     pub(super) fn run_programs(&mut self) {
-        let mut turns = 0;
-        while std::mem::take(&mut self.awake) {
-            turns += 1;
-            if turns > TURNS_MAX {
-                self.endless.get_or_insert(diagnosis!(
+        let mut rounds = 0;
+        while std::mem::take(&mut self.has_runnable_tasks) {
+            rounds += 1;
+            if rounds > ROUNDS_MAX {
+                self.livelock.get_or_insert(diagnosis!(
                     "clients-spin",
-                    "virtual time cannot advance at {}: client programs were polled {TURNS_MAX} \
+                    "virtual time cannot advance at {}: client programs were polled {ROUNDS_MAX} \
                      times without waiting, so one of them is retrying without a delay",
                     self.now
                 ));
@@ -327,14 +328,14 @@ impl World {
                 self.take_commands(client as usize);
                 from = client + 1;
             }
-            if self.moment.take_ended() {
-                (0..self.clients.len()).for_each(|client| self.look_for_end(client));
+            if self.step_counter.take_ended() {
+                (0..self.clients.len()).for_each(|client| self.check_program_end(client));
             }
             self.handle_requests();
         }
     }
 
-    fn look_for_end(&mut self, client: usize) {
+    fn check_program_end(&mut self, client: usize) {
         let process = &self.clients[client];
         let panic = process
             .program
@@ -351,8 +352,8 @@ impl World {
             );
         }
         let process = &self.clients[client];
-        if process.program.as_ref().is_some_and(Outcome::is_endless) {
-            self.endless.get_or_insert(diagnosis!(
+        if process.program.as_ref().is_some_and(Outcome::is_livelocked) {
+            self.livelock.get_or_insert(diagnosis!(
                 "client-spins",
                 "virtual time cannot advance at {}: the program of c{} keeps waking itself and \
                  never waits",
@@ -401,7 +402,7 @@ impl World {
                     self.client_place(client),
                     &Entry::Command(&Command::Record(event.clone())),
                 );
-                self.happened(client, HistoryKind::Recipe(event));
+                self.record_history(client, HistoryKind::Recipe(event));
             }
             Command::Claim {
                 what,
@@ -427,7 +428,7 @@ impl World {
         let id = process.history_id(call);
         process.open_calls.push(id);
         let request = op.clone();
-        self.happened(client, HistoryKind::Invoke { id, request });
+        self.record_history(client, HistoryKind::Invoke { id, request });
         self.client_input(client, None, Input::Submit { call, op });
     }
 
@@ -447,7 +448,7 @@ impl World {
         process.port.set_now(self.now);
         process.port.fire(u64::from(sleeper));
         self.record(self.client_place(client), &Entry::Woken(u64::from(sleeper)));
-        self.awake = true;
+        self.has_runnable_tasks = true;
     }
 
     /// Schedules a scripted operation.
@@ -467,7 +468,7 @@ impl World {
     /// pending.
     pub(super) fn end_scripted_ops(&mut self) {
         if self.healed && self.ops_due == 0 {
-            self.awake |= self.scripted.end();
+            self.has_runnable_tasks |= self.scripted.end();
         }
     }
 
@@ -489,7 +490,7 @@ impl World {
             self.client_input(client, None, Input::Open);
         }
         self.submit(client, call, request);
-        self.awake |= self.scripted.asked(op);
+        self.has_runnable_tasks |= self.scripted.mark_submitted(op);
     }
 
     /// Kills a client process.
@@ -503,16 +504,16 @@ impl World {
         process.inbox.clear();
         process.timer.clear();
         process.link = None;
-        process.trial = None;
+        process.probe = None;
         process.port.kill();
         let id = process.id;
         self.record(Place::Client(id.0), &Entry::Process(ProcessEvent::Crashes));
         self.executor.kill(id.0);
         self.end_claims_of(&Claimant::Client(client));
         // Dropping the client's tasks may have woken others.
-        self.awake = true;
+        self.has_runnable_tasks = true;
         self.net
-            .die(&mut self.queue, self.now, node, Death::Process);
+            .terminate(&mut self.queue, self.now, node, Termination::Process);
         for call in std::mem::take(&mut self.clients[client].open_calls) {
             self.records.ops.unknown += 1;
             let kind = HistoryKind::Info {
@@ -521,9 +522,9 @@ impl World {
                 sent: true,
                 xid: None,
             };
-            self.happened(client, kind);
+            self.record_history(client, kind);
         }
-        self.happened(
+        self.record_history(
             client,
             HistoryKind::Session {
                 change: SessionChange::Disconnected,
@@ -534,7 +535,7 @@ impl World {
     /// Pauses a client process. Its connection stays open but silent.
     pub(crate) fn pause_client(&mut self, client: usize) {
         if self.clients[client].paused == 0 {
-            self.is_unaware(Claimant::Client(client));
+            self.begin_unaware_span(Claimant::Client(client));
         }
         self.clients[client].paused += 1;
         self.record(
@@ -549,7 +550,7 @@ impl World {
         assert!(process.paused > 0, "c{} is not paused", process.id.0);
         process.paused -= 1;
         if process.paused == 0 {
-            self.is_aware_again(&Claimant::Client(client));
+            self.end_unaware_span(&Claimant::Client(client));
         }
         self.record(
             self.client_place(client),
@@ -565,12 +566,12 @@ impl World {
             }
             self.run_programs();
         }
-        self.awake = true;
+        self.has_runnable_tasks = true;
     }
 
     /// Handles an arrival on a duplicate connection, which takes over the session once it is
     /// established and ignores everything else.
-    fn arrive_at_ghost(&mut self, client: usize, arrival: Arrival) {
+    fn arrive_at_duplicate(&mut self, client: usize, arrival: Arrival) {
         if self.session_closers.contains_key(&arrival.link) {
             self.arrive_at_session_closer(arrival);
         } else if let (Item::Accepted, true) = (arrival.item, self.clients[client].alive) {
@@ -581,7 +582,7 @@ impl World {
 
 /// Maximum number of rounds that programs may run at one instant. A program that retries a failed
 /// request without waiting would otherwise stop virtual time.
-const TURNS_MAX: u32 = 10_000;
+const ROUNDS_MAX: u32 = 10_000;
 
 /// A reserved sleeper ID with which the simulator schedules the reopening of a session.
 const REOPEN: u32 = u32::MAX;

@@ -4,7 +4,7 @@ mod connections;
 
 use super::faults::Hampered;
 use super::programs::ProgramProcess;
-use super::{CLOCK_START_US, World, record_size};
+use super::{CLOCK_START_US, Simulator, record_size};
 use crate::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, RecordedInputs, ServerView,
 };
@@ -43,7 +43,7 @@ pub(crate) struct External {
     /// Pending instructions for the programs' processes.
     pub(super) orders: Vec<(ProgramId, HostOrder)>,
     /// Active faults that also apply to new clients, as (injection, effect).
-    pub(super) for_newcomers: Vec<(usize, Hampered)>,
+    pub(super) new_client_faults: Vec<(usize, Hampered)>,
 }
 
 /// The client's end of an external connection.
@@ -77,9 +77,9 @@ enum State {
 enum Waiting {
     Request {
         /// The xid that the client chose.
-        theirs: Xid,
+        client_xid: Xid,
         /// The xid that was sent to the server.
-        ours: Xid,
+        server_xid: Xid,
         /// The call in the history, or `None` if the request is unrecorded or already recorded as
         /// lost.
         call: Option<CallId>,
@@ -108,7 +108,7 @@ impl External {
             programs: Vec::new(),
             accepted: Vec::new(),
             orders: Vec::new(),
-            for_newcomers: Vec::new(),
+            new_client_faults: Vec::new(),
         }
     }
 
@@ -124,7 +124,7 @@ impl External {
     }
 
     /// Whether frames, accepted connections or orders are waiting to be taken.
-    pub(super) fn has_news(&self) -> bool {
+    pub(super) fn has_pending_output(&self) -> bool {
         !(self.outputs.is_empty() && self.accepted.is_empty() && self.orders.is_empty())
     }
 
@@ -138,7 +138,7 @@ impl External {
     }
 }
 
-impl World {
+impl Simulator {
     /// Enables external clients. Must be called before the run starts.
     pub(crate) fn allow_external(&mut self, settings: ExternalSettings) {
         for server in &mut self.servers {
@@ -152,7 +152,7 @@ impl World {
         self.external = Some(Box::new(External::new(settings)));
     }
 
-    pub(super) fn outside(&mut self) -> &mut External {
+    pub(super) fn external_mut(&mut self) -> &mut External {
         let external = self.external.as_mut();
         external.expect("external clients are enabled")
     }
@@ -163,13 +163,13 @@ impl World {
         input: ExternalInput,
     ) -> Option<Result<String, String>> {
         let now = self.now;
-        self.outside().inputs.push((now, input.clone()));
+        self.external_mut().inputs.push((now, input.clone()));
         match &input {
             ExternalInput::Frame(_, frame) => self.add_to_record(record_size::of_frame(frame)),
             ExternalInput::Program(_, event) => self.add_to_record(record_size::of_program(event)),
             _ => {}
         }
-        let told = match input {
+        let result = match input {
             ExternalInput::Open(server) => {
                 self.open_external(server, None);
                 None
@@ -180,7 +180,7 @@ impl World {
             }
             ExternalInput::Frame(id, frame) => {
                 // The server may have just closed the connection.
-                if let Some(connection) = self.outside().connections.get_mut(&id) {
+                if let Some(connection) = self.external_mut().connections.get_mut(&id) {
                     connection.held.push_back(frame);
                     self.pass_held_frames(id);
                 }
@@ -191,15 +191,15 @@ impl World {
                 None
             }
             ExternalInput::Fault(action, lasts) => {
-                let external = self.outside();
+                let external = self.external_mut();
                 external.faults += 1;
                 let label = format!("command-{}", external.faults);
                 let lasts_us = lasts.map(Time::micros);
-                self.strike_asked_for(label, action, lasts_us)
+                self.inject_unplanned(label, action, lasts_us)
             }
             ExternalInput::Expire(session) => self.expire_external(session).map(Ok),
             ExternalInput::Note(text) => {
-                self.tell(Topic::Mark, "", text.clone());
+                self.log_text(Topic::Mark, "", text.clone());
                 Some(Ok(text))
             }
             ExternalInput::Program(program, event) => {
@@ -218,10 +218,10 @@ impl World {
             }
         };
         self.run_programs();
-        self.sketch_standing();
+        self.record_server_states();
         self.schedule_hosts();
         self.forget();
-        told
+        result
     }
 
     /// Handles the events due at or before `until`, stopping early if the run halts or hits a size
@@ -245,7 +245,7 @@ impl World {
 
     pub(super) fn add_to_record(&mut self, bytes: u64) {
         let was_full = self.is_record_full();
-        let external = self.outside();
+        let external = self.external_mut();
         external.recorded_bytes += bytes;
         let mib = external.settings.record_bytes_max >> 20;
         if !was_full && self.is_record_full() {
@@ -253,7 +253,7 @@ impl World {
                 "the recording reaches its limit of {mib} MiB; later client activity is \
                      not checked"
             );
-            self.tell(Topic::Phase, "", what);
+            self.log_text(Topic::Phase, "", what);
         }
     }
 
@@ -262,7 +262,7 @@ impl World {
     }
 
     pub(crate) fn take_external_outputs(&mut self, outputs: &mut Vec<ExternalOutput>) {
-        outputs.append(&mut self.outside().outputs);
+        outputs.append(&mut self.external_mut().outputs);
     }
 
     /// Expires a session at the leader and, for a local session, at its own server. Returns a
@@ -271,7 +271,7 @@ impl World {
         let any = self.servers.iter().find(|server| server.serves());
         let any = any.filter(|_| self.plan.ensemble.is_opaque());
         let leader = self.established_leader().or(any.map(|server| server.id))?;
-        self.surprises_all();
+        self.excuse_all_holders();
         let mut clients = self.clients.iter();
         let client = clients.position(|client| client.session_id() == session);
         let home = client.and_then(|client| self.clients[client].attached_to());

@@ -14,16 +14,16 @@ pub(crate) struct FaultPeriods {
 impl FaultPeriods {
     /// Records an injection. An instantaneous fault ends immediately, although its effects may take
     /// longer to be noticed.
-    pub(crate) fn begins(&mut self, strike: usize, now: Time, lasts: bool) {
+    pub(crate) fn begins(&mut self, injection: usize, now: Time, lasts: bool) {
         if lasts {
-            self.open.insert(strike, self.spans.len());
+            self.open.insert(injection, self.spans.len());
         }
         self.spans.push((now, (!lasts).then_some(now)));
     }
 
     /// Records the end of an injection.
-    pub(crate) fn ends(&mut self, strike: usize, now: Time) {
-        if let Some(span) = self.open.remove(&strike) {
+    pub(crate) fn ends(&mut self, injection: usize, now: Time) {
+        if let Some(span) = self.open.remove(&injection) {
             self.spans[span].1 = Some(now);
         }
     }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_span_lasts_until_its_own_strike_is_undone() {
+    fn a_span_lasts_until_its_injection_is_undone() {
         let mut fault_periods = FaultPeriods::default();
         fault_periods.begins(0, Time(10), true);
         fault_periods.begins(1, Time(20), false);

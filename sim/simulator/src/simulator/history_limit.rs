@@ -1,6 +1,6 @@
 //! Ends the fault phase of a run whose history reaches the limit, before it exhausts memory.
 
-use super::{World, record_size};
+use super::{Simulator, record_size};
 use crate::plan::limits::{HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, history_limit_mib};
 use zabsim_types::Time;
 use zabsim_types::run::{Topic, Violation};
@@ -26,7 +26,7 @@ impl HistorySize {
     }
 }
 
-impl World {
+impl Simulator {
     /// Adds the size of what the last event recorded. External clients have their own limit, and a
     /// test decides when its run ends.
     pub(super) fn count_history(&mut self) {
@@ -34,7 +34,7 @@ impl World {
         if lengths == self.history_size.counted
             || self.healed
             || !self.is_recorded
-            || self.is_of_a_test()
+            || self.has_test_driver()
         {
             return;
         }
@@ -50,7 +50,7 @@ impl World {
         if size.bytes >> 20 >= u64::from(mib) && size.limit_reached_at.is_none() {
             size.limit_reached_at = Some(self.now);
             let what = format!("the history reaches its limit of {mib} MiB; the run ends early");
-            self.tell(Topic::Phase, "", what);
+            self.log_text(Topic::Phase, "", what);
         }
     }
 

@@ -1,6 +1,6 @@
 //! Replaces the driver of hosts on platforms that cannot run real processes.
 
-use super::World;
+use super::Simulator;
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::{Arrival, Node};
 use crate::environment::program::Program;
@@ -22,7 +22,7 @@ pub(super) fn accepts_client(_: Option<&Hosts>, _: Node, _: u32) -> bool {
     true
 }
 
-impl World {
+impl Simulator {
     pub(crate) fn await_services(&mut self) -> zabsim_types::Time {
         self.now
     }

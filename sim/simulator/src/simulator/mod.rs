@@ -7,6 +7,8 @@
 
 mod claims;
 mod clients;
+mod ensemble_view;
+mod event_hooks;
 mod external;
 mod fault_periods;
 mod faults;
@@ -18,33 +20,32 @@ mod hosts;
 mod hosts;
 mod phases;
 mod programs;
-mod quiet;
+mod quiescence;
+mod record_overflow;
 mod record_size;
 mod recording;
-mod rest;
+mod segment_boundary;
 mod servers;
 mod session_closers;
+mod setup;
 mod test_driver;
 pub(crate) mod test_requests;
-mod unrecorded;
-mod view;
-mod watchers;
 
 use crate::plan::streams;
 pub use clients::put_in_order;
+use ensemble_view::ensemble_view;
 pub use phases::LAST_READS;
-use view::sight;
+pub(crate) use setup::NOTIFY_TICKS_MAX;
+use setup::{CLOCK_START_US, new_checks, new_server, non_members};
 
 use crate::environment::client_process::ClientProcess;
-use crate::environment::clock::Clock;
-use crate::environment::disk::Disk;
 use crate::environment::event_queue::{Event, Queue};
-use crate::environment::executor::{BoxFuture, Executor, Moment, contained};
+use crate::environment::executor::{BoxFuture, Executor, StepCounter, guarded};
 use crate::environment::membership::MembershipHistory;
 use crate::environment::network::{Arrival, Item, LinkKind, Net, Node};
 use crate::environment::program::{Program, ProgramContext, Stopping};
 use crate::environment::scripted_ops::ScriptedOps;
-use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
+use crate::environment::server_process::{STAGES, ServerProcess, Software};
 use crate::faults::damage_budget::DamageBudget;
 use crate::faults::{Ends, Nemesis};
 use crate::plan::random::Stream;
@@ -56,12 +57,11 @@ use crate::simulator::test_requests::Mailbox;
 use claims::Claims;
 use external::External;
 use faults::ActiveFault;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use test_driver::{TEST_EVENT, TestDriver};
-use zab::QuorumConfig;
 use zabsim_client::{Calling, Port, Session};
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_invariants::{Checks, Facts};
+use zabsim_invariants::Checks;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::diagnosis;
 use zabsim_types::run::Violation;
@@ -84,10 +84,13 @@ pub(crate) struct Records {
 
 /// Maximum number of events at one instant before the run counts as stuck. A normal run has a few
 /// dozen.
-const AT_ONCE_MAX: u32 = 1_000_000;
+const EVENTS_AT_INSTANT_MAX: u32 = 1_000_000;
+
+/// A client's delay between connection attempts, in microseconds.
+const RECONNECT_US: u64 = 100_000;
 
 /// A simulated ensemble with its clients.
-pub(crate) struct World {
+pub(crate) struct Simulator {
     pub(crate) plan: Plan,
     pub(crate) seed: u64,
     pub(crate) now: Time,
@@ -130,13 +133,13 @@ pub(crate) struct World {
     /// The message of a panic or fatal simulation error, if there was one.
     pub(crate) panicked: Option<Diagnosis>,
     /// A description of a loop that keeps virtual time from advancing, if one was detected.
-    pub(crate) endless: Option<Diagnosis>,
+    pub(crate) livelock: Option<Diagnosis>,
     /// The step counter, which advances with each event.
-    moment: Moment,
+    step_counter: StepCounter,
     /// Number of events since virtual time last advanced.
-    at_once: u32,
+    events_at_instant: u32,
     /// Sessions that their clients have abandoned. The leader may take a while to expire them.
-    given_up: Vec<SessionId>,
+    abandoned_sessions: Vec<SessionId>,
     /// The open claims.
     claims: Claims,
     /// The committed log.
@@ -154,7 +157,7 @@ pub(crate) struct World {
     /// The clients whose programs have pending commands.
     calling: Calling,
     /// A test's raw connections, by link.
-    pub(crate) wires: BTreeMap<u32, Mailbox>,
+    pub(crate) raw_connections: BTreeMap<u32, Mailbox>,
     /// The connections that are expiring a session on a real server, each with its `Connect`
     /// request.
     session_closers: Lookup<u32, ConnectRequest>,
@@ -166,10 +169,10 @@ pub(crate) struct World {
     /// The hosts of programs and real servers, or `None` if the run has no real processes.
     hosts: Option<Box<hosts::Hosts>>,
     /// Whether programs may have been woken since they last ran.
-    awake: bool,
+    has_runnable_tasks: bool,
 }
 
-impl World {
+impl Simulator {
     /// Creates a simulation at time zero, with no process started.
     pub(crate) fn new(
         plan: Plan,
@@ -177,7 +180,7 @@ impl World {
         software: Box<dyn Software>,
         executor: Box<dyn Executor>,
         keep_trace: bool,
-    ) -> World {
+    ) -> Simulator {
         let plan = plan.with_ops_marked().with_first_configuration();
         let ensemble = &plan.ensemble;
         let servers = ensemble.servers();
@@ -196,11 +199,11 @@ impl World {
         let others: Vec<ServerId> = (ensemble.voters + 1..=servers as u8)
             .map(ServerId)
             .collect();
-        let joiners = || quorum_less(&quorum, servers as u8);
+        let joiners = || non_members(&quorum, servers as u8);
         let servers = (1..=servers as u8)
             .map(|id| new_server(&plan, seed, ServerId(id), &quorum, &*software))
             .collect();
-        let mut world = World {
+        let mut simulator = Simulator {
             seed,
             now: Time::ZERO,
             queue: Queue::default(),
@@ -230,10 +233,10 @@ impl World {
             stepping: None,
             violated: false,
             panicked: None,
-            endless: None,
-            moment: Moment::default(),
-            at_once: 0,
-            given_up: Vec::new(),
+            livelock: None,
+            step_counter: StepCounter::default(),
+            events_at_instant: 0,
+            abandoned_sessions: Vec::new(),
             claims: Claims::default(),
             log: Log::default(),
             observations: 0,
@@ -247,23 +250,23 @@ impl World {
             test_driver: None,
             is_recorded: true,
             external: None,
-            wires: BTreeMap::new(),
+            raw_connections: BTreeMap::new(),
             session_closers: Lookup::new(),
             hosts: None,
-            awake: false,
+            has_runnable_tasks: false,
             plan,
         };
-        for _ in 0..world.plan.clients {
-            world.new_client();
+        for _ in 0..simulator.plan.clients {
+            simulator.new_client();
         }
-        for (at, op) in world.nemesis.ops_at() {
-            world.schedule_op(at, op);
+        for (at, op) in simulator.nemesis.ops_at() {
+            simulator.schedule_op(at, op);
         }
-        for (at, fault) in world.nemesis.timed() {
+        for (at, fault) in simulator.nemesis.timed() {
             let fault = fault as u32;
-            world.queue.push(at, Event::Strike { fault });
+            simulator.queue.push(at, Event::Inject { fault });
         }
-        world
+        simulator
     }
 
     /// Starts the servers, then the programs in client order.
@@ -314,17 +317,17 @@ impl World {
             port,
             program: None,
             external: None,
-            directed: false,
+            is_test_client: false,
             alive: true,
             paused: 0,
             inbox: VecDeque::new(),
             link: None,
-            trial: None,
+            probe: None,
             timer: Default::default(),
             open_calls: Vec::new(),
             opened: false,
-            answered: 0,
-            answered_before_heal: 0,
+            completed: 0,
+            completed_before_heal: 0,
         });
         client
     }
@@ -342,12 +345,12 @@ impl World {
     }
 
     fn spawn(&mut self, client: usize, future: BoxFuture) {
-        let (future, outcome) = contained(future, &self.moment);
+        let (future, outcome) = guarded(future, &self.step_counter);
         self.clients[client].program = Some(outcome);
         let process = self.clients[client].id.0;
         self.clients[client].port.set_now(self.now);
         self.executor.spawn(process, future);
-        self.awake = true;
+        self.has_runnable_tasks = true;
         self.run_programs();
     }
 
@@ -368,16 +371,20 @@ impl World {
             return false;
         };
         assert!(at >= self.now, "virtual time must not go backward");
-        self.at_once = if at > self.now { 0 } else { self.at_once + 1 };
-        if self.at_once > AT_ONCE_MAX {
-            self.endless.get_or_insert(diagnosis!(
+        self.events_at_instant = if at > self.now {
+            0
+        } else {
+            self.events_at_instant + 1
+        };
+        if self.events_at_instant > EVENTS_AT_INSTANT_MAX {
+            self.livelock.get_or_insert(diagnosis!(
                 "event-loop",
-                "virtual time cannot advance: {AT_ONCE_MAX} events at {at}, each scheduling \
+                "virtual time cannot advance: {EVENTS_AT_INSTANT_MAX} events at {at}, each scheduling \
                  another without a delay; the last was {event:?}"
             ));
         }
         self.now = at;
-        self.moment.pass();
+        self.step_counter.next_step();
         self.handle(event);
         self.count_history();
         true
@@ -385,7 +392,7 @@ impl World {
 
     /// Whether a violation, panic or endless loop has stopped the run.
     pub(crate) fn halted(&self) -> bool {
-        self.violated || self.panicked.is_some() || self.endless.is_some()
+        self.violated || self.panicked.is_some() || self.livelock.is_some()
     }
 
     /// Whether the run accepts no more external input.
@@ -403,7 +410,7 @@ impl World {
             }
             Event::Datagram { slot } => {
                 if let Some(datagram) = self.net.take_datagram(slot) {
-                    self.sketch_vote(&datagram);
+                    self.record_vote_arrival(&datagram);
                     let from = self.servers[datagram.from as usize].id;
                     let input = zab::Input::Notification {
                         from: zab::PeerId(from.0),
@@ -467,16 +474,16 @@ impl World {
                 client, sleeper, ..
             } => self.wake_sleeper(client as usize, sleeper),
             Event::Op { op } => self.scripted_op_due(op as usize),
-            Event::Strike { fault } => self.strike(fault as usize, Ends::default()),
-            Event::Undo { strike } => self.undo(strike as usize),
-            Event::Continue { strike, step } => self.continue_strike(strike, step),
-            Event::GhostEnd { link } => self.end_ghost(link),
+            Event::Inject { fault } => self.fire_fault(fault as usize, Ends::default()),
+            Event::Undo { injection } => self.undo(injection as usize),
+            Event::Continue { injection, step } => self.continue_injection(injection, step),
+            Event::CloseDuplicate { link } => self.end_ghost(link),
         }
         self.end_claims_with_sessions();
         self.excuse_early_ends();
-        self.tell_of_leader();
+        self.complete_leader_requests();
         self.run_programs();
-        self.sketch_standing();
+        self.record_server_states();
         self.schedule_hosts();
     }
 
@@ -512,7 +519,7 @@ impl World {
     }
 
     /// Adds a free-text timeline entry, which is only displayed.
-    pub(crate) fn tell(&mut self, topic: Topic, who: impl ToString, text: String) {
+    pub(crate) fn log_text(&mut self, topic: Topic, who: impl ToString, text: String) {
         let entry = TimelineEntry::note(self.now, who.to_string(), topic, text);
         self.records.timeline.push(entry);
     }
@@ -527,13 +534,13 @@ impl World {
     fn record(&mut self, place: Place, entry: &Entry<'_>) {
         self.trace.record(self.now, place, entry);
         if self.recorder.is_some() {
-            self.record_for_readers(place, entry);
+            self.feed_recorder(place, entry);
         }
     }
 }
 
 /// A violation with its cause.
-pub(crate) type Found = (Violation, Cause);
+pub(crate) type Finding = (Violation, Cause);
 
 /// How the execution of a run ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -545,120 +552,10 @@ pub(crate) enum Ending {
     /// The run made no progress, for this reason.
     Stuck(Diagnosis),
     /// The run could not finish, for this reason, but liveness is not guaranteed in that situation.
-    Bereft(String),
+    LivenessWaived(String),
     /// The system under test panicked.
     Panicked(Diagnosis),
 }
-
-/// Creates the step checks in their initial state.
-fn new_checks(plan: &Plan) -> Checks {
-    let quorum = quorum_config(plan);
-    Checks::new(Facts {
-        joiners: quorum_less(&quorum, plan.ensemble.servers() as u8).collect(),
-        first_configuration: plan.ensemble.rules.first_configuration.clone(),
-        accepted: zab::Epoch(plan.ensemble.first_epoch - 1),
-        injected: plan.bugs,
-        outstanding_max: plan.ensemble.rules.outstanding_max,
-        tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
-        quorum,
-    })
-}
-
-/// A client's delay between connection attempts, in microseconds.
-const RECONNECT_US: u64 = 100_000;
-
-/// Iterates over the servers with IDs up to `servers` that are not members of `quorum`.
-fn quorum_less(quorum: &QuorumConfig, servers: u8) -> impl Iterator<Item = ServerId> {
-    let member = |id: &u8| quorum.members().any(|member| member.0 == *id);
-    let others: Vec<u8> = (1..=servers).filter(|id| !member(id)).collect();
-    others.into_iter().map(ServerId)
-}
-
-/// The maximum backoff for resending election notifications, in ticks. `FastLeaderElection` starts
-/// at 200 ms and stops at 60 s, which is 30 of ZooKeeper's usual 2 s ticks.
-pub(crate) const NOTIFY_TICKS_MAX: u64 = 30;
-
-fn new_server(
-    plan: &Plan,
-    seed: u64,
-    id: ServerId,
-    quorum: &QuorumConfig,
-    software: &dyn Software,
-) -> ServerProcess {
-    let ensemble = &plan.ensemble;
-    let index = u64::from(id.0);
-    let tick_us = u64::from(ensemble.tick_ms) * 1_000;
-    let snap_count = u64::from(ensemble.snap_count.max(2));
-    let snap_count =
-        Stream::new(seed, streams::SNAP_COUNT, index).range((snap_count / 2 + 1, snap_count));
-    let config = zabsim_server::Config {
-        zab: zab::Config {
-            id: zab::PeerId(id.0),
-            quorum: quorum.clone(),
-            tick_us,
-            init_limit: ensemble.init_limit,
-            sync_limit: ensemble.sync_limit,
-            finalize_wait_us: 200_000,
-            notify_us: (200_000, NOTIFY_TICKS_MAX * tick_us),
-            commit_log_count: ensemble.commit_log_count as usize,
-            disk_diff_bytes_max: ensemble.disk_diff_bytes_max,
-            snap_count: snap_count as u32,
-            counter_max: ensemble.counter_max,
-            snap_retain: ensemble.snap_retain as usize,
-            bugs: plan.bugs,
-        },
-        session_timeout_ms: (ensemble.tick_ms * 2, ensemble.tick_ms * 20),
-        apply_batch: 100,
-        snapshot_chunk_nodes: ensemble.snapshot_chunk_nodes as usize,
-        password_salt: Stream::new(seed, streams::PASSWORDS, 0).next_u64(),
-        sweep_interval_ms: ensemble.sweep_interval_ms,
-        rules: ensemble.rules.clone(),
-        local_sessions: ensemble.local_sessions,
-        upgrade_local_sessions: ensemble.upgrade_local_sessions,
-        read_only_mode: ensemble.read_only_mode,
-    };
-    let mut clock_stream = Stream::new(seed, streams::CLOCK, index);
-    let offset_us = clock_stream.range((0, plan.climate.clock_offset_us_max));
-    let drift = u64::from(plan.climate.clock_drift_ppm_max);
-    let ppm = clock_stream.range((0, 2 * drift)) as i64 - drift as i64;
-    ServerProcess {
-        id,
-        config,
-        machine: None,
-        incarnation: 0,
-        clock: Clock::new(CLOCK_START_US + offset_us, ppm as i32),
-        disk: Disk::new(
-            match quorum.members().any(|member| member.0 == id.0) {
-                true => software.files(zab::Epoch(ensemble.first_epoch - 1)),
-                false => Vec::new(),
-            },
-            Stream::new(seed, streams::DISK, index),
-        ),
-        timers: Default::default(),
-        stages: STAGES.map(|(_, name)| StageSlot {
-            stream: Stream::new(seed, name, index),
-            delays: Vec::new(),
-        }),
-        paused: 0,
-        suspended: VecDeque::new(),
-        inbox: VecDeque::new(),
-        crash: None,
-        role: NO_ROLE,
-        established: None,
-        synchronizing: BTreeSet::new(),
-        fatal: None,
-        damaged: false,
-        stays_broken: false,
-        applied: zabsim_types::Zxid::ZERO,
-        failed_starts: 0,
-        start_at: None,
-        restart_stream: Stream::new(seed, streams::RESTART, index),
-    }
-}
-
-/// The servers' clock reading at the start of a run, in microseconds. It is nonzero to expose code
-/// that treats zero as "never".
-const CLOCK_START_US: u64 = 1_000_000_000;
 
 #[cfg(test)]
 pub(crate) mod tests;

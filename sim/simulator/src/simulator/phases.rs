@@ -1,7 +1,7 @@
 //! The end of a run: healing all faults, testing for completion, and explaining why a run is stuck.
 
-use super::view::leader_of;
-use super::{World, new_checks};
+use super::ensemble_view::leader_of;
+use super::{Simulator, new_checks};
 use crate::environment::client_process::ClientProcess;
 use crate::environment::network::Node;
 use crate::environment::server_process::ServerProcess;
@@ -20,22 +20,22 @@ use zabsim_types::{ProcessId, ServerId};
 
 pub use zabsim_types::timeline::LAST_READS;
 
-impl World {
+impl Simulator {
     /// Ends the safety phase: stops firing faults, undoes active ones, and restarts crashed
     /// servers, except for those that are to stay broken.
     pub(crate) fn heal(&mut self) {
         self.log_event(Topic::Phase, "", &TimelineEvent::FaultsEnded);
-        self.tell_of_missed_faults();
+        self.log_missed_faults();
         self.healed = true;
         self.healed_at = self.now;
         let broken = if self.plan.leave_broken {
-            self.left_broken()
+            self.servers_to_keep_down()
         } else {
             Vec::new()
         };
         for &server in &broken {
             let id = self.servers[server].id;
-            self.tell(Topic::Phase, id, "stays unavailable".to_string());
+            self.log_text(Topic::Phase, id, "stays unavailable".to_string());
         }
         let paused: Vec<usize> = broken
             .iter()
@@ -69,20 +69,20 @@ impl World {
             }
         }
         for client in &mut self.clients {
-            client.answered_before_heal = client.answered;
+            client.completed_before_heal = client.completed;
         }
         self.stopping.set();
         self.end_scripted_ops();
         self.assert_healed();
-        self.sketch_standing();
+        self.record_server_states();
     }
 
     /// Selects the crashed or paused servers that can stay so while the others can still elect a
     /// leader.
-    fn left_broken(&mut self) -> Vec<usize> {
+    fn servers_to_keep_down(&mut self) -> Vec<usize> {
         let servers = &self.servers;
         self.damage_budget
-            .acquit(&|id| servers[usize::from(id.0) - 1].disk.is_rotten());
+            .clear_recovered(&|id| servers[usize::from(id.0) - 1].disk.is_corrupt());
         let mut broken = Vec::new();
         for (server, process) in self.servers.iter().enumerate() {
             if process.is_up() && process.paused == 0 {
@@ -92,8 +92,8 @@ impl World {
             // A damaged server does not count until it is resynchronized and fit to vote.
             let rest = self.servers.iter().map(|server| server.id);
             let rest = rest.filter(|id| {
-                let place = usize::from(id.0) - 1;
-                !broken.contains(&place) && !self.damage_budget.is_damaged(*id)
+                let index = usize::from(id.0) - 1;
+                !broken.contains(&index) && !self.damage_budget.is_damaged(*id)
             });
             // Require the previous quorum too, since only the leader may have known that a
             // reconfiguration completed.
@@ -108,17 +108,17 @@ impl World {
     /// damage budget need not be consulted, because a blank disk is no worse than a corrupt one.
     pub(super) fn replace_bad_disk(&mut self, server: usize) {
         let process = &self.servers[server];
-        if process.fatal.is_some() && process.disk.is_rotten() {
+        if process.fatal.is_some() && process.disk.is_corrupt() {
             let id = process.id;
-            self.checks_damaged(server, Damage::Wipe);
+            self.notify_checks_of_damage(server, Damage::Wipe);
             self.servers[server].disk.wipe();
-            self.tell(Topic::Process, id, "gets a replacement disk".to_string());
+            self.log_text(Topic::Process, id, "gets a replacement disk".to_string());
             self.check_disk_after_crash(server);
         }
     }
 
     /// Whether a leader is established, or there are no servers whose leader could be known.
-    pub(crate) fn may_be_led(&self) -> bool {
+    pub(crate) fn has_leader_if_observable(&self) -> bool {
         self.established_leader().is_some()
             || self.plan.ensemble.is_opaque()
             || self.servers.is_empty()
@@ -126,7 +126,7 @@ impl World {
 
     /// Whether a leader is established and every client has finished.
     pub(crate) fn all_finished(&self) -> bool {
-        self.may_be_led()
+        self.has_leader_if_observable()
             && self.clients.iter().all(|client| match client.program {
                 Some(_) => !client.runs_program(),
                 None => !client.alive || client.open_calls.is_empty(),
@@ -137,13 +137,13 @@ impl World {
     /// returned and requests must have completed. A test's client may keep sending requests as long
     /// as it gets responses.
     pub(crate) fn stuck(&self) -> Option<Diagnosis> {
-        if !self.may_be_led() {
+        if !self.has_leader_if_observable() {
             return Some(self.with_servers(self.no_leader()));
         }
         let stuck = self.clients.iter().find(|client| {
             let waits = !client.open_calls.is_empty();
-            let unanswered = client.answered == client.answered_before_heal;
-            match client.directed {
+            let unanswered = client.completed == client.completed_before_heal;
+            match client.is_test_client {
                 true => client.alive && waits && unanswered,
                 false => client.runs_program() || client.alive && waits,
             }
@@ -156,17 +156,20 @@ impl World {
     /// The damage budget considers only the configurations known at the time. A leader can later
     /// propose one whose quorum needs the damaged or permanently broken servers. No protocol can
     /// make progress then, so this is not a liveness violation.
-    pub(crate) fn bereft(&mut self) -> Option<String> {
+    pub(crate) fn blocked_reconfiguration(&mut self) -> Option<String> {
         let servers = &self.servers;
         self.damage_budget
-            .acquit(&|id| servers[usize::from(id.0) - 1].disk.is_rotten());
+            .clear_recovered(&|id| servers[usize::from(id.0) - 1].disk.is_corrupt());
         // A leader can add a server to a configuration before it notices that the server is gone.
         let is_lost = |id: &ServerId| {
             self.damage_budget.is_damaged(*id) || servers[usize::from(id.0) - 1].stays_broken
         };
         let fit = self.voters.iter().copied().filter(|id| !is_lost(id));
-        let asked = self.memberships.was_changed();
-        if !asked || self.established_leader().is_some() || self.memberships.is_quorum(fit) {
+        let was_reconfigured = self.memberships.was_changed();
+        if !was_reconfigured
+            || self.established_leader().is_some()
+            || self.memberships.is_quorum(fit)
+        {
             return None;
         }
         let configurations: Vec<String> =
@@ -271,7 +274,7 @@ impl World {
             Some(server) => format!("{who} is connected to {server}"),
             None => format!("{who} is not connected"),
         };
-        let answers = match client.answered - client.answered_before_heal {
+        let responses = match client.completed - client.completed_before_heal {
             0 => "has received no response".to_string(),
             1 => "has received 1 response".to_string(),
             more => format!("has received {more} responses"),
@@ -286,7 +289,7 @@ impl World {
         };
         diagnosis!(
             "client-stuck",
-            "{waits}; {connection} and {answers} since all faults ended at {}",
+            "{waits}; {connection} and {responses} since all faults ended at {}",
             self.healed_at
         )
         .with("client", without_copy_number(&client.name()))
@@ -315,7 +318,7 @@ impl World {
     fn server_waits_for(&self, server: &ServerProcess) -> String {
         match (&server.machine, &server.fatal) {
             (Some(_), _) if server.paused > 0 => format!("{} is paused", server.id),
-            (Some(_), _) if self.has_real_servers() => standing(server),
+            (Some(_), _) if self.has_real_servers() => describe_real_server(server),
             (Some(machine), _) => {
                 format!("{} waits for {}", server.id, machine.waiting_for())
             }
@@ -337,9 +340,9 @@ impl World {
         let node = |id: ServerId| Node::from(id.0) - 1;
         let reached = self.voters.iter().copied().filter(|id| {
             let server = &self.servers[usize::from(id.0) - 1];
-            let ways = [(node(leader), node(*id)), (node(*id), node(leader))];
+            let paths = [(node(leader), node(*id)), (node(*id), node(leader))];
             let is_reached =
-                *id == leader || !ways.iter().any(|(from, to)| self.net.is_cut(*from, *to));
+                *id == leader || !paths.iter().any(|(from, to)| self.net.is_cut(*from, *to));
             server.is_up() && server.paused == 0 && is_reached
         });
         let reached: Vec<ServerId> = reached.collect();
@@ -358,7 +361,7 @@ impl World {
             .iter()
             .filter(|server| !server.stays_broken)
             .all(|server| server.serves() && server.applied == applied)
-            && self.sessions_given_up_are_closed()
+            && self.are_abandoned_sessions_closed()
     }
 
     /// Whether no fault is active and all servers are up, serving and at the same zxid.
@@ -371,10 +374,11 @@ impl World {
         !self.is_fault_active() && servers.all(|s| s.serves() && s.applied == applied)
     }
 
-    fn sessions_given_up_are_closed(&mut self) -> bool {
+    fn are_abandoned_sessions_closed(&mut self) -> bool {
         let log = &mut self.log;
-        self.given_up.retain(|&session| log.is_open(session));
-        self.given_up.is_empty()
+        self.abandoned_sessions
+            .retain(|&session| log.is_open(session));
+        self.abandoned_sessions.is_empty()
     }
 
     /// Runs the final step checks on all disks and trees.
@@ -424,7 +428,7 @@ fn is_idle(process: &ServerProcess) -> bool {
 }
 
 /// Describes a real server, which cannot report what it is waiting for.
-fn standing(server: &ServerProcess) -> String {
+fn describe_real_server(server: &ServerProcess) -> String {
     let (id, applied) = (server.id, server.applied);
     match (server.role.state, server.role.leader) {
         _ if !server.serves() => format!("{id} is not serving clients"),

@@ -1,15 +1,15 @@
 //! The simulator's view of unmodified programs: their names, clients, output and exit status. The
 //! view is built from recorded inputs alone. The processes themselves are in `hosts`.
 
-use super::World;
+use super::Simulator;
 use super::claims::{Claimant, Terms};
 use crate::environment::event_queue::Event;
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
 use crate::environment::host_event::{HostEvent, Impairment};
 use crate::environment::network::Node;
 use crate::plan::programs::Lapse;
-use crate::record::trace::{Entry, Place, program_words};
-use crate::simulator::Found;
+use crate::record::trace::{Entry, Place, describe_program_event};
+use crate::simulator::Finding;
 use std::sync::Arc;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::recording::ProgramLane;
@@ -57,7 +57,7 @@ pub(super) struct ActiveFaults {
     /// Number of active pause faults.
     pub(super) paused: u16,
     /// Number of active stall faults.
-    pub(super) unanswered: u16,
+    pub(super) stalls: u16,
     /// Whether a fault has expired a session and the program has not found out yet.
     pub(super) expired: bool,
     /// The faults on its paths to the servers. They also apply to its future clients.
@@ -101,14 +101,14 @@ impl ProgramProcess {
     }
 }
 
-impl World {
+impl Simulator {
     /// Handles a program's start, output, claim or exit.
     pub(super) fn program_event(&mut self, id: ProgramId, event: &ProgramEvent) {
         if let Some(host_event) = HostEvent::of(event) {
             return self.host_event(id, host_event, event);
         }
         let (now, is_healed) = (self.now, self.healed);
-        let programs = &mut self.outside().programs;
+        let programs = &mut self.external_mut().programs;
         if let ProgramEvent::Starts(name) = event
             && programs.len() < id.0 as usize
         {
@@ -170,12 +170,12 @@ impl World {
             }
         };
         let name = program.name.clone();
-        let summary = program_words(event);
+        let summary = describe_program_event(event);
         match event {
             ProgramEvent::Ends(end) | ProgramEvent::Stops(end) if *end != ProgramEnd::Exited(0) => {
                 self.log_event(topic, name, &TimelineEvent::ProgramFailed { summary });
             }
-            _ => self.tell(topic, name, summary),
+            _ => self.log_text(topic, name, summary),
         }
         self.record(Place::Program(id.0), &Entry::Program(event));
         if matches!(event, ProgramEvent::Ends(_) | ProgramEvent::Stops(_)) {
@@ -202,7 +202,7 @@ impl World {
             delays_faults,
         } = event
         {
-            self.outside().programs.push(ProgramProcess {
+            self.external_mut().programs.push(ProgramProcess {
                 name: name.into(),
                 program,
                 is_protected: protected,
@@ -211,12 +211,12 @@ impl World {
             if delays_faults {
                 self.nemesis.hold();
                 self.queue
-                    .retain(|event| !matches!(event, Event::Strike { .. }));
+                    .retain(|event| !matches!(event, Event::Inject { .. }));
             }
             return;
         }
-        let (now, summary) = (self.now, program_words(recorded));
-        let program = &mut self.outside().programs[id.0 as usize - 1];
+        let (now, summary) = (self.now, describe_program_event(recorded));
+        let program = &mut self.external_mut().programs[id.0 as usize - 1];
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
@@ -224,19 +224,19 @@ impl World {
             HostEvent::Warning(summary) => {
                 return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
             }
-            HostEvent::PowerLost(_) => return self.tell(Topic::Process, name, summary),
+            HostEvent::PowerLost(_) => return self.log_text(Topic::Process, name, summary),
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
-            HostEvent::Connected(_) => self.tell(Topic::Connection, name, summary),
+            HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
             HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
-                self.tell(Topic::Process, name, summary)
+                self.log_text(Topic::Process, name, summary)
             }
             HostEvent::AllReady => {
-                self.tell(Topic::Phase, "", summary);
+                self.log_text(Topic::Phase, "", summary);
                 self.nemesis.release(now);
                 for (at, fault) in self.nemesis.timed() {
                     self.queue.push(
                         at,
-                        Event::Strike {
+                        Event::Inject {
                             fault: fault as u32,
                         },
                     );
@@ -256,7 +256,7 @@ impl World {
 
     /// Returns the verdict and violation for the first program that was not ready, not running or
     /// not finished when it had to be.
-    pub(crate) fn unmet_program(&self) -> Option<(Verdict, Found)> {
+    pub(crate) fn unmet_program(&self) -> Option<(Verdict, Finding)> {
         let unmet = self
             .programs()
             .iter()
@@ -270,7 +270,11 @@ impl World {
         let violation = Violation {
             check: PROGRAM.to_string(),
             at_ms: at.as_ms(),
-            message: format!("{} {}", program.name, program_words(&event.clone().into())),
+            message: format!(
+                "{} {}",
+                program.name,
+                describe_program_event(&event.clone().into())
+            ),
         };
         let mut cause = Cause::new(code).with("program", &program.program);
         cause
@@ -281,7 +285,7 @@ impl World {
 
     /// Returns the condition that ends a new claim, or `None` if its session has already ended.
     fn claim_end(&mut self, id: ProgramId, lapse: Option<Lapse>) -> Option<ClaimEnd> {
-        let place = id.0 as usize - 1;
+        let index = id.0 as usize - 1;
         match lapse {
             None => Some(ClaimEnd::ByWord),
             Some(Lapse::AfterUs(us)) => Some(ClaimEnd::After(us)),
@@ -289,43 +293,43 @@ impl World {
                 // If the committed log cannot show the session's end, only an explicit release ends
                 // the claim.
                 let is_unknown =
-                    self.plan.ensemble.local_sessions || self.clients_of(place).is_empty();
-                let newest = self.sessions_of(place).pop().map(ClaimEnd::WithSession);
+                    self.plan.ensemble.local_sessions || self.clients_of(index).is_empty();
+                let newest = self.sessions_of(index).pop().map(ClaimEnd::WithSession);
                 newest.or(is_unknown.then_some(ClaimEnd::ByWord))
             }
         }
     }
 
     /// Notes an accepted connection for the driver if it belongs to a program.
-    pub(super) fn program_is_connected(&mut self, client: usize, id: ConnectionId) {
+    pub(super) fn on_program_connected(&mut self, client: usize, id: ConnectionId) {
         let external = self.clients[client].external.as_ref();
         if external.is_some_and(|external| external.program.is_some()) {
-            self.outside().accepted.push(id);
+            self.external_mut().accepted.push(id);
         }
     }
 
     pub(crate) fn take_program_orders(&mut self) -> Vec<(ProgramId, ProgramOrder)> {
-        let orders = self.outside().orders.drain(..);
+        let orders = self.external_mut().orders.drain(..);
         orders
             .filter_map(|(id, order)| Some((id, order.for_external_driver()?)))
             .collect()
     }
 
     pub(crate) fn take_accepted(&mut self) -> Vec<ConnectionId> {
-        std::mem::take(&mut self.outside().accepted)
+        std::mem::take(&mut self.external_mut().accepted)
     }
 
     /// Handles a closed connection. From then on, the program must assume that its session may have
     /// expired.
-    pub(super) fn program_is_disconnected(&mut self, client: usize) {
+    pub(super) fn on_program_disconnected(&mut self, client: usize) {
         let external = self.clients[client].external.as_ref();
         let Some(id) = external.and_then(|external| external.program) else {
             return;
         };
-        let program = &mut self.outside().programs[id.0 as usize - 1];
+        let program = &mut self.external_mut().programs[id.0 as usize - 1];
         if std::mem::take(&mut program.faults.expired) {
             let claimant = Claimant::Named(program.name.clone());
-            self.is_aware_again(&claimant);
+            self.end_unaware_span(&claimant);
         }
     }
 
@@ -335,24 +339,24 @@ impl World {
         let Some(external) = &self.external else {
             return Time(u64::MAX);
         };
-        let way_us = external.settings.link_us.0;
-        let under_way = external.connections.values();
-        let under_way = under_way.filter_map(|open| self.net.next_at_initiator(open.link));
+        let latency_us = external.settings.link_us.0;
+        let in_flight = external.connections.values();
+        let in_flight = in_flight.filter_map(|open| self.net.next_at_initiator(open.link));
         // A new frame needs a server event plus one hop, or another client's request plus two hops.
-        let next = self.queue.next_at().map(|at| at.plus(way_us));
-        let others = self.now.plus(2 * way_us);
-        under_way.chain(next).fold(others, Time::min)
+        let next = self.queue.next_at().map(|at| at.plus(latency_us));
+        let others = self.now.plus(2 * latency_us);
+        in_flight.chain(next).fold(others, Time::min)
     }
 
     /// Returns each program's name and clients, for the diagram.
     pub(crate) fn program_lanes(&self) -> Vec<ProgramLane> {
         let programs = self.external.iter().flat_map(|external| &external.programs);
         let lanes = (1..).map(ProgramId).zip(programs).map(|(id, program)| {
-            let is_its_own = |client: &&crate::environment::client_process::ClientProcess| {
+            let is_owned = |client: &&crate::environment::client_process::ClientProcess| {
                 let external = client.external.as_ref();
                 external.is_some_and(|external| external.program == Some(id))
             };
-            let clients = self.clients.iter().filter(is_its_own);
+            let clients = self.clients.iter().filter(is_owned);
             ProgramLane {
                 name: program.name.to_string(),
                 clients: clients.map(|client| client.id).collect::<Vec<ProcessId>>(),
@@ -362,13 +366,13 @@ impl World {
     }
 
     /// Returns the verdict and violation for the first program that failed, if any.
-    pub(crate) fn failed_program(&self) -> Option<(Verdict, Found)> {
+    pub(crate) fn failed_program(&self) -> Option<(Verdict, Finding)> {
         let programs = self.external.as_ref().map(|external| &external.programs)?;
-        let ended = programs.iter().enumerate().filter_map(|(place, program)| {
+        let ended = programs.iter().enumerate().filter_map(|(index, program)| {
             // Restarts must not hide that a program never connected to a server.
-            let in_vain = (program.failing.as_ref())
-                .filter(|_| !program.has_peers && self.clients_of(place).is_empty());
-            let (at, end, error) = program.end.as_ref().or(in_vain)?;
+            let unrecovered = (program.failing.as_ref())
+                .filter(|_| !program.has_peers && self.clients_of(index).is_empty());
+            let (at, end, error) = program.end.as_ref().or(unrecovered)?;
             (*end != ProgramEnd::Exited(0)).then_some((at, program, end, error))
         });
         let (at, program, end, error) = ended.clone().min_by_key(|(at, ..)| **at)?;
@@ -376,7 +380,7 @@ impl World {
             ProgramEnd::Hung(_) => Verdict::Stuck,
             _ => Verdict::Crashed,
         };
-        let how = program_words(&ProgramEvent::Ends(end.clone()));
+        let how = describe_program_event(&ProgramEvent::Ends(end.clone()));
         let again = match program.end {
             Some(_) => "",
             None => "; despite restarts, it never connected to a server or another host",

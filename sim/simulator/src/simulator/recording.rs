@@ -1,17 +1,17 @@
 //! Feeds the simulator's events and state to the recorder, if the run has one.
 
-use super::{World, hosts};
+use super::{Simulator, hosts};
 use crate::environment::network::{Datagram, Node};
 use crate::record::recording::RecorderLinks;
 use crate::record::trace::{Entry, Place};
 
-impl World {
+impl Simulator {
     /// Passes a trace entry to the recorder.
-    pub(super) fn record_for_readers(&mut self, place: Place, entry: &Entry<'_>) {
+    pub(super) fn feed_recorder(&mut self, place: Place, entry: &Entry<'_>) {
         let links = match place {
             Place::Client(id) => {
                 let client = &self.clients[id as usize - 1];
-                (client.link, client.trial)
+                (client.link, client.probe)
             }
             _ => (None, None),
         };
@@ -26,7 +26,7 @@ impl World {
     }
 
     /// Records the arrival of an election message, unless the receiver is down.
-    pub(super) fn sketch_vote(&mut self, datagram: &Datagram) {
+    pub(super) fn record_vote_arrival(&mut self, datagram: &Datagram) {
         if let Some(recorder) = &mut self.recorder
             && self.servers[datagram.to as usize].is_up()
         {
@@ -35,14 +35,14 @@ impl World {
     }
 
     /// Records the servers' progress and the cut paths after an event.
-    pub(super) fn sketch_standing(&mut self) {
+    pub(super) fn record_server_states(&mut self) {
         let Some(recorder) = &mut self.recorder else {
             return;
         };
         for server in &self.servers {
-            let standing = hosts::observed_state(self.hosts.as_deref(), server);
-            let standing = standing.unwrap_or_else(|| self.checks.standing(server.id));
-            recorder.state(self.now, server.id, standing);
+            let observed = hosts::observed_state(self.hosts.as_deref(), server);
+            let observed = observed.unwrap_or_else(|| self.checks.standing(server.id));
+            recorder.state(self.now, server.id, observed);
         }
         // With many clients, scanning all paths would dominate the cost of an event.
         if !self.net.take_cuts_changed() {

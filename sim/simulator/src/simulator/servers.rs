@@ -4,10 +4,10 @@
 mod data_loss;
 mod inspect;
 
-use super::World;
+use super::Simulator;
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
-use crate::environment::network::{Arrival, Datagram, Death, Item, LinkKind};
+use crate::environment::network::{Arrival, Datagram, Item, LinkKind, Termination};
 use crate::environment::server_process::{PendingCrash, TIMERS, Waiting, stage_slot, timer_slot};
 use crate::faults::sync_marks;
 use crate::plan::Unsynced;
@@ -20,7 +20,7 @@ use zabsim_types::ServerId;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
-impl World {
+impl Simulator {
     /// Starts a server that is down.
     pub(crate) fn start_server(&mut self, server: usize) {
         if self.has_lost_all_data() {
@@ -32,10 +32,10 @@ impl World {
         process.fatal = None;
         process.start_at = None;
         let id = process.id;
-        let had_died = process.incarnation > 0;
+        let had_crashed = process.incarnation > 0;
         self.disturbed();
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Starts));
-        if had_died {
+        if had_crashed {
             self.log_event(Topic::Process, id, &TimelineEvent::Restarted);
         }
         self.observed(server, &Observed::Booted);
@@ -80,7 +80,7 @@ impl World {
         self.record(place, &Entry::ServerInput(&input));
         self.check_failure(server, &input);
         let stepping = self.stepping.replace(server);
-        if self.nemesis.interested()
+        if self.nemesis.has_event_triggers()
             && let Input::Zab(input) = &input
         {
             self.triggered_by_input(server, input);
@@ -104,13 +104,13 @@ impl World {
                 server.set_client_address(conn, address);
             }
         }
-        self.carry_out_all(server, effects.drain(..));
+        self.perform_effects(server, effects.drain(..));
         self.server_effects = effects;
         self.stepping = stepping;
     }
 
     /// Performs effects in order. The server can crash or be paused between any two.
-    fn carry_out_all(&mut self, server: usize, mut effects: impl Iterator<Item = Effect>) {
+    fn perform_effects(&mut self, server: usize, mut effects: impl Iterator<Item = Effect>) {
         let incarnation = self.servers[server].incarnation;
         loop {
             if let Some(crash) = self.servers[server].crash
@@ -130,7 +130,7 @@ impl World {
                 break;
             };
             let pending = self.servers[server].crash;
-            self.carry_out(server, effect);
+            self.perform_effect(server, effect);
             // A crash that this effect triggered starts counting at the next effect.
             if let Some(crash) = &mut self.servers[server].crash
                 && pending == Some(*crash)
@@ -143,15 +143,15 @@ impl World {
         }
     }
 
-    fn carry_out(&mut self, server: usize, effect: Effect) {
+    fn perform_effect(&mut self, server: usize, effect: Effect) {
         let id = self.servers[server].id;
         self.record(Place::Server(id.0), &Entry::ServerEffect(&effect));
-        if self.nemesis.interested() {
+        if self.nemesis.has_event_triggers() {
             self.triggered_by_effect(server, &effect);
         }
         self.check_effect(server, &effect);
         match effect {
-            Effect::Zab(effect) => self.carry_out_zab(server, effect),
+            Effect::Zab(effect) => self.perform_zab_effect(server, effect),
             Effect::SetTimer { timer, at } => {
                 let slot = timer_slot(timer);
                 let process = &mut self.servers[server];
@@ -188,13 +188,13 @@ impl World {
             }
             Effect::CloseClient { conn } => {
                 self.net
-                    .close_gently(&mut self.queue, self.now, conn.0 as u32, server as u32);
+                    .close_gracefully(&mut self.queue, self.now, conn.0 as u32, server as u32);
             }
             Effect::Note(note) => self.service_note(server, &note),
         }
     }
 
-    fn carry_out_zab(&mut self, server: usize, effect: zab::Effect) {
+    fn perform_zab_effect(&mut self, server: usize, effect: zab::Effect) {
         let (now, node) = (self.now, server as u32);
         match effect {
             zab::Effect::Notify { to, notification } => {
@@ -298,24 +298,24 @@ impl World {
             process.failed_starts = 0;
         }
         // A step-down has just added its own entry, with the reason.
-        let said = self.records.timeline.last().is_some_and(|line| {
+        let is_logged = self.records.timeline.last().is_some_and(|line| {
             line.at == self.now && line.topic == Topic::Role && line.who == id.to_string()
         });
-        let said = said && role.state == zab::PeerState::Looking;
-        if role.state != before.state && !said {
+        let is_logged = is_logged && role.state == zab::PeerState::Looking;
+        if role.state != before.state && !is_logged {
             let event = match (role.state, role.leader.map(|leader| ServerId(leader.0))) {
                 (zab::PeerState::Looking, _) => TimelineEvent::Looking { reason: None },
                 (zab::PeerState::Leading, _) => TimelineEvent::Elected,
                 (zab::PeerState::Following, Some(leader)) => TimelineEvent::Following { leader },
                 (zab::PeerState::Observing, Some(leader)) => TimelineEvent::Observing { leader },
-                (state, None) => return self.tell(Topic::Role, id, format!("{state:?}")),
+                (state, None) => return self.log_text(Topic::Role, id, format!("{state:?}")),
             };
             self.log_event(Topic::Role, id, &event);
         }
     }
 
     /// Updates the list of voters after a membership change and adds a timeline entry.
-    pub(super) fn electorate_changed(&mut self, by: ServerId, note: &Note) {
+    pub(super) fn voters_changed(&mut self, by: ServerId, note: &Note) {
         self.disturbed();
         self.voters = self.memberships.voters();
         let voters = &self.voters;
@@ -329,26 +329,26 @@ impl World {
                 self.memberships.active()
             ),
         };
-        self.tell(Topic::Leader, by, what);
+        self.log_text(Topic::Leader, by, what);
     }
 
     fn zab_note(&mut self, server: usize, note: &Note) {
         let id = self.servers[server].id;
         self.damage_budget.observe(id, note);
         if self.memberships.observe(note) {
-            self.electorate_changed(id, note);
+            self.voters_changed(id, note);
         }
         if self.servers[server].role.state == zab::PeerState::Leading {
             // The checks have already seen this note, so reuse the transactions that they decoded.
             for (txn, decoded) in self.checks.decoded() {
-                self.log.know(&txn, decoded);
+                self.log.cache_decoded(&txn, decoded);
             }
             self.log.observe(note);
         }
         match note {
             Note::Established { epoch, .. } => {
                 self.servers[server].established = Some(*epoch);
-                self.brought_up_to_date(server);
+                self.mark_resynchronized(server);
                 self.records.elections += 1;
                 self.log_event(
                     Topic::Leader,
@@ -370,7 +370,7 @@ impl World {
                 self.servers[server]
                     .synchronizing
                     .insert(ServerId(learner.0));
-                self.tell(
+                self.log_text(
                     Topic::Recovery,
                     ServerId(learner.0),
                     format!("synchronizes with {id}: {}", &name[5..]),
@@ -380,7 +380,7 @@ impl World {
                 self.servers[server]
                     .synchronizing
                     .remove(&ServerId(learner.0));
-                self.brought_up_to_date(usize::from(learner.0) - 1);
+                self.mark_resynchronized(usize::from(learner.0) - 1);
             }
             Note::SteppedDown { reason } => {
                 self.steps_down(reason);
@@ -394,7 +394,7 @@ impl World {
                 self.log_event(Topic::Role, id, &event);
             }
             Note::Truncated { to } => {
-                self.tell(Topic::Recovery, id, format!("truncates its log to {to}"));
+                self.log_text(Topic::Recovery, id, format!("truncates its log to {to}"));
             }
             Note::Recovered {
                 last, torn_bytes, ..
@@ -403,7 +403,7 @@ impl World {
                     0 => String::new(),
                     bytes => format!(", discarding {bytes} torn bytes"),
                 };
-                self.tell(
+                self.log_text(
                     Topic::Recovery,
                     id,
                     format!("recovers from disk up to {last}{torn}"),
@@ -413,7 +413,7 @@ impl World {
             Note::SnapshotTaken { .. } => self.reached("snapshot-taken"),
             Note::Mark("blank-ready") => {
                 self.reached("blank-ready");
-                self.brought_up_to_date(server);
+                self.mark_resynchronized(server);
             }
             Note::Mark(name) => self.reached(name),
             _ => {}
@@ -456,7 +456,7 @@ impl World {
             .range(self.plan.climate.restart_us)
             .max(1_000);
         let wait = restart << process.failed_starts.min(8);
-        self.tell(Topic::Process, id, format!("stops: {reason}"));
+        self.log_text(Topic::Process, id, format!("stops: {reason}"));
         self.reached("fatal");
         self.damage_budget.fatal(id);
         self.servers[server].fatal = Some(reason.to_string());
@@ -479,18 +479,18 @@ impl World {
             return;
         }
         let id = process.id;
-        process.end_life();
+        process.end_incarnation();
         self.disturbed_at = self.now;
         let lost = self.stop_real_server(server, unsynced);
         let process = &mut self.servers[server];
         let report = process.disk.crash(unsynced);
-        let death = match unsynced {
-            Unsynced::Kept if self.has_real_servers() => Death::Flushed,
-            Unsynced::Kept => Death::Process,
-            _ => Death::Machine,
+        let termination = match unsynced {
+            Unsynced::Kept if self.has_real_servers() => Termination::Flushed,
+            Unsynced::Kept => Termination::Process,
+            _ => Termination::Machine,
         };
         self.net
-            .die(&mut self.queue, self.now, server as u32, death);
+            .terminate(&mut self.queue, self.now, server as u32, termination);
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Crashes));
         let report = lost.unwrap_or_else(|| report.to_string());
         let event = TimelineEvent::Crashed {
@@ -548,7 +548,7 @@ impl World {
         let suspended: VecDeque<Effect> = std::mem::take(&mut self.servers[server].suspended);
         // As in any step, a crash that an effect triggers occurs after that effect.
         let stepping = self.stepping.replace(server);
-        self.carry_out_all(server, suspended.into_iter());
+        self.perform_effects(server, suspended.into_iter());
         self.stepping = stepping;
         self.order_host(server, HostOrder::Resume);
         while self.servers[server].paused == 0 {

@@ -1,14 +1,14 @@
 //! Expires a session on real servers, which have no command for that. A second connection takes
 //! over the session and closes it.
 
-use super::World;
+use super::Simulator;
 use crate::environment::network::{Arrival, Item, LinkKind, Node};
 use zabsim_types::{ClientFrame, ConnectRequest, Op, ServerFrame, ServerId, Xid, Zxid};
 
 /// The xid of the closing request, chosen so that it cannot be mistaken for a client's request.
-const OF_EXPIRY: Xid = Xid(0);
+const CLOSE_XID: Xid = Xid(0);
 
-impl World {
+impl Simulator {
     /// Closes a client's session through `server`.
     pub(super) fn close_session_of(&mut self, client: usize, server: ServerId) {
         let process = &self.clients[client];
@@ -23,7 +23,7 @@ impl World {
             read_only: false,
         };
         let (from, to) = (self.client_node(client), Node::from(server.0) - 1);
-        let link = (self.net).connect(&mut self.queue, self.now, LinkKind::Ghost, from, to);
+        let link = (self.net).connect(&mut self.queue, self.now, LinkKind::Duplicate, from, to);
         self.session_closers.insert(link, request);
     }
 
@@ -33,7 +33,7 @@ impl World {
             Item::Accepted => ClientFrame::Connect(self.session_closers[&link].clone()),
             Item::ToClient(frame) if matches!(*frame, ServerFrame::Connected(_)) => {
                 ClientFrame::Request {
-                    xid: OF_EXPIRY,
+                    xid: CLOSE_XID,
                     op: Op::CloseSession,
                 }
             }

@@ -2,9 +2,9 @@
 
 mod executor_clock;
 
-use super::{Ending, World};
+use super::{Ending, Simulator};
 use crate::environment::event_queue::Event;
-use crate::environment::executor::{BoxFuture, Outcome, contained};
+use crate::environment::executor::{BoxFuture, Outcome, guarded};
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::faults::Ends;
 use crate::plan::{Action, Fault, Trigger};
@@ -30,16 +30,16 @@ pub(super) const TEST_PROCESS: u32 = 0;
 /// The client number that marks an event as belonging to the test.
 pub(super) const TEST_EVENT: u32 = u32::MAX;
 
-impl World {
+impl Simulator {
     /// Runs a test until it ends or the run halts. Fails if it exceeds `us_max` microseconds of
     /// virtual time.
-    pub(crate) fn direct(
+    pub(crate) fn run_test(
         &mut self,
         channel: TestChannel,
         body: BoxFuture,
         us_max: u64,
     ) -> Result<(), Ending> {
-        let (future, outcome) = contained(body, &self.moment);
+        let (future, outcome) = guarded(body, &self.step_counter);
         self.test_driver = Some(TestDriver {
             channel,
             tasks: vec![outcome.clone()],
@@ -47,7 +47,7 @@ impl World {
             faults: 0,
         });
         self.executor.spawn(TEST_PROCESS, future);
-        self.awake = true;
+        self.has_runnable_tasks = true;
         self.run_programs();
         let end = self.now.plus(us_max);
         while !outcome.ended() && !self.halted() {
@@ -76,8 +76,8 @@ impl World {
                         .with_error(&message),
                 );
             }
-            if task.is_endless() {
-                self.endless.get_or_insert(diagnosis!(
+            if task.is_livelocked() {
+                self.livelock.get_or_insert(diagnosis!(
                     "test-spins",
                     "virtual time cannot advance at {}: the test keeps waking itself and never \
                      waits",
@@ -86,13 +86,13 @@ impl World {
             }
         }
         let channel = test_driver.channel.clone();
-        for (name, request) in channel.take(self.now) {
-            self.handle_request(&channel, name, request);
+        for (request_id, request) in channel.take(self.now) {
+            self.handle_request(&channel, request_id, request);
         }
     }
 
     /// Completes the requests that are waiting for a leader, if one is established.
-    pub(super) fn tell_of_leader(&mut self) {
+    pub(super) fn complete_leader_requests(&mut self) {
         if self
             .test_driver
             .as_ref()
@@ -103,20 +103,20 @@ impl World {
         let leader = self.established_leader();
         if let (Some(leader), Some(test_driver)) = (leader, &mut self.test_driver) {
             let channel = test_driver.channel.clone();
-            for name in std::mem::take(&mut test_driver.leader_wanted) {
-                channel.answer(self.now, name, TestResponse::Leader(leader));
-                self.awake = true;
+            for request_id in std::mem::take(&mut test_driver.leader_wanted) {
+                channel.respond(self.now, request_id, TestResponse::Leader(leader));
+                self.has_runnable_tasks = true;
             }
         }
     }
 
-    fn handle_request(&mut self, channel: &TestChannel, name: u32, request: TestRequest) {
-        let answer = match request {
+    fn handle_request(&mut self, channel: &TestChannel, request_id: u32, request: TestRequest) {
+        let response = match request {
             TestRequest::Client => {
                 let client = self.new_client();
                 let process = &mut self.clients[client];
                 process.port.set_now(self.now);
-                process.directed = true;
+                process.is_test_client = true;
                 process.session.let_go_when_closed();
                 TestResponse::Client(process.port.client())
             }
@@ -124,37 +124,39 @@ impl World {
                 let event = Event::Wake {
                     client: TEST_EVENT,
                     incarnation: 0,
-                    sleeper: name,
+                    sleeper: request_id,
                 };
                 self.queue.push(self.now.plus(micros), event);
                 return;
             }
             TestRequest::Leader => {
                 if let Some(test_driver) = &mut self.test_driver {
-                    test_driver.leader_wanted.push(name);
+                    test_driver.leader_wanted.push(request_id);
                 }
-                self.tell_of_leader();
+                self.complete_leader_requests();
                 return;
             }
             TestRequest::Fault(action, lasts_us) => {
-                TestResponse::Struck(self.strike_for_test(*action, lasts_us))
+                TestResponse::Injected(self.inject_for_test(*action, lasts_us))
             }
-            TestRequest::StrikeClient(client, action, lasts_us) => {
+            TestRequest::ClientFault(client, action, lasts_us) => {
                 let clients = self.number_of(&client).into_iter().collect();
-                TestResponse::Struck(self.strike_for_test(action(clients), lasts_us))
+                TestResponse::Injected(self.inject_for_test(action(clients), lasts_us))
             }
-            TestRequest::Expire(client) => TestResponse::Struck(self.expire_for_test(&client)),
-            TestRequest::Connect(server) => TestResponse::Connected(self.open_wire(server)),
-            TestRequest::Say(link, frame) => {
-                self.say_by_wire(link, frame);
+            TestRequest::Expire(client) => TestResponse::Injected(self.expire_for_test(&client)),
+            TestRequest::Connect(server) => {
+                TestResponse::Connected(self.open_raw_connection(server))
+            }
+            TestRequest::Send(link, frame) => {
+                self.send_raw_frame(link, frame);
                 TestResponse::Done
             }
-            TestRequest::HangUp(link) => {
-                self.hang_up(link);
+            TestRequest::Close(link) => {
+                self.close_raw_connection(link);
                 TestResponse::Done
             }
             TestRequest::Spawn(future) => {
-                let (future, outcome) = contained(future, &self.moment);
+                let (future, outcome) = guarded(future, &self.step_counter);
                 if let Some(test_driver) = &mut self.test_driver {
                     test_driver.tasks.push(outcome);
                 }
@@ -162,20 +164,20 @@ impl World {
                 TestResponse::Done
             }
         };
-        channel.answer(self.now, name, answer);
-        self.awake = true;
+        channel.respond(self.now, request_id, response);
+        self.has_runnable_tasks = true;
     }
 
-    pub(super) fn wake_test(&mut self, name: u32) {
+    pub(super) fn wake_test(&mut self, request_id: u32) {
         if let Some(test_driver) = &self.test_driver {
             test_driver
                 .channel
-                .answer(self.now, name, TestResponse::Done);
-            self.awake = true;
+                .respond(self.now, request_id, TestResponse::Done);
+            self.has_runnable_tasks = true;
         }
     }
 
-    pub(crate) fn is_of_a_test(&self) -> bool {
+    pub(crate) fn has_test_driver(&self) -> bool {
         self.test_driver.is_some()
     }
 
@@ -194,21 +196,21 @@ impl World {
             kind: "client-expire".to_string(),
             what: what.clone(),
         });
-        self.tell(Topic::Fault, "", format!("{what} of c{number}"));
+        self.log_text(Topic::Fault, "", format!("{what} of c{number}"));
         Some(what)
     }
 
-    fn strike_for_test(&mut self, action: Action, lasts_us: Option<u64>) -> Option<String> {
+    fn inject_for_test(&mut self, action: Action, lasts_us: Option<u64>) -> Option<String> {
         let test_driver = self.test_driver.as_mut()?;
         test_driver.faults += 1;
         let label = format!("test-{}", test_driver.faults);
-        let told = self.strike_asked_for(label, action, lasts_us)?;
-        Some(told.unwrap_or_else(|why| why))
+        let result = self.inject_unplanned(label, action, lasts_us)?;
+        Some(result.unwrap_or_else(|why| why))
     }
 
     /// Injects a fault that is not in the plan. Returns a description of its effect or the reason
     /// why it was refused, or `None` if it had no target.
-    pub(super) fn strike_asked_for(
+    pub(super) fn inject_unplanned(
         &mut self,
         label: String,
         action: Action,
@@ -222,43 +224,43 @@ impl World {
         };
         let index = self.nemesis.add(fault.clone(), self.seed);
         self.plan.faults.push(fault);
-        let struck = self.apply_fault(index, Ends::default());
-        if struck.is_none() {
+        let injected = self.apply_fault(index, Ends::default());
+        if injected.is_none() {
             self.nemesis.give_up(index, self.now);
-            self.tell_refusal(index, "no target matches");
+            self.log_refusal(index, "no target matches");
         }
-        struck
+        injected
     }
 }
 
 /// Raw connections. Each has its own client process, which does nothing else.
-impl World {
-    fn open_wire(&mut self, server: ServerId) -> Mailbox {
+impl Simulator {
+    fn open_raw_connection(&mut self, server: ServerId) -> Mailbox {
         let client = self.new_client();
-        self.clients[client].directed = true;
+        self.clients[client].is_test_client = true;
         let (node, to) = (self.client_node(client), Node::from(server.0) - 1);
-        let kind = LinkKind::Wire;
+        let kind = LinkKind::Raw;
         let link = self.net.connect(&mut self.queue, self.now, kind, node, to);
         let mailbox = Mailbox::new(link);
-        self.wires.insert(link, mailbox.clone());
+        self.raw_connections.insert(link, mailbox.clone());
         mailbox
     }
 
-    fn say_by_wire(&mut self, link: u32, frame: ClientFrame) {
+    fn send_raw_frame(&mut self, link: u32, frame: ClientFrame) {
         let node = self.net.initiator(link);
         let item = Item::ToServer(Box::new(frame));
         self.net.send(&mut self.queue, self.now, link, node, item);
     }
 
-    fn hang_up(&mut self, link: u32) {
+    fn close_raw_connection(&mut self, link: u32) {
         let node = self.net.initiator(link);
         self.net.close(&mut self.queue, self.now, link, node);
     }
 
-    pub(super) fn arrive_by_wire(&mut self, client: usize, link: u32, input: Input) {
+    pub(super) fn arrive_at_raw_connection(&mut self, client: usize, link: u32, input: Input) {
         let place = Place::Client(self.clients[client].id.0);
         self.record(place, &Entry::ClientInput(&input));
-        self.wires[&link].put(input);
-        self.awake = true;
+        self.raw_connections[&link].put(input);
+        self.has_runnable_tasks = true;
     }
 }

@@ -23,7 +23,7 @@ pub(crate) enum TestRequest {
     Fault(Box<Action>, Option<u64>),
     /// Inject the fault that the function builds from this client's number, with an optional
     /// duration in microseconds.
-    StrikeClient(Client, fn(Vec<u32>) -> Action, Option<u64>),
+    ClientFault(Client, fn(Vec<u32>) -> Action, Option<u64>),
     /// Expire this client's session.
     Expire(Client),
     /// Spawn a concurrent task.
@@ -31,9 +31,9 @@ pub(crate) enum TestRequest {
     /// Open a raw connection to this server.
     Connect(ServerId),
     /// Send a frame on the raw connection with this link number.
-    Say(u32, ClientFrame),
+    Send(u32, ClientFrame),
     /// Close the raw connection with this link number.
-    HangUp(u32),
+    Close(u32),
 }
 
 /// The simulator's response to a test's request.
@@ -47,7 +47,7 @@ pub(crate) enum TestResponse {
     /// The mailbox of the new raw connection.
     Connected(Mailbox),
     /// A description of a fault's effect, or `None` if it had no target.
-    Struck(Option<String>),
+    Injected(Option<String>),
 }
 
 impl fmt::Debug for TestResponse {
@@ -57,7 +57,7 @@ impl fmt::Debug for TestResponse {
             TestResponse::Client(_) => write!(f, "Client"),
             TestResponse::Connected(mailbox) => write!(f, "Connected({})", mailbox.link),
             TestResponse::Leader(leader) => write!(f, "Leader({leader})"),
-            TestResponse::Struck(what) => write!(f, "Struck({what:?})"),
+            TestResponse::Injected(what) => write!(f, "Struck({what:?})"),
         }
     }
 }
@@ -71,7 +71,7 @@ struct Inner {
     now: Time,
     next: u32,
     requests: Vec<(u32, TestRequest)>,
-    answers: BTreeMap<u32, TestResponse>,
+    responses: BTreeMap<u32, TestResponse>,
     /// The IDs of the requests whose responses are discarded.
     unawaited: BTreeSet<u32>,
     wakers: BTreeMap<u32, Waker>,
@@ -99,22 +99,22 @@ impl TestChannel {
     /// Queues a request, which the simulator receives when the test next awaits.
     pub(crate) fn request(&self, request: TestRequest) -> PendingRequest {
         let mut inner = self.lock();
-        let name = inner.next;
+        let request_id = inner.next;
         inner.next += 1;
-        inner.requests.push((name, request));
+        inner.requests.push((request_id, request));
         PendingRequest {
             channel: self.clone(),
-            name,
+            request_id,
         }
     }
 
     /// Queues a request and discards its response.
     pub(crate) fn command(&self, request: TestRequest) {
         let mut inner = self.lock();
-        let name = inner.next;
+        let request_id = inner.next;
         inner.next += 1;
-        inner.unawaited.insert(name);
-        inner.requests.push((name, request));
+        inner.unawaited.insert(request_id);
+        inner.requests.push((request_id, request));
     }
 
     /// Takes the pending requests with their IDs, and updates the test's time.
@@ -124,15 +124,15 @@ impl TestChannel {
         std::mem::take(&mut inner.requests)
     }
 
-    /// Delivers the response to the request with ID `name` and wakes its task.
-    pub(crate) fn answer(&self, now: Time, name: u32, answer: TestResponse) {
+    /// Delivers the response to the request with ID `request_id` and wakes its task.
+    pub(crate) fn respond(&self, now: Time, request_id: u32, response: TestResponse) {
         let waker = {
             let mut inner = self.lock();
             inner.now = now;
-            if !inner.unawaited.remove(&name) {
-                inner.answers.insert(name, answer);
+            if !inner.unawaited.remove(&request_id) {
+                inner.responses.insert(request_id, response);
             }
-            inner.wakers.remove(&name)
+            inner.wakers.remove(&request_id)
         };
         if let Some(waker) = waker {
             waker.wake();
@@ -143,7 +143,7 @@ impl TestChannel {
 /// A future for the response to a request.
 pub(crate) struct PendingRequest {
     channel: TestChannel,
-    name: u32,
+    request_id: u32,
 }
 
 impl Future for PendingRequest {
@@ -151,10 +151,12 @@ impl Future for PendingRequest {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<TestResponse> {
         let mut inner = self.channel.lock();
-        match inner.answers.remove(&self.name) {
-            Some(answer) => Poll::Ready(answer),
+        match inner.responses.remove(&self.request_id) {
+            Some(response) => Poll::Ready(response),
             None => {
-                inner.wakers.insert(self.name, context.waker().clone());
+                inner
+                    .wakers
+                    .insert(self.request_id, context.waker().clone());
                 Poll::Pending
             }
         }

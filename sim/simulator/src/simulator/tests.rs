@@ -3,7 +3,7 @@
 use super::*;
 use crate::environment::executor::Bare;
 use crate::environment::server_process::Machine;
-use crate::environment::software::RealSoftware;
+use crate::environment::software::BuiltInSoftware;
 use crate::plan::{Action, Fault, ScriptedOp, Trigger};
 use crate::run::{Runtime, executor};
 use std::future::poll_fn;
@@ -20,7 +20,7 @@ use zabsim_types::{
 #[derive(Default)]
 struct Echo {
     server: u8,
-    answered: u32,
+    completed: u32,
     sessions: i64,
 }
 
@@ -29,8 +29,8 @@ impl Machine for Echo {
         let Input::ClientFrame { conn, frame } = input else {
             return;
         };
-        self.answered += 1;
-        let zxid = Zxid::new(1, self.answered);
+        self.completed += 1;
+        let zxid = Zxid::new(1, self.completed);
         let frame = match *frame {
             ClientFrame::Connect(request) => {
                 self.sessions += 1;
@@ -111,12 +111,13 @@ fn on_both(
     programs: impl Fn() -> Vec<Program>,
 ) -> (u64, u64, Vec<HistoryEvent>) {
     let [bare, madsim] = executors().map(|executor| {
-        let mut world = World::new(plan.clone(), seed, Box::new(EchoSoftware), executor, true);
-        world.start(programs());
-        world.run_until(Time(20_000_000));
-        let events = world.trace.events();
-        let (hash, lines) = world.trace.finish();
-        (hash, events, world.records.history, lines)
+        let mut simulator =
+            Simulator::new(plan.clone(), seed, Box::new(EchoSoftware), executor, true);
+        simulator.start(programs());
+        simulator.run_until(Time(20_000_000));
+        let events = simulator.trace.events();
+        let (hash, lines) = simulator.trace.finish();
+        (hash, events, simulator.records.history, lines)
     });
     assert_eq!(bare.3, madsim.3, "the traces differ");
     assert_eq!((bare.0, bare.1), (madsim.0, madsim.1));
@@ -138,11 +139,11 @@ fn explicit_operations_have_the_same_trace_bare_and_under_madsim() {
     }
     let (hash, events, history) = on_both(&plan, 1, Vec::new);
     assert!(events > 200, "{events}");
-    let answered = history
+    let completed = history
         .iter()
         .filter(|event| matches!(event.kind, HistoryKind::Ok { .. }))
         .count();
-    assert_eq!(answered, 40);
+    assert_eq!(completed, 40);
     assert_eq!(on_both(&plan, 1, Vec::new).0, hash, "the same seed again");
     assert_ne!(on_both(&plan, 2, Vec::new).0, hash, "another seed");
     plan.ops.swap(3, 4);
@@ -185,11 +186,11 @@ fn programs_have_the_same_trace_bare_and_under_madsim() {
     };
     let (_, events, history) = on_both(&plan(3, 4), 5, programs);
     assert!(events > 1_000, "{events}");
-    let answered = history
+    let completed = history
         .iter()
         .filter(|event| matches!(event.kind, HistoryKind::Ok { .. }))
         .count();
-    assert_eq!(answered, 160);
+    assert_eq!(completed, 160);
 }
 
 /// A wait queue that wakes all of its tasks at once.
@@ -272,18 +273,18 @@ fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
         lasts_us: None,
     });
     let (_, _, history) = on_both(&plan, 1, programs);
-    let answered = history
+    let completed = history
         .iter()
         .filter(|event| matches!(event.kind, HistoryKind::Ok { .. }))
         .map(|event| event.time);
-    let answered: Vec<Time> = answered.collect();
-    assert_eq!(answered.len() as u32, (clients - 1) * (rounds + 1));
-    let last = answered[answered.len() - 1];
+    let completed: Vec<Time> = completed.collect();
+    assert_eq!(completed.len() as u32, (clients - 1) * (rounds + 1));
+    let last = completed[completed.len() - 1];
     assert!(last < Time(5_100_000), "woken by the crash: {last}");
 }
 
 #[test]
-fn a_server_that_dies_between_two_effects_says_only_the_first() {
+fn a_crash_between_two_effects_performs_only_the_first() {
     // The stub responds with one effect, so a crash before that effect leaves the client without a
     // response.
     let mut plan = plan(1, 1);
@@ -293,20 +294,20 @@ fn a_server_that_dies_between_two_effects_says_only_the_first() {
         op: create("/a"),
     });
     for (after_effects, said) in [(0, false), (1, true)] {
-        let mut world = World::new(
+        let mut simulator = Simulator::new(
             plan.clone(),
             1,
             Box::new(EchoSoftware),
             Box::new(Bare::default()),
             true,
         );
-        world.start(Vec::new());
+        simulator.start(Vec::new());
         // Run until the session is attached. The request follows.
-        while world.clients[0].session.attached_to().is_none() {
-            let next = world.queue.next_at().expect("an event is pending");
-            world.run_until(next);
+        while simulator.clients[0].session.attached_to().is_none() {
+            let next = simulator.queue.next_at().expect("an event is pending");
+            simulator.run_until(next);
         }
-        world.crash_after(
+        simulator.crash_after(
             0,
             crate::environment::server_process::PendingCrash {
                 after_effects,
@@ -314,14 +315,14 @@ fn a_server_that_dies_between_two_effects_says_only_the_first() {
                 restart_after_us: None,
             },
         );
-        world.run_until(Time(1_000_000));
-        assert!(!world.servers[0].is_up());
+        simulator.run_until(Time(1_000_000));
+        assert!(!simulator.servers[0].is_up());
         assert_eq!(
-            world.clients[0].session.attached_to(),
+            simulator.clients[0].session.attached_to(),
             None,
             "the client is disconnected"
         );
-        let lines = world.trace.finish().1.expect("kept");
+        let lines = simulator.trace.finish().1.expect("kept");
         let replies = lines
             .iter()
             .filter(|line| line.who == "s1" && line.what.contains(" reply "));
@@ -355,15 +356,15 @@ impl Software for SpinningSoftware {
 }
 
 #[test]
-fn events_without_end_are_noticed() {
+fn an_event_livelock_is_detected() {
     let mut plan = plan(1, 0);
     plan.climate.stage_us = (0, 0);
     let executor = Box::new(Bare::default());
-    let mut world = World::new(plan, 1, Box::new(SpinningSoftware), executor, false);
-    world.start(Vec::new());
-    world.run_until(Time(1_000_000));
-    assert!(world.halted());
-    let why = world.endless.expect("the loop is detected").message;
+    let mut simulator = Simulator::new(plan, 1, Box::new(SpinningSoftware), executor, false);
+    simulator.start(Vec::new());
+    simulator.run_until(Time(1_000_000));
+    assert!(simulator.halted());
+    let why = simulator.livelock.expect("the loop is detected").message;
     assert!(
         why.contains("virtual time cannot advance: 1000000 events at 0.000s"),
         "{why}"
@@ -378,24 +379,33 @@ fn no_sentence_is_hashed() {
     let mut plan = Plan::of(3, 2);
     plan.faults = crate::draw_faults(3, "swarm", &plan);
     let executor = Box::new(Bare::default());
-    let mut world = World::new(plan, 3, Box::new(RealSoftware), executor, true);
-    world.start(Vec::new());
-    world.run_until(Time(world.plan.safety_us));
-    let (hashed, records) = (std::mem::take(&mut world.trace.hashed), &world.records);
+    let mut simulator = Simulator::new(plan, 3, Box::new(BuiltInSoftware), executor, true);
+    simulator.start(Vec::new());
+    simulator.run_until(Time(simulator.plan.safety_us));
+    let (hashed, records) = (
+        std::mem::take(&mut simulator.trace.hashed),
+        &simulator.records,
+    );
     let holds = |text: &str| {
         let mut windows = hashed.windows(text.len());
         windows.any(|window| window == text.as_bytes())
     };
     // Names are hashed, which proves that the search works.
-    assert!(world.plan.faults.iter().any(|fault| holds(&fault.label)));
+    assert!(
+        simulator
+            .plan
+            .faults
+            .iter()
+            .any(|fault| holds(&fault.label))
+    );
     assert!(records.reached.keys().any(|mark| holds(mark)));
 
     let lines = records.timeline.iter();
-    let told = |topic| lines.clone().filter(move |line| line.topic == topic);
+    let with_topic = |topic| lines.clone().filter(move |line| line.topic == topic);
     let mut sentences: Vec<&str> = records.faults.iter().map(|fault| &*fault.what).collect();
     assert!(sentences.len() > 3, "the run has faults");
-    let texts: Vec<String> = told(Topic::Death)
-        .chain(told(Topic::Role))
+    let texts: Vec<String> = with_topic(Topic::Death)
+        .chain(with_topic(Topic::Role))
         .map(|line| line.text())
         .collect();
     sentences.extend(texts.iter().map(String::as_str));
@@ -412,7 +422,7 @@ fn no_sentence_is_hashed() {
 /// A violation in any kind of observation ends the run.
 #[test]
 fn every_observation_may_end_the_run() {
-    let mut world = World::new(
+    let mut simulator = Simulator::new(
         plan(3, 0),
         1,
         Box::new(EchoSoftware),
@@ -420,13 +430,13 @@ fn every_observation_may_end_the_run() {
         false,
     );
     let ticket = zab::Ticket(7);
-    world.check_completion(0, &zab::Input::DiskDone { ticket });
-    assert!(!world.violated);
+    simulator.check_completion(0, &zab::Input::DiskDone { ticket });
+    assert!(!simulator.violated);
     let history = zab::Zxid::ZERO;
     let epoch = zab::Epoch(1);
     let established = zab::Note::Established { epoch, history };
     for server in [0, 1] {
-        world.observed(server, &zabsim_invariants::Observed::Zab(&established));
+        simulator.observed(server, &zabsim_invariants::Observed::Zab(&established));
     }
-    assert!(world.violated, "two leaders of one epoch");
+    assert!(simulator.violated, "two leaders of one epoch");
 }

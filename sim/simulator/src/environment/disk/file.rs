@@ -18,14 +18,14 @@ pub(super) struct File {
     unsynced: Vec<(u64, Payload)>,
     /// Whether an fsync failed. The kernel then drops the dirty pages, so they can be lost even if
     /// only the process crashes.
-    doubtful: bool,
+    has_failed_sync: bool,
     /// Offsets in `durable` of the bytes that have a flipped bit.
-    rotten: Vec<usize>,
+    corrupt_offsets: Vec<usize>,
 }
 
 /// The effect of a crash on the unsynced bytes of one file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Fate {
+pub(super) enum CrashEffect {
     /// All unsynced bytes are lost.
     Lost,
     /// All unsynced bytes survive.
@@ -33,7 +33,7 @@ pub(super) enum Fate {
     /// The last append is torn at a sector boundary, and earlier appends survive.
     LastTorn,
     /// A random length survives, with a random subset of its sectors.
-    Drawn,
+    Random,
 }
 
 /// The data that one file lost in a crash.
@@ -44,7 +44,7 @@ pub(crate) struct FileLoss {
     /// Number of unsynced bytes at the time of the crash.
     pub(crate) unsynced: usize,
     /// Number of unsynced bytes within the file's length after the crash.
-    pub(crate) within: usize,
+    pub(crate) surviving_len: usize,
     /// Number of those bytes that read as zeros, because the length reached the disk but their
     /// sectors did not.
     pub(crate) zeroed: usize,
@@ -55,12 +55,12 @@ pub(crate) struct FileLoss {
 impl FileLoss {
     /// Whether the file has holes or ends in the middle of the unsynced data.
     pub(crate) fn is_torn(&self) -> bool {
-        self.zeroed > 0 || (self.within > 0 && self.within < self.unsynced)
+        self.zeroed > 0 || (self.surviving_len > 0 && self.surviving_len < self.unsynced)
     }
 
     /// Returns the number of bytes lost.
     pub(crate) fn lost(&self) -> usize {
-        self.unsynced - self.within + self.zeroed
+        self.unsynced - self.surviving_len + self.zeroed
     }
 }
 
@@ -114,7 +114,7 @@ impl File {
             self.durable.extend_from_slice(&bytes);
         }
         self.linked = true;
-        self.doubtful = false;
+        self.has_failed_sync = false;
         changed
     }
 
@@ -125,7 +125,7 @@ impl File {
 
     /// Records a failed fsync, after which the unsynced pages are no longer marked dirty.
     pub(super) fn sync_failed(&mut self) {
-        self.doubtful = true;
+        self.has_failed_sync = true;
     }
 
     pub(super) fn truncate(&mut self, len: usize) {
@@ -136,25 +136,32 @@ impl File {
             self.durable.len()
         );
         self.durable.truncate(len);
-        self.rotten.retain(|&offset| offset < len);
+        self.corrupt_offsets.retain(|&offset| offset < len);
     }
 
     /// Flips one bit of a durable byte.
-    pub(super) fn rot(&mut self, offset: usize, bit: u8) {
+    pub(super) fn flip_bit(&mut self, offset: usize, bit: u8) {
         self.durable[offset] ^= 1 << bit;
-        self.rotten.push(offset);
+        self.corrupt_offsets.push(offset);
     }
 
-    pub(super) fn is_rotten(&self) -> bool {
-        !self.rotten.is_empty()
+    pub(super) fn is_corrupt(&self) -> bool {
+        !self.corrupt_offsets.is_empty()
     }
 
     /// Applies a machine crash. Unsynced bytes that survive become durable, and durable bytes are
     /// unchanged.
-    pub(super) fn crash(&mut self, name: FileName, fate: Fate, stream: &mut Stream) -> FileLoss {
-        let fate = match fate {
-            Fate::Kept | Fate::LastTorn if self.doubtful => Fate::Drawn,
-            fate => fate,
+    pub(super) fn crash(
+        &mut self,
+        name: FileName,
+        effect: CrashEffect,
+        stream: &mut Stream,
+    ) -> FileLoss {
+        let effect = match effect {
+            CrashEffect::Kept | CrashEffect::LastTorn if self.has_failed_sync => {
+                CrashEffect::Random
+            }
+            effect => effect,
         };
         let appends: Vec<usize> = self.unsynced.iter().map(|(_, b)| b.len()).collect();
         let start = self.durable.len();
@@ -163,28 +170,28 @@ impl File {
             tail.extend_from_slice(&bytes);
         }
         let unsynced = tail.len();
-        let survival = survival(fate, start, &appends, stream);
-        tail.truncate(survival.within);
+        let survival = survival(effect, start, &appends, stream);
+        tail.truncate(survival.surviving_len);
         let zeroed = survival.zeros.iter().map(Range::len).sum();
         for zeros in survival.zeros {
             tail[zeros].fill(0);
         }
         self.durable.extend_from_slice(&tail);
-        self.doubtful = false;
+        self.has_failed_sync = false;
 
         // A new file that lost all its data usually vanishes, but can also remain as an empty file.
         let vanished = !self.linked
             && tail.is_empty()
-            && match fate {
-                Fate::Lost => true,
-                Fate::Drawn => stream.per_mille(700),
-                Fate::Kept | Fate::LastTorn => false,
+            && match effect {
+                CrashEffect::Lost => true,
+                CrashEffect::Random => stream.per_mille(700),
+                CrashEffect::Kept | CrashEffect::LastTorn => false,
             };
         self.linked = !vanished;
         FileLoss {
             file: name,
             unsynced,
-            within: survival.within,
+            surviving_len: survival.surviving_len,
             zeroed,
             vanished,
         }
@@ -194,35 +201,35 @@ impl File {
 /// The unsynced bytes that survive a crash. Offsets are relative to the first unsynced byte.
 struct Survival {
     /// Number of unsynced bytes within the file's new length.
-    within: usize,
+    surviving_len: usize,
     /// The ranges within that length that read as zeros.
     zeros: Vec<Range<usize>>,
 }
 
 impl Survival {
-    fn of(within: usize) -> Survival {
+    fn of(surviving_len: usize) -> Survival {
         Survival {
-            within,
+            surviving_len,
             zeros: Vec::new(),
         }
     }
 }
 
 /// Decides which bytes survive, given the lengths of the `appends` after `start` durable bytes.
-fn survival(fate: Fate, start: usize, appends: &[usize], stream: &mut Stream) -> Survival {
+fn survival(effect: CrashEffect, start: usize, appends: &[usize], stream: &mut Stream) -> Survival {
     let total: usize = appends.iter().sum();
     if total == 0 {
         return Survival::of(0);
     }
-    match fate {
-        Fate::Lost => Survival::of(0),
-        Fate::Kept => Survival::of(total),
-        Fate::LastTorn => {
+    match effect {
+        CrashEffect::Lost => Survival::of(0),
+        CrashEffect::Kept => Survival::of(total),
+        CrashEffect::LastTorn => {
             let last = appends[appends.len() - 1];
             torn(start, total - last, last, stream)
         }
         // Four cases in five are the common ones. The fifth loses arbitrary sectors.
-        Fate::Drawn => match stream.below(5) {
+        CrashEffect::Random => match stream.below(5) {
             0 => Survival::of(0),
             1 => Survival::of(total),
             2 => {
@@ -234,7 +241,7 @@ fn survival(fate: Fate, start: usize, appends: &[usize], stream: &mut Stream) ->
                 let before = appends[..whole].iter().sum();
                 torn(start, before, appends[whole], stream)
             }
-            _ => any_subset(start, total, stream),
+            _ => random_sectors(start, total, stream),
         },
     }
 }
@@ -247,7 +254,7 @@ fn torn(start: usize, before: usize, len: usize, stream: &mut Stream) -> Surviva
     let last_boundary = (begin + len - 1) / SECTOR;
     if first_boundary > last_boundary {
         return Survival {
-            within: before + len,
+            surviving_len: before + len,
             zeros: std::iter::once(before..before + len).collect(),
         };
     }
@@ -258,13 +265,16 @@ fn torn(start: usize, before: usize, len: usize, stream: &mut Stream) -> Surviva
 /// Keeps a random length and a random subset of its sectors, because file systems write metadata
 /// separately from data. A lost sector retains its durable bytes, so only its unsynced part reads
 /// as zeros.
-fn any_subset(start: usize, total: usize, stream: &mut Stream) -> Survival {
-    let within = 1 + stream.below(total as u64) as usize;
-    let end = start + within;
+fn random_sectors(start: usize, total: usize, stream: &mut Stream) -> Survival {
+    let surviving_len = 1 + stream.below(total as u64) as usize;
+    let end = start + surviving_len;
     let zeros = (start / SECTOR..=(end - 1) / SECTOR)
         .filter(|_| stream.per_mille(500))
         .map(|sector| (sector * SECTOR).max(start)..((sector + 1) * SECTOR).min(end))
         .map(|lost| lost.start - start..lost.end - start)
         .collect();
-    Survival { within, zeros }
+    Survival {
+        surviving_len,
+        zeros,
+    }
 }

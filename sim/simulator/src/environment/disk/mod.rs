@@ -28,10 +28,11 @@
 //! A disk can also fail only once ([`DiskFault::Once`]), which exposes a server that ignores the
 //! error.
 //!
-//! **Damage.** `wipe` and `rot` destroy durable bytes. [`crate::faults::damage_budget`] decides
-//! whether the ensemble can survive that, and uses [`Disk::is_rotten`] to track remaining
+//! **Damage.** `wipe` and `flip_bit` destroy durable bytes. [`crate::faults::damage_budget`]
+//! decides whether the ensemble can survive that, and uses [`Disk::is_corrupt`] to track remaining
 //! corruption. A bad read does not change the disk.
 
+mod crash_report;
 mod file;
 #[cfg(test)]
 mod tests;
@@ -39,10 +40,10 @@ mod tests;
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use crate::plan::{Environment, Unsynced};
-use file::{Fate, File};
-pub(crate) use file::{FileLoss, SECTOR};
+use crash_report::CrashReport;
+pub(crate) use file::SECTOR;
+use file::{CrashEffect, File};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt;
 use std::sync::Arc;
 use zab::{DiskData, DiskError, DiskOp, FileName, Input, Payload};
 use zabsim_collections::CompactCollect;
@@ -72,7 +73,7 @@ pub(crate) struct Disk {
     latency: Stream,
     /// Random stream for crashes and damage. It is separate from `latency`, so that removing a
     /// crash does not change the latencies.
-    fate: Stream,
+    crash_stream: Stream,
     /// Cache of the contents that `durable` returns. `stale` lists its outdated entries.
     view: BTreeMap<FileName, Payload>,
     stale: BTreeSet<FileName>,
@@ -82,7 +83,7 @@ pub(crate) struct Disk {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DiskFault {
     /// Every later operation fails until the process restarts.
-    ForGood,
+    Persistent,
     /// Operations submitted after the error succeed.
     Once,
 }
@@ -97,70 +98,6 @@ struct Queued {
     refused: bool,
 }
 
-/// The effects of a crash on a disk.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct CrashReport {
-    /// The losses of the files that were new or had unsynced bytes.
-    pub(crate) files: Vec<FileLoss>,
-    /// Number of in-flight operations that took effect.
-    pub(crate) carried_out: usize,
-    /// Number of in-flight operations that were lost.
-    pub(crate) vanished: usize,
-}
-
-impl CrashReport {
-    /// Returns the number of appended bytes that were lost.
-    #[cfg(test)]
-    pub(crate) fn lost_bytes(&self) -> usize {
-        self.files.iter().map(FileLoss::lost).sum()
-    }
-
-    /// Returns the number of files that have holes or end in the middle of their unsynced data.
-    #[cfg(test)]
-    pub(crate) fn torn_files(&self) -> usize {
-        self.files.iter().filter(|loss| loss.is_torn()).count()
-    }
-}
-
-/// Lists the loss of each file, then the fate of the in-flight operations.
-impl fmt::Display for CrashReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut parts = Vec::new();
-        for loss in &self.files {
-            let torn = if loss.is_torn() { ", torn" } else { "" };
-            parts.push(if loss.vanished {
-                format!("{} was lost ({} bytes)", loss.file, loss.unsynced)
-            } else {
-                let (lost, unsynced) = (loss.lost(), loss.unsynced);
-                match lost {
-                    0 => format!("{}: all {unsynced} unsynced bytes survive{torn}", loss.file),
-                    _ => format!(
-                        "{}: {lost} of {unsynced} unsynced bytes lost{torn}",
-                        loss.file
-                    ),
-                }
-            });
-        }
-        let under_way = self.carried_out + self.vanished;
-        if under_way > 0 {
-            let vanished = self.vanished;
-            let operations = match under_way {
-                1 => "operation",
-                _ => "operations",
-            };
-            parts.push(match (vanished, under_way) {
-                (0, _) => format!("{under_way} in-flight {operations} completed"),
-                (_, 1) => "the in-flight operation was lost".to_string(),
-                _ => format!("{vanished} of {under_way} in-flight operations were lost"),
-            });
-        }
-        match parts.is_empty() {
-            true => write!(f, "nothing was unsynced"),
-            false => write!(f, "{}", parts.join("; ")),
-        }
-    }
-}
-
 impl Disk {
     /// Creates a disk on which `files` are durable.
     pub(crate) fn new(
@@ -168,7 +105,7 @@ impl Disk {
         mut stream: Stream,
     ) -> Disk {
         let view: BTreeMap<FileName, Payload> = files.into_iter().compact_collect();
-        let fate = Stream::new(stream.next_u64(), streams::DISK_FATE, 0);
+        let crash_stream = Stream::new(stream.next_u64(), streams::DISK_CRASH, 0);
         Disk {
             files: view
                 .iter()
@@ -184,7 +121,7 @@ impl Disk {
             bad_read_in: None,
             booting: true,
             latency: stream,
-            fate,
+            crash_stream,
             view,
             stale: BTreeSet::new(),
         }
@@ -192,7 +129,12 @@ impl Disk {
 
     /// Queues an operation and returns the time at which the simulator must call `complete`. These
     /// times never decrease. Returns `None` for an append, unless the disk is full.
-    pub(crate) fn submit(&mut self, now: Time, op: DiskOp, climate: &Environment) -> Option<Time> {
+    pub(crate) fn submit(
+        &mut self,
+        now: Time,
+        op: DiskOp,
+        environment: &Environment,
+    ) -> Option<Time> {
         // Operations queued before the error was reported depend on the failed one, so they fail
         // too.
         if self.queue.is_empty() && matches!(self.failed, Some((_, DiskFault::Once))) {
@@ -202,7 +144,7 @@ impl Disk {
         if matches!(op, DiskOp::Append { .. }) && !refused {
             match self.queue.is_empty() {
                 // Common case: the queue is empty, so write directly to the page cache.
-                true => self.carry_out(op),
+                true => self.apply(op),
                 false => self.queue.push_back(Queued {
                     op,
                     due: None,
@@ -211,7 +153,7 @@ impl Disk {
             }
             return None;
         }
-        let due = Time(self.busy_until.0.max(now.0)).plus(self.draw_latency(&op, climate));
+        let due = Time(self.busy_until.0.max(now.0)).plus(self.sample_latency(&op, environment));
         self.busy_until = due;
         self.queue.push_back(Queued {
             op,
@@ -221,9 +163,9 @@ impl Disk {
         Some(due)
     }
 
-    fn draw_latency(&mut self, op: &DiskOp, climate: &Environment) -> u64 {
+    fn sample_latency(&mut self, op: &DiskOp, environment: &Environment) -> u64 {
         match op {
-            DiskOp::List { .. } | DiskOp::Read { .. } => self.latency.range(climate.read_us),
+            DiskOp::List { .. } | DiskOp::Read { .. } => self.latency.range(environment.read_us),
             DiskOp::Append { .. } => 0,
             DiskOp::Sync { .. }
             | DiskOp::Replace { .. }
@@ -234,7 +176,7 @@ impl Disk {
                 for (_, extra) in &self.slow {
                     latency += self.latency.range(*extra);
                 }
-                latency + self.latency.range(climate.fsync_us)
+                latency + self.latency.range(environment.fsync_us)
             }
         }
     }
@@ -245,26 +187,26 @@ impl Disk {
     /// # Panics
     /// Panics if no operation is due, which indicates a bug in the simulator.
     pub(crate) fn complete(&mut self, now: Time) -> Input {
-        let Queued { op, due, refused } = self.next_answered();
+        let Queued { op, due, refused } = self.next_with_completion();
         assert!(
             due.is_some_and(|due| due <= now),
             "{op:?} is due at {due:?}, not at {now:?}"
         );
-        let answer = self.answer(op, refused);
+        let result = self.execute(op, refused);
         // Appends queued after this operation are no longer blocked.
         while self.queue.front().is_some_and(|next| next.due.is_none()) {
             let append = self.queue.pop_front().expect("the queue is not empty");
-            self.carry_out(append.op);
+            self.apply(append.op);
         }
-        answer
+        result
     }
 
-    fn next_answered(&mut self) -> Queued {
+    fn next_with_completion(&mut self) -> Queued {
         let next = self.queue.pop_front();
         next.expect("a completion has an in-flight operation")
     }
 
-    fn answer(&mut self, op: DiskOp, refused: bool) -> Input {
+    fn execute(&mut self, op: DiskOp, refused: bool) -> Input {
         if let Some((error, _)) = self.failed {
             return failed(&op, error);
         }
@@ -282,12 +224,12 @@ impl Disk {
                 ref bytes,
             } => {
                 assert!(refused, "only a failed append has a completion");
-                let through = self.fate.below(bytes.len() as u64 + 1) as usize;
+                let through = self.crash_stream.below(bytes.len() as u64 + 1) as usize;
                 self.append(*file, bytes[..through].into());
-                self.fail(&op, DiskError::Full, DiskFault::ForGood)
+                self.fail(&op, DiskError::Full, DiskFault::Persistent)
             }
             DiskOp::Replace { .. } if self.is_full() => {
-                self.fail(&op, DiskError::Full, DiskFault::ForGood)
+                self.fail(&op, DiskError::Full, DiskFault::Persistent)
             }
             DiskOp::Sync { ticket, .. }
             | DiskOp::Replace { ticket, .. }
@@ -303,7 +245,7 @@ impl Disk {
                 if std::mem::take(&mut self.booting) {
                     self.bad_read_in = None;
                 }
-                self.carry_out(op);
+                self.apply(op);
                 Input::DiskDone { ticket }
             }
         }
@@ -315,7 +257,7 @@ impl Disk {
     }
 
     /// Applies an operation without producing a result.
-    fn carry_out(&mut self, op: DiskOp) {
+    fn apply(&mut self, op: DiskOp) {
         if self.failed.is_some() {
             return;
         }
@@ -397,12 +339,12 @@ impl Disk {
 
     fn misread(&mut self, name: FileName, content: &[u8]) -> Payload {
         let others: Vec<FileName> = self.files.keys().copied().filter(|&n| n != name).collect();
-        if !others.is_empty() && self.fate.per_mille(500) {
+        if !others.is_empty() && self.crash_stream.per_mille(500) {
             // Misdirected read: one sector comes from the same offset of another file, padded with
             // zeros past that file's end.
-            let other = self.files[self.fate.pick(&others)].content();
+            let other = self.files[self.crash_stream.pick(&others)].content();
             let sectors = content.len().div_ceil(SECTOR) as u64;
-            let from = self.fate.below(sectors) as usize * SECTOR;
+            let from = self.crash_stream.below(sectors) as usize * SECTOR;
             let to = (from + SECTOR).min(content.len());
             let mut bytes = content.to_vec();
             for (offset, byte) in bytes[from..to].iter_mut().enumerate() {
@@ -412,38 +354,42 @@ impl Disk {
                 return bytes.into();
             }
         }
-        content[..self.fate.below(content.len() as u64) as usize].into()
+        content[..self.crash_stream.below(content.len() as u64) as usize].into()
     }
 
     /// Applies a crash of the process and its machine, as described in the module documentation.
     pub(crate) fn crash(&mut self, unsynced: Unsynced) -> CrashReport {
-        let under_way = self.queue.len();
-        let carried_out = self.carried_out_before_crash(unsynced);
-        for queued in self.queue.drain(..).take(carried_out).collect::<Vec<_>>() {
+        let in_flight = self.queue.len();
+        let applied = self.applied_before_crash(unsynced);
+        for queued in self.queue.drain(..).take(applied).collect::<Vec<_>>() {
             match queued.refused {
-                true => self.failed = Some((DiskError::Full, DiskFault::ForGood)),
-                false => self.carry_out(queued.op),
+                true => self.failed = Some((DiskError::Full, DiskFault::Persistent)),
+                false => self.apply(queued.op),
             }
         }
         let last_append = self.files.values().filter_map(File::last_unsynced_append);
         let last_append = last_append.max();
         let mut report = CrashReport {
             files: Vec::new(),
-            carried_out,
-            vanished: under_way - carried_out,
+            applied,
+            vanished: in_flight - applied,
         };
         for (&name, file) in &mut self.files {
             if file.is_linked() && file.unsynced_len() == 0 {
                 continue;
             }
-            let fate = match unsynced {
-                Unsynced::Drawn => Fate::Drawn,
-                Unsynced::Lost => Fate::Lost,
-                Unsynced::Kept => Fate::Kept,
-                Unsynced::Torn if file.last_unsynced_append() == last_append => Fate::LastTorn,
-                Unsynced::Torn => Fate::Kept,
+            let effect = match unsynced {
+                Unsynced::Drawn => CrashEffect::Random,
+                Unsynced::Lost => CrashEffect::Lost,
+                Unsynced::Kept => CrashEffect::Kept,
+                Unsynced::Torn if file.last_unsynced_append() == last_append => {
+                    CrashEffect::LastTorn
+                }
+                Unsynced::Torn => CrashEffect::Kept,
             };
-            report.files.push(file.crash(name, fate, &mut self.fate));
+            report
+                .files
+                .push(file.crash(name, effect, &mut self.crash_stream));
             self.stale.insert(name);
         }
         self.files.retain(|_, file| file.is_linked());
@@ -454,12 +400,12 @@ impl Disk {
     }
 
     /// Returns the number of queued operations that take effect before the crash.
-    fn carried_out_before_crash(&mut self, unsynced: Unsynced) -> usize {
-        let under_way = self.queue.len();
+    fn applied_before_crash(&mut self, unsynced: Unsynced) -> usize {
+        let in_flight = self.queue.len();
         match unsynced {
             Unsynced::Lost => 0,
-            Unsynced::Kept => under_way,
-            Unsynced::Drawn => self.fate.range((0, under_way as u64)) as usize,
+            Unsynced::Kept => in_flight,
+            Unsynced::Drawn => self.crash_stream.range((0, in_flight as u64)) as usize,
             // Stop after the last append, because a later sync would prevent it from tearing.
             Unsynced::Torn => self
                 .queue
@@ -489,14 +435,14 @@ impl Disk {
         self.stale.clear();
     }
 
-    /// Adds latency to every fsync until the injection `strike` ends. Delays are cumulative.
-    pub(crate) fn slow(&mut self, strike: u32, extra_us: (u64, u64)) {
-        self.slow.push((strike, extra_us));
+    /// Adds latency to every fsync until `injection` ends. Delays are cumulative.
+    pub(crate) fn slow(&mut self, injection: u32, extra_us: (u64, u64)) {
+        self.slow.push((injection, extra_us));
     }
 
-    /// Removes the latency added by the injection `strike`.
-    pub(crate) fn clear_slowdown(&mut self, strike: u32) {
-        self.slow.retain(|(by, _)| *by != strike);
+    /// Removes the latency added by `injection`.
+    pub(crate) fn clear_slowdown(&mut self, injection: u32) {
+        self.slow.retain(|(by, _)| *by != injection);
     }
 
     /// Makes the next operation that needs an fsync fail.
@@ -510,15 +456,15 @@ impl Disk {
         self.bad_read_in = None;
     }
 
-    /// Makes the disk full until the injection `strike` ends. Truncation and deletion still
+    /// Makes the disk full until `injection` ends. Truncation and deletion still
     /// succeed.
-    pub(crate) fn fill(&mut self, strike: u32) {
-        self.full.push(strike);
+    pub(crate) fn fill(&mut self, injection: u32) {
+        self.full.push(injection);
     }
 
-    /// Ends the disk-full condition caused by the injection `strike`.
-    pub(crate) fn clear_full(&mut self, strike: u32) {
-        self.full.retain(|by| *by != strike);
+    /// Ends the disk-full condition caused by `injection`.
+    pub(crate) fn clear_full(&mut self, injection: u32) {
+        self.full.retain(|by| *by != injection);
     }
 
     fn is_full(&self) -> bool {
@@ -527,7 +473,7 @@ impl Disk {
 
     /// Describes an active or armed fault, or returns `None` if there is none. Damage does not
     /// count, because it cannot be undone.
-    pub(crate) fn left_by_faults(&self) -> Option<&'static str> {
+    pub(crate) fn remaining_fault_effects(&self) -> Option<&'static str> {
         if !self.slow.is_empty() {
             Some("is slow")
         } else if self.is_full() {
@@ -545,7 +491,7 @@ impl Disk {
     /// data, and a retry succeeds. The fault expires at the process's first write, even if it has
     /// not fired.
     pub(crate) fn bad_read_next(&mut self, bad: bool) {
-        self.bad_read_in = bad.then(|| self.fate.below(4));
+        self.bad_read_in = bad.then(|| self.crash_stream.below(4));
     }
 
     /// Replaces the disk with an empty one and drops all in-flight operations.
@@ -571,7 +517,7 @@ impl Disk {
 
     /// Flips a random durable bit in a file whose name starts with `prefix` (any file if `None`).
     /// Returns a description, or `None` if no such file has durable bytes.
-    pub(crate) fn rot(&mut self, prefix: Option<&str>) -> Option<String> {
+    pub(crate) fn flip_bit(&mut self, prefix: Option<&str>) -> Option<String> {
         let prefix = prefix.unwrap_or("");
         let candidates: Vec<FileName> = self
             .files
@@ -585,12 +531,12 @@ impl Disk {
         }
         // Pick the file first. Otherwise the long logs would take nearly every flip, and the epoch
         // files none.
-        let name = *self.fate.pick(&candidates);
+        let name = *self.crash_stream.pick(&candidates);
         let file = self.files.get_mut(&name)?;
         let len = file.durable().len();
-        let offset = self.fate.below(len as u64) as usize;
-        let bit = self.fate.below(8) as u8;
-        file.rot(offset, bit);
+        let offset = self.crash_stream.below(len as u64) as usize;
+        let bit = self.crash_stream.below(8) as u8;
+        file.flip_bit(offset, bit);
         self.stale.insert(name);
         Some(format!(
             "bit {bit} of byte {offset} of {name} ({len} bytes)"
@@ -598,8 +544,8 @@ impl Disk {
     }
 
     /// Whether a flipped bit remains on the disk. Deleting or truncating the file can remove it.
-    pub(crate) fn is_rotten(&self) -> bool {
-        self.files.values().any(File::is_rotten)
+    pub(crate) fn is_corrupt(&self) -> bool {
+        self.files.values().any(File::is_corrupt)
     }
 }
 

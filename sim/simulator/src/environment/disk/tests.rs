@@ -21,7 +21,7 @@ const SNAPSHOT: FileName = FileName::Snapshot {
     zxid: Zxid::new(Epoch(1), 5),
 };
 
-fn climate() -> Environment {
+fn environment() -> Environment {
     Environment {
         link_us: (100, 100),
         client_link_us: (1_000, 1_000),
@@ -74,13 +74,13 @@ fn read(file: FileName) -> DiskOp {
 /// Submits an operation and completes it.
 fn done(disk: &mut Disk, op: DiskOp) -> Input {
     let due = disk
-        .submit(Time::ZERO, op, &climate())
+        .submit(Time::ZERO, op, &environment())
         .expect("the operation has a completion");
     disk.complete(due)
 }
 
 fn put(disk: &mut Disk, op: DiskOp) {
-    assert_eq!(disk.submit(Time::ZERO, op, &climate()), None);
+    assert_eq!(disk.submit(Time::ZERO, op, &environment()), None);
 }
 
 fn ok(ticket: u64) -> Input {
@@ -100,7 +100,7 @@ fn read_bytes(disk: &mut Disk, file: FileName) -> Option<Payload> {
 }
 
 #[test]
-fn what_was_synced_survives_and_what_was_only_appended_is_lost() {
+fn a_crash_keeps_synced_data_and_loses_unsynced_appends() {
     let mut disk = disk(1);
     put(&mut disk, append(1, 700));
     assert_eq!(disk.durable().get(&LOG), None);
@@ -124,7 +124,7 @@ fn what_was_synced_survives_and_what_was_only_appended_is_lost() {
 fn a_sync_covers_what_was_appended_before_it_only() {
     let mut disk = disk(1);
     put(&mut disk, append(1, 100));
-    let due = disk.submit(Time(10), sync(1), &climate()).unwrap();
+    let due = disk.submit(Time(10), sync(1), &environment()).unwrap();
     put(&mut disk, append(2, 100));
     assert_eq!(due, Time(510));
     assert!(
@@ -139,20 +139,20 @@ fn a_sync_covers_what_was_appended_before_it_only() {
 }
 
 #[test]
-fn operations_take_their_time_one_after_the_other() {
+fn operations_complete_sequentially() {
     let mut disk = disk(1);
-    let weather = climate();
-    let first = disk.submit(Time(0), replace(1, 1), &weather).unwrap();
-    let second = disk.submit(Time(100), sync(2), &weather).unwrap();
+    let settings = environment();
+    let first = disk.submit(Time(0), replace(1, 1), &settings).unwrap();
+    let second = disk.submit(Time(100), sync(2), &settings).unwrap();
     assert_eq!((first, second), (Time(500), Time(1_000)));
     disk.slow(1, (4_000, 4_000));
-    let third = disk.submit(Time(100), replace(2, 3), &weather).unwrap();
+    let third = disk.submit(Time(100), replace(2, 3), &settings).unwrap();
     let list = DiskOp::List { ticket: Ticket(4) };
-    let fourth = disk.submit(Time(100), list, &weather).unwrap();
+    let fourth = disk.submit(Time(100), list, &settings).unwrap();
     assert_eq!((third, fourth), (Time(5_500), Time(5_550)));
     disk.clear_slowdown(1);
     assert_eq!(
-        disk.submit(Time(9_000), sync(5), &weather),
+        disk.submit(Time(9_000), sync(5), &settings),
         Some(Time(9_500))
     );
     for (due, ticket) in [(first, 1), (second, 2), (third, 3)] {
@@ -162,9 +162,9 @@ fn operations_take_their_time_one_after_the_other() {
 
 #[test]
 #[should_panic(expected = "is due at")]
-fn a_completion_before_its_time_is_the_worlds_mistake() {
+fn an_early_completion_panics() {
     let mut disk = disk(1);
-    disk.submit(Time(0), replace(1, 1), &climate());
+    disk.submit(Time(0), replace(1, 1), &environment());
     disk.complete(Time(499));
 }
 
@@ -176,7 +176,7 @@ fn a_torn_append_ends_at_a_sector_and_those_before_it_are_whole() {
         put(&mut disk, append(1, 100));
         put(&mut disk, append(2, 2_000));
         // This in-flight sync would make the last append durable, so the crash must drop it.
-        disk.submit(Time::ZERO, sync(1), &climate());
+        disk.submit(Time::ZERO, sync(1), &environment());
         let report = disk.crash(Unsynced::Torn);
         assert_eq!(report.torn_files(), 1, "{report}");
         let left = &disk.durable()[&LOG];
@@ -229,34 +229,34 @@ fn any_subset_of_the_unsynced_sectors_survives() {
 }
 
 #[test]
-fn what_is_under_way_happens_wholly_or_not_at_all_and_in_order() {
+fn in_flight_operations_are_atomic_and_ordered() {
     let mut seen = BTreeSet::new();
     for seed in 0..200 {
         let mut disk = disk(seed);
         assert_eq!(done(&mut disk, replace(1, 1)), ok(1));
         put(&mut disk, append(7, 1_000));
         assert_eq!(done(&mut disk, sync(2)), ok(2));
-        let weather = climate();
-        disk.submit(Time::ZERO, replace(2, 3), &weather);
+        let settings = environment();
+        disk.submit(Time::ZERO, replace(2, 3), &settings);
         let truncate = DiskOp::Truncate {
             file: LOG,
             len: 400,
             ticket: Ticket(4),
         };
-        disk.submit(Time::ZERO, truncate, &weather);
+        disk.submit(Time::ZERO, truncate, &settings);
         let rename = DiskOp::Rename {
             from: LOG,
             to: NEXT_LOG,
             ticket: Ticket(5),
         };
-        disk.submit(Time::ZERO, rename, &weather);
+        disk.submit(Time::ZERO, rename, &settings);
         let delete = DiskOp::Delete {
             file: FileName::CurrentEpoch,
             ticket: Ticket(6),
         };
-        disk.submit(Time::ZERO, delete, &weather);
+        disk.submit(Time::ZERO, delete, &settings);
         let report = disk.crash(Unsynced::Drawn);
-        assert_eq!(report.carried_out + report.vanished, 4);
+        assert_eq!(report.applied + report.vanished, 4);
         let state: Vec<(String, usize, u8)> = disk
             .durable()
             .iter()
@@ -285,7 +285,7 @@ fn after_a_failed_fsync_nothing_succeeds_and_nothing_unsynced_is_safe() {
         let mut disk = disk(seed);
         put(&mut disk, append(1, 600));
         assert_eq!(done(&mut disk, sync(1)), ok(1));
-        disk.fail_next_sync(DiskFault::ForGood);
+        disk.fail_next_sync(DiskFault::Persistent);
         put(&mut disk, append(2, 600));
         let error = Input::DiskFailed {
             file: Some(LOG),
@@ -312,7 +312,7 @@ fn after_a_failed_fsync_nothing_succeeds_and_nothing_unsynced_is_safe() {
 }
 
 #[test]
-fn after_an_error_that_comes_once_the_next_change_succeeds() {
+fn a_write_succeeds_after_a_transient_error() {
     let mut disk = disk(1);
     assert_eq!(done(&mut disk, replace(1, 1)), ok(1));
     let before = disk.durable().clone();
@@ -325,15 +325,15 @@ fn after_an_error_that_comes_once_the_next_change_succeeds() {
 }
 
 #[test]
-fn a_full_disk_takes_a_beginning_of_an_append_and_then_nothing() {
+fn a_full_disk_accepts_only_a_prefix_of_an_append() {
     let mut lengths = BTreeSet::new();
     for seed in 0..50 {
         let mut disk = disk(seed);
         put(&mut disk, append(1, 10));
         disk.fill(1);
-        let weather = climate();
-        let append_due = disk.submit(Time(0), append(2, 10), &weather).unwrap();
-        let sync_due = disk.submit(Time(0), sync(1), &weather).unwrap();
+        let settings = environment();
+        let append_due = disk.submit(Time(0), append(2, 10), &settings).unwrap();
+        let sync_due = disk.submit(Time(0), sync(1), &settings).unwrap();
         disk.clear_full(1);
         let error = Input::DiskFailed {
             file: Some(LOG),
@@ -374,7 +374,7 @@ fn a_full_disk_still_deletes_and_truncates_but_does_not_replace() {
 }
 
 #[test]
-fn a_snapshot_is_there_under_its_name_only_once_it_is_renamed() {
+fn a_snapshot_is_visible_only_after_its_rename() {
     let mut disk = disk(1);
     for fill in 1..=3 {
         let bytes = bytes(fill, 100);
@@ -397,20 +397,20 @@ fn a_snapshot_is_there_under_its_name_only_once_it_is_renamed() {
 }
 
 #[test]
-fn rot_flips_one_bit_of_the_named_file_and_says_which() {
+fn bit_rot_flips_and_reports_one_bit_of_the_named_file() {
     let mut disk = disk(3);
     assert_eq!(done(&mut disk, replace(0, 1)), ok(1));
     put(&mut disk, append(0, 2_000));
     assert_eq!(
-        disk.rot(Some("log.")),
+        disk.flip_bit(Some("log.")),
         None,
         "bit rot affects only durable bytes"
     );
     assert_eq!(done(&mut disk, sync(2)), ok(2));
-    assert_eq!(disk.rot(Some("snapshot.")), None);
-    assert!(!disk.is_rotten());
+    assert_eq!(disk.flip_bit(Some("snapshot.")), None);
+    assert!(!disk.is_corrupt());
 
-    let what = disk.rot(Some("log.")).expect("there is a log");
+    let what = disk.flip_bit(Some("log.")).expect("there is a log");
     assert_eq!(what, "bit 6 of byte 1535 of log.0.100000001 (2000 bytes)");
     let flipped = |disk: &mut Disk| -> u32 {
         let files = disk.durable().values();
@@ -420,20 +420,20 @@ fn rot_flips_one_bit_of_the_named_file_and_says_which() {
     assert_eq!(disk.durable()[&LOG][1_535], 1 << 6);
     disk.crash(Unsynced::Lost);
     assert_eq!(flipped(&mut disk), 1, "a restart does not repair it");
-    assert!(disk.is_rotten());
+    assert!(disk.is_corrupt());
     let cut = |len| DiskOp::Truncate {
         file: LOG,
         len,
         ticket: Ticket(3),
     };
     done(&mut disk, cut(1_536));
-    assert!(disk.is_rotten());
+    assert!(disk.is_corrupt());
     done(&mut disk, cut(1_535));
-    assert!(!disk.is_rotten());
+    assert!(!disk.is_corrupt());
 }
 
 #[test]
-fn a_bad_read_is_bad_once() {
+fn a_bad_read_fires_once() {
     let (mut short, mut wrong) = (0, 0);
     for seed in 0..100 {
         let mut disk = disk(seed);
@@ -471,7 +471,7 @@ fn a_bad_read_is_bad_once() {
 }
 
 #[test]
-fn a_bad_read_is_over_with_the_first_write() {
+fn the_first_write_disarms_a_bad_read() {
     for seed in 0..20 {
         let mut disk = disk(seed);
         assert_eq!(done(&mut disk, replace(9, 1)), ok(1));
@@ -490,7 +490,7 @@ fn a_bad_read_is_over_with_the_first_write() {
 fn a_wiped_disk_is_empty_and_works() {
     let mut disk = disk(1);
     put(&mut disk, append(1, 10));
-    disk.submit(Time::ZERO, sync(1), &climate());
+    disk.submit(Time::ZERO, sync(1), &environment());
     disk.wipe();
     assert!(disk.durable().is_empty());
     assert_eq!(read_bytes(&mut disk, LOG), None);
@@ -498,7 +498,7 @@ fn a_wiped_disk_is_empty_and_works() {
 }
 
 #[test]
-fn the_same_stream_has_the_same_fate() {
+fn crashes_are_deterministic() {
     let run = || {
         let mut disk = disk(11);
         for fill in 0..20 {
@@ -519,7 +519,7 @@ enum Do {
     Crash(Unsynced),
 }
 
-fn doing() -> impl Strategy<Value = Do> {
+fn disk_step() -> impl Strategy<Value = Do> {
     prop_oneof![
         5 => (any::<bool>(), 0..1_500_usize).prop_map(|(log, len)| Do::Append { log, len }),
         3 => any::<bool>().prop_map(|log| Do::Sync { log }),
@@ -536,10 +536,10 @@ proptest! {
     /// After any crash, a file starts with its durable bytes, and each later byte is either the
     /// appended one or zero.
     #[test]
-    fn a_crash_leaves_the_durable_beginning_and_only_appended_bytes(seed: u64, script in prop::collection::vec(doing(), 1..60)) {
+    fn a_crash_leaves_the_durable_prefix_and_only_appended_bytes(seed: u64, script in prop::collection::vec(disk_step(), 1..60)) {
         let mut disk = disk(seed);
         let mut appended: BTreeMap<FileName, Vec<u8>> = BTreeMap::new();
-        let mut under_way = VecDeque::new();
+        let mut in_flight = VecDeque::new();
         let mut fill = 0_u8;
         for step in script {
             let file = |log| if log { LOG } else { PART };
@@ -551,15 +551,15 @@ proptest! {
                 }
                 Do::Sync { log } => {
                     let op = DiskOp::Sync { file: file(log), ticket: Ticket(1) };
-                    under_way.extend(disk.submit(Time::ZERO, op, &climate()));
+                    in_flight.extend(disk.submit(Time::ZERO, op, &environment()));
                 }
                 Do::Complete => {
-                    if let Some(due) = under_way.pop_front() {
+                    if let Some(due) = in_flight.pop_front() {
                         prop_assert_eq!(disk.complete(due), ok(1));
                     }
                 }
                 Do::Crash(unsynced) => {
-                    under_way.clear();
+                    in_flight.clear();
                     let before = disk.durable().clone();
                     disk.crash(unsynced);
                     let after = disk.durable().clone();

@@ -1,6 +1,6 @@
 //! A minimal executor that needs no async runtime.
 
-use super::awake::{Awake, Bell};
+use super::run_queue::{RunQueue, TaskWaker};
 use super::{BoxFuture, Executor};
 use std::sync::Arc;
 use std::task::{Context, Waker};
@@ -9,31 +9,31 @@ use std::task::{Context, Waker};
 #[derive(Default)]
 pub(crate) struct Bare {
     tasks: Vec<Task>,
-    awake: Awake,
+    run_queue: RunQueue,
 }
 
 struct Task {
     process: u32,
     future: Option<BoxFuture>,
-    bell: Arc<Bell>,
+    task_waker: Arc<TaskWaker>,
     waker: Waker,
 }
 
 impl Executor for Bare {
     fn spawn(&mut self, process: u32, future: BoxFuture) {
-        let bell = self.awake.bell(self.tasks.len());
+        let task_waker = self.run_queue.add_task(self.tasks.len());
         self.tasks.push(Task {
             process,
             future: Some(future),
-            waker: bell.waker(),
-            bell,
+            waker: task_waker.waker(),
+            task_waker,
         });
     }
 
     fn run_until_idle(&mut self) {
-        while let Some(index) = self.awake.take() {
+        while let Some(index) = self.run_queue.take() {
             let task = &mut self.tasks[index];
-            task.bell.taken();
+            task.task_waker.mark_dequeued();
             let Some(future) = task.future.as_mut() else {
                 continue;
             };

@@ -12,7 +12,7 @@
 //! madsim does not reveal its next timer deadline. The clock therefore advances in steps of one
 //! millisecond, which is also madsim's shortest sleep, until a timer has woken a task.
 
-use super::awake::{Awake, Bell};
+use super::run_queue::{RunQueue, TaskWaker};
 use super::{BoxFuture, Executor, Host};
 use crate::environment::panics;
 use madsim::runtime::{NodeHandle, Runtime};
@@ -39,7 +39,7 @@ pub(crate) struct Madsim {
     now: Time,
     nodes: BTreeMap<u32, NodeHandle>,
     tasks: Vec<Task>,
-    awake: Awake,
+    run_queue: RunQueue,
     /// Each live managed task holds a clone.
     managed: Arc<()>,
     has_unmanaged_tasks: bool,
@@ -49,7 +49,7 @@ pub(crate) struct Madsim {
 }
 
 struct Task {
-    bell: Arc<Bell>,
+    task_waker: Arc<TaskWaker>,
     permit: Arc<Mutex<Permit>>,
 }
 
@@ -63,7 +63,7 @@ struct Permit {
 /// A program that is polled only when it has a permit, regardless of madsim's scheduling.
 struct Managed {
     program: BoxFuture,
-    /// Puts the task into [`Madsim::awake`].
+    /// Puts the task into [`Madsim::run_queue`].
     waker: Waker,
     permit: Arc<Mutex<Permit>>,
     _alive: Arc<()>,
@@ -102,7 +102,7 @@ impl Madsim {
             now: Time::ZERO,
             nodes: BTreeMap::new(),
             tasks: Vec::new(),
-            awake: Awake::default(),
+            run_queue: RunQueue::default(),
             managed: Arc::default(),
             has_unmanaged_tasks: false,
             watchdog: Watchdog::default(),
@@ -134,12 +134,13 @@ impl Madsim {
         self.clock.advance(behind);
     }
 
-    /// [`Executor::advance`] while all tasks are managed, so that every wake-up shows in `awake`.
+    /// [`Executor::advance`] while all tasks are managed, so that every wake-up shows in
+    /// `run_queue`.
     fn advance_managed(&mut self, limit: Time) -> Option<Time> {
-        let queued = self.awake.len();
+        let queued = self.run_queue.len();
         while self.now < limit {
             self.set_clock(limit.min(Time((self.now.0 / STEP_US + 1) * STEP_US)));
-            if self.awake.len() > queued {
+            if self.run_queue.len() > queued {
                 return Some(self.now);
             }
         }
@@ -150,8 +151,8 @@ impl Madsim {
     ///
     /// All steps share one `block_on`, because each call leaks 168 bytes until the run ends.
     fn advance_unmanaged(&mut self, limit: Time, host: &dyn Host) -> Option<Time> {
-        let (clock, awake) = (self.clock.clone(), self.awake.clone());
-        let has_work = || host.has_work() || awake.len() > 0;
+        let (clock, run_queue) = (self.clock.clone(), self.run_queue.clone());
+        let has_work = || host.has_work() || run_queue.len() > 0;
         let steps = async {
             loop {
                 // Round up, so that no task finds virtual time behind madsim's clock.
@@ -182,24 +183,24 @@ impl Executor for Madsim {
             .nodes
             .entry(process)
             .or_insert_with(|| runtime.create_node().name(format!("c{process}")).build());
-        let bell = self.awake.bell(self.tasks.len());
+        let task_waker = self.run_queue.add_task(self.tasks.len());
         let permit = Arc::<Mutex<Permit>>::default();
         node.spawn(Managed {
             program: future,
-            waker: bell.waker(),
+            waker: task_waker.waker(),
             permit: permit.clone(),
             _alive: self.managed.clone(),
         });
-        self.tasks.push(Task { bell, permit });
+        self.tasks.push(Task { task_waker, permit });
     }
 
     fn run_until_idle(&mut self) {
         if self.has_unmanaged_tasks {
             self.run_all_ready();
         }
-        while let Some(index) = self.awake.take() {
+        while let Some(index) = self.run_queue.take() {
             let task = &self.tasks[index];
-            task.bell.taken();
+            task.task_waker.mark_dequeued();
             let waker = {
                 let mut permit = task.permit.lock().expect("the mutex is not poisoned");
                 permit.granted = true;

@@ -8,10 +8,10 @@
 //! [`Bare`] and on `Madsim` unless its programs use madsim's time, randomness or tasks. madsim is
 //! available only with `--cfg madsim`.
 
-mod awake;
 mod bare;
 #[cfg(feature = "madsim")]
 mod madsim;
+mod run_queue;
 
 pub(crate) use bare::Bare;
 #[cfg(feature = "madsim")]
@@ -80,19 +80,19 @@ pub(crate) trait Host {
 
 /// How a task ended.
 #[derive(Debug)]
-pub(crate) enum End {
+pub(crate) enum TaskEnd {
     /// The task returned.
     Returned,
     /// The task panicked with this message.
     Panicked(String),
     /// The task was stopped because it kept waking itself without letting time advance.
-    Endless,
+    Livelocked,
 }
 
 /// State shared between the simulator and its tasks: a step counter, which detects a task that
 /// spins within one step, and a flag that is set when a task ends.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Moment(Arc<Shared>);
+pub(crate) struct StepCounter(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
@@ -100,10 +100,10 @@ struct Shared {
     has_ended: AtomicBool,
 }
 
-impl Moment {
+impl StepCounter {
     /// Starts the next simulator step.
     #[inline]
-    pub(crate) fn pass(&self) {
+    pub(crate) fn next_step(&self) {
         // Only the simulator writes the counter, and an atomic add would slow down every event.
         self.0.steps.store(self.now() + 1, Ordering::Relaxed);
     }
@@ -124,7 +124,7 @@ const POLLS_MAX: u32 = 100_000;
 
 /// A shared slot that records how a task ended.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Outcome(Arc<Mutex<Option<End>>>);
+pub(crate) struct Outcome(Arc<Mutex<Option<TaskEnd>>>);
 
 impl Outcome {
     /// Whether the task has ended.
@@ -133,18 +133,18 @@ impl Outcome {
     }
 
     /// Whether the task was stopped for spinning.
-    pub(crate) fn is_endless(&self) -> bool {
+    pub(crate) fn is_livelocked(&self) -> bool {
         self.0
             .lock()
-            .is_ok_and(|end| matches!(*end, Some(End::Endless)))
+            .is_ok_and(|end| matches!(*end, Some(TaskEnd::Livelocked)))
     }
 
     /// Takes the task's panic message. Returns `None` if it did not panic or the message was taken.
     pub(crate) fn take_panic(&self) -> Option<String> {
         let mut end = self.0.lock().ok()?;
         match end.take() {
-            Some(End::Panicked(message)) => {
-                *end = Some(End::Returned);
+            Some(TaskEnd::Panicked(message)) => {
+                *end = Some(TaskEnd::Returned);
                 Some(message)
             }
             other => {
@@ -157,57 +157,57 @@ impl Outcome {
 
 /// Wraps a program so that a panic or a busy loop ends only that program and is recorded in its
 /// [`Outcome`]. Otherwise a panic would unwind the simulator, and a busy loop would hang it.
-pub(crate) fn contained(program: BoxFuture, moment: &Moment) -> (BoxFuture, Outcome) {
+pub(crate) fn guarded(program: BoxFuture, step_counter: &StepCounter) -> (BoxFuture, Outcome) {
     let outcome = Outcome::default();
-    let contained = Contained {
+    let guarded = Guarded {
         program: Some(program),
         outcome: outcome.clone(),
-        moment: moment.clone(),
+        step_counter: step_counter.clone(),
         polled_in: 0,
         polls: 0,
     };
-    (Box::pin(contained), outcome)
+    (Box::pin(guarded), outcome)
 }
 
-struct Contained {
+struct Guarded {
     program: Option<BoxFuture>,
     outcome: Outcome,
-    moment: Moment,
+    step_counter: StepCounter,
     /// The simulator step of the last poll. `polls` counts the polls in that step.
     polled_in: u64,
     polls: u32,
 }
 
-impl Future for Contained {
+impl Future for Guarded {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let moment = self.moment.now();
-        self.polls = match self.polled_in == moment {
+        let step_counter = self.step_counter.now();
+        self.polls = match self.polled_in == step_counter {
             true => self.polls + 1,
             false => 0,
         };
-        self.polled_in = moment;
-        let endless = self.polls > POLLS_MAX;
+        self.polled_in = step_counter;
+        let livelock = self.polls > POLLS_MAX;
         let Some(program) = self.program.as_mut() else {
             return Poll::Ready(());
         };
-        let polled = match endless {
-            true => Ok(Poll::Ready(End::Endless)),
+        let polled = match livelock {
+            true => Ok(Poll::Ready(TaskEnd::Livelocked)),
             false => panics::caught(AssertUnwindSafe(|| {
-                program.as_mut().poll(context).map(|()| End::Returned)
+                program.as_mut().poll(context).map(|()| TaskEnd::Returned)
             })),
         };
         let end = match polled {
             Ok(Poll::Pending) => return Poll::Pending,
             Ok(Poll::Ready(end)) => end,
-            Err(message) => End::Panicked(message),
+            Err(message) => TaskEnd::Panicked(message),
         };
         self.program = None;
-        if let Ok(mut told) = self.outcome.0.lock() {
-            *told = Some(end);
+        if let Ok(mut slot) = self.outcome.0.lock() {
+            *slot = Some(end);
         }
-        self.moment.0.has_ended.store(true, Ordering::Relaxed);
+        self.step_counter.0.has_ended.store(true, Ordering::Relaxed);
         Poll::Ready(())
     }
 }
@@ -247,7 +247,7 @@ mod tests {
         }
     }
 
-    fn runs_what_is_awake_and_kills(executor: &mut dyn Executor) {
+    fn check_run_and_kill(executor: &mut dyn Executor) {
         let log = Arc::new(Mutex::new(Vec::new()));
         let gates: Vec<_> = (0..3)
             .map(|_| Arc::new(Mutex::new((false, None))))
@@ -284,24 +284,24 @@ mod tests {
     }
 
     #[test]
-    fn each_runs_what_is_awake_and_kills() {
+    fn every_executor_runs_woken_tasks_and_kills_processes() {
         for runtime in [Runtime::Bare, Runtime::default()] {
-            runs_what_is_awake_and_kills(executor(runtime).as_mut());
+            check_run_and_kill(executor(runtime).as_mut());
         }
     }
 
     #[test]
-    fn a_panic_ends_its_program_alone() {
-        let (program, outcome) = contained(
+    fn a_panic_ends_only_its_program() {
+        let (program, outcome) = guarded(
             Box::pin(async { panic!("no lock after {}", 3) }),
-            &Moment::default(),
+            &StepCounter::default(),
         );
         let mut executor = executor(Runtime::default());
         executor.spawn(1, program);
         executor.run_until_idle();
         assert!(outcome.ended());
-        let told = outcome.take_panic().unwrap_or_default();
-        assert!(told.starts_with("no lock after 3 ("), "{told}");
+        let slot = outcome.take_panic().unwrap_or_default();
+        assert!(slot.starts_with("no lock after 3 ("), "{slot}");
         assert_eq!(outcome.take_panic(), None);
         assert!(outcome.ended());
     }

@@ -37,9 +37,9 @@ pub(crate) enum LinkKind {
     Client,
     /// A duplicate connection for a session (`client-duplicate`). No session state machine reads
     /// its client end.
-    Ghost,
+    Duplicate,
     /// A test's raw connection to a server.
-    Wire,
+    Raw,
     /// From an external client to a server.
     External,
 }
@@ -77,7 +77,7 @@ struct Link {
     ends: [End; 2],
     directions: [Direction; 2],
     /// Whether the connection is half-open, so that packets from the open end get no reset.
-    mute: bool,
+    is_half_open: bool,
 }
 
 /// A delivered item, for the simulator to handle.
@@ -97,7 +97,7 @@ pub(crate) struct Arrival {
 
 /// How the end of a process appears on the network.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Death {
+pub(crate) enum Termination {
     /// The machine survives and resets the connections. In-flight data may be lost.
     Process,
     /// The machine survives and closes the connections after delivering all data.
@@ -153,10 +153,10 @@ impl Net {
             kind,
             ends: [end(from), end(to)],
             directions: Default::default(),
-            mute: false,
+            is_half_open: false,
         });
         self.connections.live[from as usize].push(link);
-        self.put(queue, now, link, 0, Item::Syn);
+        self.enqueue(queue, now, link, 0, Item::Syn);
         queue.push(
             now.plus(self.connections.timeout_us),
             Event::ConnectTimeout { link },
@@ -171,9 +171,9 @@ impl Net {
         if state.ends[0].state != EndState::Opening {
             return None;
         }
-        let told = (state.ends[0].node, state.ends[1].node, state.kind);
+        let attempt = (state.ends[0].node, state.ends[1].node, state.kind);
         self.close_end(link, 0);
-        Some(told)
+        Some(attempt)
     }
 
     /// Sends an item from `node`'s end. The item is silently dropped unless that end is open.
@@ -182,7 +182,7 @@ impl Net {
         let state = &self.connections.links[link as usize];
         let end = usize::from(state.ends[0].node != node);
         if state.ends[end].state == EndState::Open {
-            self.put(queue, now, link, end, item);
+            self.enqueue(queue, now, link, end, item);
         }
     }
 
@@ -196,26 +196,32 @@ impl Net {
         }
         self.close_end(link, end);
         self.lose_tail(link, end);
-        self.put(queue, now, link, end, Item::Broken);
+        self.enqueue(queue, now, link, end, Item::Broken);
     }
 
     /// Closes `node`'s end gracefully, so that all items already sent still arrive.
-    pub(crate) fn close_gently(&mut self, queue: &mut Queue, now: Time, link: u32, node: Node) {
+    pub(crate) fn close_gracefully(&mut self, queue: &mut Queue, now: Time, link: u32, node: Node) {
         let state = &self.connections.links[link as usize];
         let end = usize::from(state.ends[0].node != node);
         if state.ends[end].state != EndState::Closed {
             self.close_end(link, end);
-            self.put(queue, now, link, end, Item::Broken);
+            self.enqueue(queue, now, link, end, Item::Broken);
         }
     }
 
     /// Closes all connections of a process that crashed or exited.
-    pub(crate) fn die(&mut self, queue: &mut Queue, now: Time, node: Node, death: Death) {
+    pub(crate) fn terminate(
+        &mut self,
+        queue: &mut Queue,
+        now: Time,
+        node: Node,
+        death: Termination,
+    ) {
         for link in self.connections.live[node as usize].clone() {
             match death {
-                Death::Process => self.close(queue, now, link, node),
-                Death::Flushed => self.close_gently(queue, now, link, node),
-                Death::Machine => {
+                Termination::Process => self.close(queue, now, link, node),
+                Termination::Flushed => self.close_gracefully(queue, now, link, node),
+                Termination::Machine => {
                     let end =
                         usize::from(self.connections.links[link as usize].ends[0].node != node);
                     self.close_end(link, end);
@@ -244,40 +250,40 @@ impl Net {
             }
             broken += 1;
             // The reset originates in the network, so each end sees it as a close by the other.
-            let told: &[usize] = if half_open {
+            let attempt: &[usize] = if half_open {
                 &[1 - other]
             } else {
                 &[1 - other, other]
             };
-            for &end in told {
+            for &end in attempt {
                 self.lose_tail(link, 1 - end);
-                self.put(queue, now, link, 1 - end, Item::Broken);
+                self.enqueue(queue, now, link, 1 - end, Item::Broken);
             }
-            self.connections.links[link as usize].mute = half_open;
+            self.connections.links[link as usize].is_half_open = half_open;
         }
         broken
     }
 
     /// Queues an item in one direction of a link.
-    fn put(&mut self, queue: &mut Queue, now: Time, link: u32, direction: usize, item: Item) {
+    fn enqueue(&mut self, queue: &mut Queue, now: Time, link: u32, direction: usize, item: Item) {
         let state = &self.connections.links[link as usize];
         let (from, to) = (state.ends[direction].node, state.ends[1 - direction].node);
         let path = self.paths.index(from, to);
         let latency = self.paths.latency(path);
-        let way = self.paths.get(path);
-        let (open, slowest) = (way.is_open(), way.bytes_per_s());
-        let way = &mut self.connections.links[link as usize].directions[direction];
-        let mut leaves = now;
+        let path_state = self.paths.get(path);
+        let (open, slowest) = (path_state.is_open(), path_state.bytes_per_s());
+        let path_state = &mut self.connections.links[link as usize].directions[direction];
+        let mut departure = now;
         if let Some(bytes_per_s) = slowest {
-            let takes = size(&item) * 1_000_000 / bytes_per_s.max(1);
-            leaves = way.line_free.max(now).plus(takes);
-            way.line_free = leaves;
+            let transmit_us = size(&item) * 1_000_000 / bytes_per_s.max(1);
+            departure = path_state.line_free.max(now).plus(transmit_us);
+            path_state.line_free = departure;
         }
-        let due = leaves.plus(latency).max(way.last_due);
-        way.last_due = due;
-        way.items.push_back((due, item));
-        if !way.scheduled && open {
-            way.scheduled = true;
+        let due = departure.plus(latency).max(path_state.last_due);
+        path_state.last_due = due;
+        path_state.items.push_back((due, item));
+        if !path_state.scheduled && open {
+            path_state.scheduled = true;
             queue.push(
                 due,
                 Event::Link {
@@ -305,16 +311,16 @@ impl Net {
         let path = self.paths.index(from, to);
         let open = self.paths.get(path).is_open();
         let state = &mut self.connections.links[link as usize];
-        let way = &mut state.directions[direction];
-        way.scheduled = false;
+        let path_state = &mut state.directions[direction];
+        path_state.scheduled = false;
         if !open {
             return None;
         }
         // The item for which this event was scheduled may have been lost, leaving a later one
         // first.
-        let (due, _) = way.items.front()?;
+        let (due, _) = path_state.items.front()?;
         if *due > now {
-            way.scheduled = true;
+            path_state.scheduled = true;
             let event = Event::Link {
                 link,
                 direction: direction as u8,
@@ -322,9 +328,9 @@ impl Net {
             queue.push(*due, event);
             return None;
         }
-        let (_, item) = way.items.pop_front()?;
-        if let Some((due, _)) = way.items.front() {
-            way.scheduled = true;
+        let (_, item) = path_state.items.pop_front()?;
+        if let Some((due, _)) = path_state.items.front() {
+            path_state.scheduled = true;
             queue.push(
                 (*due).max(now),
                 Event::Link {
@@ -346,29 +352,29 @@ impl Net {
         };
         match (&item, state.ends[receiver].state) {
             (_, EndState::Closed) => {
-                let told = matches!(
+                let attempt = matches!(
                     state.directions[receiver].items.back(),
                     Some((_, Item::Broken))
                 );
                 let bounces = !matches!(item, Item::Broken | Item::Refused)
                     && state.ends[direction].state != EndState::Closed
-                    && !state.mute
-                    && !told
+                    && !state.is_half_open
+                    && !attempt
                     && alive(to);
                 if bounces {
                     self.lose_tail(link, receiver);
-                    self.put(queue, now, link, receiver, Item::Broken);
+                    self.enqueue(queue, now, link, receiver, Item::Broken);
                 }
                 return None;
             }
             (Item::Syn, _) => {
                 if !alive(to) {
-                    self.put(queue, now, link, receiver, Item::Refused);
+                    self.enqueue(queue, now, link, receiver, Item::Refused);
                     return None;
                 }
                 state.ends[receiver].state = EndState::Open;
                 self.connections.live[to as usize].push(link);
-                self.put(queue, now, link, receiver, Item::Accepted);
+                self.enqueue(queue, now, link, receiver, Item::Accepted);
             }
             (Item::Accepted, _) => state.ends[receiver].state = EndState::Open,
             (Item::Refused | Item::Broken, _) => self.close_end(link, receiver),
@@ -398,15 +404,15 @@ impl Net {
 
     /// Drops a random suffix of the in-flight items of a broken connection: none, some or all.
     fn lose_tail(&mut self, link: u32, direction: usize) {
-        let way = &mut self.connections.links[link as usize].directions[direction];
-        if way.items.is_empty() {
+        let path_state = &mut self.connections.links[link as usize].directions[direction];
+        if path_state.items.is_empty() {
             return;
         }
         let kept = self
             .connections
             .tail_stream
-            .below(way.items.len() as u64 + 1) as usize;
-        way.items.truncate(kept);
+            .below(path_state.items.len() as u64 + 1) as usize;
+        path_state.items.truncate(kept);
     }
 
     /// Transfers the initiator's end of an established connection to the client `node`.
@@ -435,8 +441,8 @@ impl Net {
 
     /// Returns the time of the next arrival at the initiator, or `None` if none is scheduled.
     pub(crate) fn next_at_initiator(&self, link: u32) -> Option<Time> {
-        let way = &self.connections.links[link as usize].directions[1];
-        let (due, _) = way.items.front().filter(|_| way.scheduled)?;
+        let path_state = &self.connections.links[link as usize].directions[1];
+        let (due, _) = path_state.items.front().filter(|_| path_state.scheduled)?;
         Some(*due)
     }
 
@@ -447,8 +453,8 @@ impl Net {
         let next = links.filter_map(|link| {
             let state = &self.connections.links[*link as usize];
             let towards = usize::from(state.ends[0].node == node);
-            let way = &state.directions[towards];
-            way.items.front().filter(|_| way.scheduled)
+            let path_state = &state.directions[towards];
+            path_state.items.front().filter(|_| path_state.scheduled)
         });
         next.map(|(due, _)| *due).min()
     }
@@ -459,13 +465,16 @@ impl Net {
     }
 
     /// Whether all ZAB connections of `server` are open at both ends and have nothing in flight.
-    pub(crate) fn is_still_between_servers(&self, server: Node) -> bool {
+    pub(crate) fn are_zab_links_idle(&self, server: Node) -> bool {
         let links = self.live_at(server).iter();
         let links = links.map(|link| &self.connections.links[*link as usize]);
         links.filter(|link| link.kind == LinkKind::Zab).all(|link| {
-            !link.mute
+            !link.is_half_open
                 && link.ends.iter().all(|end| end.state == EndState::Open)
-                && link.directions.iter().all(|way| way.items.is_empty())
+                && link
+                    .directions
+                    .iter()
+                    .all(|path_state| path_state.items.is_empty())
         })
     }
 
@@ -477,7 +486,13 @@ impl Net {
     }
 
     /// Resumes delivery of the items that were held on a path that has reopened.
-    pub(super) fn flow_connections(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
+    pub(super) fn resume_connections(
+        &mut self,
+        queue: &mut Queue,
+        now: Time,
+        from: Node,
+        to: Node,
+    ) {
         let path = self.paths.index(from, to);
         // A connection that is closed at both ends has nothing to deliver.
         let mut links = self.connections.live[from as usize].clone();
@@ -491,14 +506,14 @@ impl Net {
             else {
                 continue;
             };
-            let way = &state.directions[direction];
-            if way.scheduled || way.items.is_empty() {
+            let path_state = &state.directions[direction];
+            if path_state.scheduled || path_state.items.is_empty() {
                 continue;
             }
             let due = now.plus(self.paths.latency(path));
-            let way = &mut self.connections.links[link as usize].directions[direction];
-            way.last_due = way.last_due.max(due);
-            way.scheduled = true;
+            let path_state = &mut self.connections.links[link as usize].directions[direction];
+            path_state.last_due = path_state.last_due.max(due);
+            path_state.scheduled = true;
             queue.push(
                 due,
                 Event::Link {

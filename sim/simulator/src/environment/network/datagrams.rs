@@ -22,11 +22,11 @@ pub(crate) struct Datagram {
 }
 
 /// Upper bounds for the delay of a duplicate, in microseconds. Each duplicate picks one.
-const LATE_US_MAX: [u64; 3] = [0, 300_000, 5_000_000];
+const DUPLICATE_DELAY_US_MAX: [u64; 3] = [0, 300_000, 5_000_000];
 
 /// Duplication stops at this many in-flight messages. Servers reply to each other's notifications,
 /// so duplicates would otherwise multiply without bound.
-const UNDER_WAY_MAX: usize = 256;
+const IN_FLIGHT_MAX: usize = 256;
 
 /// All in-flight election messages.
 #[derive(Debug)]
@@ -48,11 +48,11 @@ impl Datagrams {
         }
     }
 
-    fn under_way(&self) -> usize {
+    fn in_flight(&self) -> usize {
         self.slots.len() - self.free.len()
     }
 
-    fn put(&mut self, datagram: Datagram) -> u32 {
+    fn enqueue(&mut self, datagram: Datagram) -> u32 {
         let slot = match self.free.pop() {
             Some(slot) => slot,
             None => {
@@ -69,9 +69,9 @@ impl Net {
     /// Sends an election message.
     pub(crate) fn notify(&mut self, queue: &mut Queue, now: Time, datagram: Datagram) {
         let path = self.paths.index(datagram.from, datagram.to);
-        let way = self.paths.get(path);
-        if !way.is_open() {
-            way.waiting = Some(datagram);
+        let path_state = self.paths.get(path);
+        if !path_state.is_open() {
+            path_state.waiting = Some(datagram);
             return;
         }
         let (mut lost, mut copies) = (false, 1);
@@ -82,17 +82,17 @@ impl Net {
         if lost {
             return;
         }
-        if self.datagrams.under_way() >= UNDER_WAY_MAX {
+        if self.datagrams.in_flight() >= IN_FLIGHT_MAX {
             copies = 1;
         }
         for copy in 0..copies {
             let mut due = now.plus(self.paths.latency(path));
             if copy > 0 {
                 let stream = &mut self.datagrams.loss_stream;
-                let most = *stream.pick(&LATE_US_MAX);
-                due = due.plus(stream.range((0, most)));
+                let max = *stream.pick(&DUPLICATE_DELAY_US_MAX);
+                due = due.plus(stream.range((0, max)));
             }
-            let slot = self.datagrams.put(datagram.clone());
+            let slot = self.datagrams.enqueue(datagram.clone());
             queue.push(due, Event::Datagram { slot });
         }
     }
@@ -101,16 +101,16 @@ impl Net {
     pub(crate) fn take_datagram(&mut self, slot: u32) -> Option<Datagram> {
         let datagram = self.datagrams.slots[slot as usize].take()?;
         self.datagrams.free.push(slot);
-        let way = self.paths.between(datagram.from, datagram.to);
-        if way.is_open() {
+        let path_state = self.paths.between(datagram.from, datagram.to);
+        if path_state.is_open() {
             return Some(datagram);
         }
-        way.waiting.get_or_insert(datagram);
+        path_state.waiting.get_or_insert(datagram);
         None
     }
 
     /// Sends the message that was held on a path that has reopened.
-    pub(super) fn flow_datagrams(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
+    pub(super) fn resume_datagrams(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
         if let Some(datagram) = self.paths.between(from, to).waiting.take() {
             self.notify(queue, now, datagram);
         }

@@ -21,7 +21,7 @@ mod paths;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use connections::{Arrival, Death, Item, LinkKind};
+pub(crate) use connections::{Arrival, Item, LinkKind, Termination};
 pub(crate) use datagrams::Datagram;
 
 use crate::environment::event_queue::Queue;
@@ -50,11 +50,11 @@ impl Net {
         seed: u64,
         servers: u32,
         clients: u32,
-        climate: &Environment,
+        environment: &Environment,
         connect_timeout_us: u64,
     ) -> Net {
         let mut net = Net {
-            paths: Paths::new(seed, servers, climate),
+            paths: Paths::new(seed, servers, environment),
             connections: Connections::new(seed, servers, connect_timeout_us),
             datagrams: Datagrams::new(seed),
             cuts_changed: false,
@@ -90,7 +90,7 @@ impl Net {
         let blocked = &mut self.paths.between(from, to).blocked;
         assert!(*blocked > 0, "the path is not cut");
         *blocked -= 1;
-        self.flow(queue, now, from, to);
+        self.resume_delivery(queue, now, from, to);
     }
 
     /// Stalls the path from one process to another. Stalls nest.
@@ -105,7 +105,7 @@ impl Net {
         let stalled = &mut self.paths.between(from, to).stalled;
         assert!(*stalled > 0, "the path is not stalled");
         *stalled -= 1;
-        self.flow(queue, now, from, to);
+        self.resume_delivery(queue, now, from, to);
     }
 
     /// Whether the path from one process to another is blocked or stalled.
@@ -119,8 +119,8 @@ impl Net {
     }
 
     /// Describes the effects of faults that remain in the network.
-    pub(crate) fn left_by_faults(&self) -> Vec<String> {
-        let mut left = self.paths.left_by_faults();
+    pub(crate) fn remaining_fault_effects(&self) -> Vec<String> {
+        let mut left = self.paths.remaining_fault_effects();
         if !self.datagrams.loss.is_empty() {
             left.push("election messages are lost".to_string());
         }
@@ -128,36 +128,44 @@ impl Net {
     }
 
     /// Resumes delivery on a path if it is now open.
-    fn flow(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
+    fn resume_delivery(&mut self, queue: &mut Queue, now: Time, from: Node, to: Node) {
         if self.paths.between(from, to).is_open() {
-            self.flow_connections(queue, now, from, to);
-            self.flow_datagrams(queue, now, from, to);
+            self.resume_connections(queue, now, from, to);
+            self.resume_datagrams(queue, now, from, to);
         }
     }
 
-    /// Adds latency to a path for the injection `strike`.
-    pub(crate) fn delay(&mut self, strike: u32, from: Node, to: Node, extra_us: (u64, u64)) {
-        self.paths.between(from, to).delays.push((strike, extra_us));
+    /// Adds latency to a path for `injection`.
+    pub(crate) fn delay(&mut self, injection: u32, from: Node, to: Node, extra_us: (u64, u64)) {
+        self.paths
+            .between(from, to)
+            .delays
+            .push((injection, extra_us));
     }
 
-    /// Limits the bandwidth of a path for the injection `strike`.
-    pub(crate) fn limit(&mut self, strike: u32, from: Node, to: Node, bytes_per_s: u64) {
+    /// Limits the bandwidth of a path for `injection`.
+    pub(crate) fn limit(&mut self, injection: u32, from: Node, to: Node, bytes_per_s: u64) {
         self.paths
             .between(from, to)
             .limits
-            .push((strike, bytes_per_s));
+            .push((injection, bytes_per_s));
     }
 
-    /// Drops and duplicates election messages for the injection `strike`.
-    pub(crate) fn lose(&mut self, strike: u32, lost_per_mille: u32, repeated_per_mille: u32) {
+    /// Drops and duplicates election messages for `injection`.
+    pub(crate) fn set_election_loss(
+        &mut self,
+        injection: u32,
+        lost_per_mille: u32,
+        repeated_per_mille: u32,
+    ) {
         self.datagrams
             .loss
-            .push((strike, (lost_per_mille, repeated_per_mille)));
+            .push((injection, (lost_per_mille, repeated_per_mille)));
     }
 
-    /// Removes the delays, bandwidth limits and message loss of the injection `strike`.
-    pub(crate) fn clear_delays(&mut self, strike: u32) {
-        self.paths.clear_delays(strike);
-        self.datagrams.loss.retain(|(by, _)| *by != strike);
+    /// Removes the delays, bandwidth limits and message loss of `injection`.
+    pub(crate) fn clear_delays(&mut self, injection: u32) {
+        self.paths.clear_delays(injection);
+        self.datagrams.loss.retain(|(by, _)| *by != injection);
     }
 }

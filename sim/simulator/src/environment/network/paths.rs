@@ -39,25 +39,25 @@ impl Path {
 pub(super) struct Paths {
     seed: u64,
     servers: u32,
-    climate: Environment,
-    ways: Vec<Path>,
+    environment: Environment,
+    paths: Vec<Path>,
 }
 
 impl Paths {
-    pub(super) fn new(seed: u64, servers: u32, climate: &Environment) -> Paths {
-        let mut ways = Vec::new();
-        ways.resize_with((servers * servers) as usize, Path::default);
+    pub(super) fn new(seed: u64, servers: u32, environment: &Environment) -> Paths {
+        let mut paths = Vec::new();
+        paths.resize_with((servers * servers) as usize, Path::default);
         Paths {
             seed,
             servers,
-            climate: climate.clone(),
-            ways,
+            environment: environment.clone(),
+            paths,
         }
     }
 
     pub(super) fn add_client(&mut self) {
-        let more = self.ways.len() + 2 * self.servers as usize;
-        self.ways.resize_with(more, Path::default);
+        let more = self.paths.len() + 2 * self.servers as usize;
+        self.paths.resize_with(more, Path::default);
     }
 
     /// Returns the index of the path from one process to another.
@@ -75,22 +75,22 @@ impl Paths {
 
     /// Samples the latency of an item that is sent now, in microseconds.
     pub(super) fn latency(&mut self, path: usize) -> u64 {
-        let climate = if path < (self.servers * self.servers) as usize {
-            self.climate.link_us
+        let range_us = if path < (self.servers * self.servers) as usize {
+            self.environment.link_us
         } else {
-            self.climate.client_link_us
+            self.environment.client_link_us
         };
-        let way = &mut self.ways[path];
-        let climate = way.latency_us.unwrap_or(climate);
-        if climate.0 == climate.1 && way.delays.is_empty() {
-            return climate.0; // Avoids allocating streams for thousands of clients.
+        let path_state = &mut self.paths[path];
+        let range_us = path_state.latency_us.unwrap_or(range_us);
+        if range_us.0 == range_us.1 && path_state.delays.is_empty() {
+            return range_us.0; // Avoids allocating streams for thousands of clients.
         }
         let seed = self.seed;
-        let stream = way
+        let stream = path_state
             .stream
             .get_or_insert_with(|| Box::new(Stream::new(seed, streams::LINK_LATENCY, path as u64)));
-        let mut latency = stream.range(climate);
-        for (_, extra) in &way.delays {
+        let mut latency = stream.range(range_us);
+        for (_, extra) in &path_state.delays {
             latency += stream.range(*extra);
         }
         latency
@@ -106,31 +106,31 @@ impl Paths {
     /// Returns the path at an index.
     #[inline]
     pub(super) fn get(&mut self, path: usize) -> &mut Path {
-        &mut self.ways[path]
+        &mut self.paths[path]
     }
 
     /// Whether the path from one process to another is neither blocked nor stalled.
     pub(super) fn is_open(&self, from: Node, to: Node) -> bool {
-        self.ways[self.index(from, to)].is_open()
+        self.paths[self.index(from, to)].is_open()
     }
 
     pub(super) fn between(&mut self, from: Node, to: Node) -> &mut Path {
         let path = self.index(from, to);
-        &mut self.ways[path]
+        &mut self.paths[path]
     }
 
-    /// Removes the delays and bandwidth limits of the injection `strike`.
-    pub(super) fn clear_delays(&mut self, strike: u32) {
-        for path in &mut self.ways {
-            path.delays.retain(|(by, _)| *by != strike);
-            path.limits.retain(|(by, _)| *by != strike);
+    /// Removes the delays and bandwidth limits of `injection`.
+    pub(super) fn clear_delays(&mut self, injection: u32) {
+        for path in &mut self.paths {
+            path.delays.retain(|(by, _)| *by != injection);
+            path.limits.retain(|(by, _)| *by != injection);
         }
     }
 
     /// Describes the effects of faults that remain on any path.
-    pub(super) fn left_by_faults(&self) -> Vec<String> {
+    pub(super) fn remaining_fault_effects(&self) -> Vec<String> {
         let mut left = Vec::new();
-        for (index, path) in self.ways.iter().enumerate() {
+        for (index, path) in self.paths.iter().enumerate() {
             if !path.is_open() || !path.delays.is_empty() || !path.limits.is_empty() {
                 left.push(format!("path {index} has an active fault"));
             }

@@ -14,7 +14,7 @@ struct Lab {
 
 impl Lab {
     fn new() -> Lab {
-        let climate = Environment {
+        let environment = Environment {
             link_us: (100, 900),
             client_link_us: (1_000, 2_000),
             fsync_us: (0, 0),
@@ -25,7 +25,7 @@ impl Lab {
             clock_drift_ppm_max: 0,
         };
         Lab {
-            net: Net::new(1, 3, 1, &climate, 5 * SEC),
+            net: Net::new(1, 3, 1, &environment, 5 * SEC),
             queue: Queue::default(),
             now: Time::ZERO,
             down: Vec::new(),
@@ -121,7 +121,7 @@ fn a_connection_keeps_the_order_and_loses_nothing() {
 }
 
 #[test]
-fn a_partition_holds_everything_back_and_nobody_notices() {
+fn a_partition_holds_traffic_without_breaking_connections() {
     let mut lab = Lab::new();
     let link = lab.connect(0, 1);
     lab.run(SEC);
@@ -156,7 +156,7 @@ fn connecting_through_a_partition_times_out_and_to_a_process_that_is_down_is_ref
 }
 
 #[test]
-fn a_connection_given_up_at_once_is_never_seen_by_the_other_end_half() {
+fn an_abandoned_attempt_leaves_no_half_open_connection() {
     let mut lab = Lab::new();
     for _ in 0..20 {
         let link = lab.connect(0, 1);
@@ -191,12 +191,13 @@ fn a_broken_connection_may_lose_its_tail_but_never_its_order() {
 }
 
 #[test]
-fn a_dead_machine_is_silent_until_it_is_back_a_dead_process_is_not() {
+fn a_process_crash_notifies_peers_but_a_machine_crash_is_silent() {
     let mut lab = Lab::new();
     let link = lab.connect(0, 1);
     lab.run(SEC);
     lab.down.push(1);
-    lab.net.die(&mut lab.queue, lab.now, 1, Death::Machine);
+    lab.net
+        .terminate(&mut lab.queue, lab.now, 1, Termination::Machine);
     lab.ping(link, 0, 0..2);
     assert!(lab.run(2 * SEC).is_empty());
     lab.down.clear();
@@ -204,13 +205,14 @@ fn a_dead_machine_is_silent_until_it_is_back_a_dead_process_is_not() {
     assert_eq!(lab.run(3 * SEC), ["1>0 Broken"], "one reset, no more");
     let link = lab.connect(0, 1);
     lab.run(4 * SEC);
-    lab.net.die(&mut lab.queue, lab.now, 1, Death::Process);
+    lab.net
+        .terminate(&mut lab.queue, lab.now, 1, Termination::Process);
     assert_eq!(lab.run(5 * SEC), ["1>0 Broken"]);
     assert!(!lab.net.is_open(link, 0));
 }
 
 #[test]
-fn a_half_open_reset_leaves_one_end_in_the_dark() {
+fn a_half_open_reset_notifies_only_one_end() {
     let mut lab = Lab::new();
     let link = lab.connect(0, 1);
     lab.run(SEC);
@@ -249,11 +251,11 @@ fn election_messages_overtake_and_a_partition_keeps_the_newest() {
     assert!(lab.run(2 * SEC).is_empty());
     lab.net.unblock(&mut lab.queue, lab.now, 0, 1);
     assert_eq!(lab.run(3 * SEC), ["0>1 vote 24"]);
-    lab.net.lose(7, 1000, 0);
+    lab.net.set_election_loss(7, 1000, 0);
     lab.vote(0, 1, 30);
     assert!(lab.run(4 * SEC).is_empty());
     lab.net.clear_delays(7);
-    lab.net.lose(8, 0, 1000);
+    lab.net.set_election_loss(8, 0, 1000);
     lab.vote(0, 1, 31);
     assert_eq!(lab.run(10 * SEC), ["0>1 vote 31", "0>1 vote 31"]);
     for round in 40..70 {
@@ -265,7 +267,7 @@ fn election_messages_overtake_and_a_partition_keeps_the_newest() {
 }
 
 #[test]
-fn stalls_delays_and_limits_slow_a_way_down_and_end() {
+fn stalls_delays_and_limits_slow_a_path_until_cleared() {
     let mut lab = Lab::new();
     let link = lab.connect(0, 1);
     lab.run(SEC);

@@ -8,9 +8,9 @@ fn z(counter: u32) -> Zxid {
     Zxid::new(1, counter)
 }
 
-fn standing(epoch: u32, tail: u32, health: Health) -> Standing {
+fn voter_state(epoch: u32, tail: u32, health: Health) -> VoterState {
     let tail = if tail == 0 { Zxid::ZERO } else { z(tail) };
-    Standing {
+    VoterState {
         epoch,
         tail,
         health,
@@ -26,22 +26,22 @@ fn outweighs(weights: Weights<'_>, set: &BTreeSet<ServerId>) -> bool {
     2 * has > total
 }
 
-fn judged(voters: &[Standing], owed: Zxid, weights: Weights<'_>) -> Result<(), Refusal> {
+fn budget_verdict(voters: &[VoterState], owed: Zxid, weights: Weights<'_>) -> Result<(), Refusal> {
     let voters = (1..).map(ServerId).zip(voters.iter().copied()).collect();
     survivable(&voters, owed, &|set| outweighs(weights, set))
 }
 
 /// Whether some combination of silently truncated logs, quorum and leader loses an owed
 /// transaction.
-fn something_can_be_lost(voters: &[Standing], owed: Zxid, weights: Weights<'_>) -> bool {
+fn something_can_be_lost(voters: &[VoterState], owed: Zxid, weights: Weights<'_>) -> bool {
     let lengths: Vec<Vec<Zxid>> = voters
         .iter()
-        .map(|standing| match standing.health {
+        .map(|voter_state| match voter_state.health {
             Health::KnownBad => vec![],
-            Health::Intact => vec![standing.tail],
+            Health::Intact => vec![voter_state.tail],
             Health::Silent => std::iter::once(Zxid::ZERO)
                 .chain((1..=4).map(z))
-                .filter(|&cut| cut <= standing.tail)
+                .filter(|&cut| cut <= voter_state.tail)
                 .collect(),
         })
         .collect();
@@ -55,7 +55,7 @@ fn something_can_be_lost(voters: &[Standing], owed: Zxid, weights: Weights<'_>) 
 }
 
 fn loses(
-    voters: &[Standing],
+    voters: &[VoterState],
     lengths: &[Vec<Zxid>],
     quorum: &[usize],
     owed: Zxid,
@@ -73,7 +73,7 @@ fn loses(
     })
 }
 
-fn budget_is_kept(voters: &[Standing], weights: Weights<'_>) -> bool {
+fn budget_is_kept(voters: &[VoterState], weights: Weights<'_>) -> bool {
     let damaged = voters.iter().any(|s| s.health != Health::Intact);
     let undamaged = (1..)
         .map(ServerId)
@@ -89,8 +89,8 @@ fn each_state(
     count: usize,
     epochs: &[u32],
     tails: &[u32],
-    state: &mut Vec<Standing>,
-    see: &mut dyn FnMut(&[Standing]),
+    state: &mut Vec<VoterState>,
+    see: &mut dyn FnMut(&[VoterState]),
 ) {
     if state.len() == count {
         return see(state);
@@ -98,7 +98,7 @@ fn each_state(
     for &epoch in epochs {
         for &tail in tails {
             for health in [Health::Intact, Health::Silent, Health::KnownBad] {
-                state.push(standing(epoch, tail, health));
+                state.push(voter_state(epoch, tail, health));
                 each_state(count, epochs, tails, state, see);
                 state.pop();
             }
@@ -122,11 +122,11 @@ fn agrees_with_brute_force(
             for &owed in owed {
                 let expected = budget_is_kept(voters, weights)
                     && !something_can_be_lost(voters, z(owed), weights);
-                let judged = judged(voters, z(owed), weights);
+                let budget_verdict = budget_verdict(voters, z(owed), weights);
                 assert_eq!(
-                    judged.is_ok(),
+                    budget_verdict.is_ok(),
                     expected,
-                    "{voters:?}, owed {owed}: {judged:?}"
+                    "{voters:?}, owed {owed}: {budget_verdict:?}"
                 );
                 survivable += u32::from(expected);
             }
@@ -154,20 +154,20 @@ fn five_voters_in_many_states() {
     let mut stream = Stream::new(1, "judge", 5);
     let mut survivable = 0;
     for _ in 0..20_000 {
-        let voters: Vec<Standing> = (0..5)
+        let voters: Vec<VoterState> = (0..5)
             .map(|_| {
                 let health = match stream.below(5) {
                     0 => Health::KnownBad,
                     1 => Health::Silent,
                     _ => Health::Intact,
                 };
-                standing(stream.below(2) as u32, 1 + stream.below(3) as u32, health)
+                voter_state(stream.below(2) as u32, 1 + stream.below(3) as u32, health)
             })
             .collect();
         let expected =
             budget_is_kept(&voters, &[1; 5]) && !something_can_be_lost(&voters, z(2), &[1; 5]);
         assert_eq!(
-            judged(&voters, z(2), &[1; 5]).is_ok(),
+            budget_verdict(&voters, z(2), &[1; 5]).is_ok(),
             expected,
             "{voters:?}"
         );
@@ -189,7 +189,7 @@ fn among_equal_epochs_one_intact_holder_in_every_electable_quorum_is_the_rule() 
             .all(|quorum| quorum.iter().any(|&i| holds(i)));
         let expected = simple && budget_is_kept(voters, &[1; 3]);
         assert_eq!(
-            judged(voters, z(2), &[1; 3]).is_ok(),
+            budget_verdict(voters, z(2), &[1; 3]).is_ok(),
             expected,
             "{voters:?}"
         );
@@ -202,29 +202,33 @@ fn among_equal_epochs_one_intact_holder_in_every_electable_quorum_is_the_rule() 
 fn an_intact_holder_of_an_older_epoch_does_not_suffice() {
     use Health::{Intact, Silent};
     let mut voters = [
-        standing(3, 5, Silent),
-        standing(2, 5, Intact),
-        standing(3, 5, Intact),
+        voter_state(3, 5, Silent),
+        voter_state(2, 5, Intact),
+        voter_state(3, 5, Intact),
     ];
     assert_eq!(
-        judged(&voters, z(5), &[1; 3]).unwrap_err().to_string(),
+        budget_verdict(&voters, z(5), &[1; 3])
+            .unwrap_err()
+            .to_string(),
         "would exceed the ensemble's fault tolerance: s1 could lead s1, s2 in an epoch after 3 \
          with a log that ends before ⟨1,5⟩"
     );
     voters[1].epoch = 3;
-    assert_eq!(judged(&voters, z(5), &[1; 3]), Ok(()));
+    assert_eq!(budget_verdict(&voters, z(5), &[1; 3]), Ok(()));
 }
 
 #[test]
-fn more_than_the_budget_is_refused_in_words() {
+fn excess_damage_is_refused_with_a_reason() {
     use Health::{Intact, KnownBad};
     let voters = [
-        standing(1, 1, KnownBad),
-        standing(1, 1, KnownBad),
-        standing(1, 1, Intact),
+        voter_state(1, 1, KnownBad),
+        voter_state(1, 1, KnownBad),
+        voter_state(1, 1, Intact),
     ];
     assert_eq!(
-        judged(&voters, z(1), &[1; 3]).unwrap_err().to_string(),
+        budget_verdict(&voters, z(1), &[1; 3])
+            .unwrap_err()
+            .to_string(),
         "would exceed the ensemble's fault tolerance: s1, s2 would be damaged at the same time, \
          and s3 alone is not a quorum"
     );
@@ -256,34 +260,34 @@ fn committed(budget: &mut DamageBudget, counter: u32) {
     budget.observe(ServerId(1), &Note::Committed { zxid });
 }
 
-fn rule(budget: &mut DamageBudget, server: u8, damage: Damage, up: bool) -> Ruling {
-    budget.rule(7, ServerId(server), damage, up, &|_| false)
+fn decide(budget: &mut DamageBudget, server: u8, damage: Damage, up: bool) -> Decision {
+    budget.decide(7, ServerId(server), damage, up, &|_| false)
 }
 
-fn is_refused(ruling: &Ruling) -> bool {
-    matches!(ruling, Ruling::Refused(_))
+fn is_refused(ruling: &Decision) -> bool {
+    matches!(ruling, Decision::Refused(_))
 }
 
 #[test]
 fn a_second_wipe_waits_until_the_first_server_is_resynchronized() {
     let mut budget = running();
-    assert_eq!(rule(&mut budget, 2, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 2, Damage::Wipe, true), Decision::Inject);
     assert!(budget.is_damaged(ServerId(2)));
-    assert!(is_refused(&rule(&mut budget, 3, Damage::Wipe, true)));
+    assert!(is_refused(&decide(&mut budget, 3, Damage::Wipe, true)));
     assert!(
         !budget.is_damaged(ServerId(3)),
         "rejected damage is not recorded"
     );
     assert_eq!(
-        rule(&mut budget, 2, Damage::Wipe, true),
-        Ruling::Strike,
+        decide(&mut budget, 2, Damage::Wipe, true),
+        Decision::Inject,
         "the server is already damaged"
     );
 
     let learner = PeerId(2);
     budget.observe(ServerId(1), &Note::LearnerUpToDate { learner });
     budget.observe(ServerId(2), &Note::Mark("blank-ready"));
-    assert_eq!(rule(&mut budget, 3, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 3, Damage::Wipe, true), Decision::Inject);
     assert!(!budget.is_damaged(ServerId(2)));
 }
 
@@ -303,29 +307,29 @@ fn recovered(blank: bool) -> Note {
 fn a_blank_disk_counts_as_damaged_until_it_is_marked_as_fit_to_vote() {
     let learner = PeerId(2);
     let mut budget = running();
-    assert_eq!(rule(&mut budget, 2, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 2, Damage::Wipe, true), Decision::Inject);
     budget.observe(ServerId(2), &recovered(true));
     budget.observe(ServerId(1), &Note::LearnerUpToDate { learner });
-    assert!(is_refused(&rule(&mut budget, 3, Damage::Wipe, true)));
+    assert!(is_refused(&decide(&mut budget, 3, Damage::Wipe, true)));
     // The server restarts and finds its disk still unmarked.
     budget.observe(ServerId(2), &recovered(true));
-    assert!(is_refused(&rule(&mut budget, 3, Damage::Wipe, true)));
+    assert!(is_refused(&decide(&mut budget, 3, Damage::Wipe, true)));
     // The mark became durable, but the server crashed before reporting it.
     budget.observe(ServerId(2), &recovered(false));
-    assert_eq!(rule(&mut budget, 3, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 3, Damage::Wipe, true), Decision::Inject);
 }
 
 /// Replacing a damaged server's disk therefore needs no further check.
 #[test]
 fn a_new_disk_for_a_damaged_voter_never_costs_more() {
     each_state(3, &[1, 2], &[0, 1, 2], &mut Vec::new(), &mut |voters| {
-        if judged(voters, z(2), &[1; 3]).is_err() {
+        if budget_verdict(voters, z(2), &[1; 3]).is_err() {
             return;
         }
         for i in (0..3).filter(|&i| voters[i].health == Health::Silent) {
             let mut after = voters.to_vec();
             after[i].health = Health::KnownBad;
-            assert_eq!(judged(&after, z(2), &[1; 3]), Ok(()), "{voters:?}");
+            assert_eq!(budget_verdict(&after, z(2), &[1; 3]), Ok(()), "{voters:?}");
         }
     });
 }
@@ -333,18 +337,21 @@ fn a_new_disk_for_a_damaged_voter_never_costs_more() {
 #[test]
 fn a_flipped_bit_that_is_still_there_counts() {
     let mut budget = running();
-    assert_eq!(rule(&mut budget, 2, Damage::Rot, false), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 2, Damage::Rot, false), Decision::Inject);
     let learner = PeerId(2);
     budget.observe(ServerId(1), &Note::LearnerUpToDate { learner });
-    let ruling = budget.rule(7, ServerId(3), Damage::Wipe, true, &|s| s == ServerId(2));
+    let ruling = budget.decide(7, ServerId(3), Damage::Wipe, true, &|s| s == ServerId(2));
     assert!(is_refused(&ruling), "an old snapshot may yet be needed");
-    assert_eq!(rule(&mut budget, 3, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 3, Damage::Wipe, true), Decision::Inject);
 }
 
 #[test]
 fn rot_under_a_running_server_waits_for_its_crash() {
     let mut budget = running();
-    assert_eq!(rule(&mut budget, 2, Damage::Rot, true), Ruling::AtNextCrash);
+    assert_eq!(
+        decide(&mut budget, 2, Damage::Rot, true),
+        Decision::AtNextCrash
+    );
     assert!(!budget.is_damaged(ServerId(2)));
     // s1 and s2 commit without s3, so silent damage to s2 is no longer survivable.
     for server in [1, 2] {
@@ -353,27 +360,30 @@ fn rot_under_a_running_server_waits_for_its_crash() {
     committed(&mut budget, 9);
     assert_eq!(budget.crashed(ServerId(2)), [7]);
     assert_eq!(budget.crashed(ServerId(2)), [0; 0]);
-    assert!(is_refused(&rule(&mut budget, 2, Damage::Rot, false)));
+    assert!(is_refused(&decide(&mut budget, 2, Damage::Rot, false)));
     // A wipe is survivable, because s2 detects it and leaves the election to s1 and s3.
-    assert_eq!(rule(&mut budget, 2, Damage::Wipe, false), Ruling::Strike);
+    assert_eq!(
+        decide(&mut budget, 2, Damage::Wipe, false),
+        Decision::Inject
+    );
 }
 
 #[test]
-fn an_acknowledgement_on_its_way_is_owed() {
+fn an_in_flight_acknowledgment_is_owed() {
     let mut budget = running();
     for server in [1, 2] {
         logged(&mut budget, ServerId(server), 6);
     }
     // ⟨1,6⟩ is uncommitted, but s2's ACK may still arrive, and s2 and s3 could elect without it.
-    assert!(is_refused(&rule(&mut budget, 2, Damage::Rot, false)));
+    assert!(is_refused(&decide(&mut budget, 2, Damage::Rot, false)));
     let established = Note::Established {
         epoch: Epoch(2),
         history: zab::Zxid::new(Epoch(1), 5),
     };
     budget.observe(ServerId(3), &established);
     assert_eq!(
-        rule(&mut budget, 2, Damage::Rot, false),
-        Ruling::Strike,
+        decide(&mut budget, 2, Damage::Rot, false),
+        Decision::Inject,
         "another epoch began without it"
     );
 }
@@ -381,7 +391,10 @@ fn an_acknowledgement_on_its_way_is_owed() {
 #[test]
 fn a_server_that_refuses_its_own_disk_has_no_vote() {
     let mut budget = running();
-    assert_eq!(rule(&mut budget, 2, Damage::BadRead, false), Ruling::Strike);
+    assert_eq!(
+        decide(&mut budget, 2, Damage::BadRead, false),
+        Decision::Inject
+    );
     budget.fatal(ServerId(2));
     assert_eq!(budget.servers[&ServerId(2)].health, Health::KnownBad);
     budget.observe(ServerId(2), &recovered(false));
@@ -394,12 +407,15 @@ fn a_server_that_refuses_its_own_disk_has_no_vote() {
 }
 
 #[test]
-fn who_allows_data_loss_gets_it_and_observers_do_not_count() {
+fn the_budget_exempts_observers_and_expected_data_loss() {
     let mut budget = running();
-    assert_eq!(rule(&mut budget, 9, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 9, Damage::Wipe, true), Decision::Inject);
     budget.data_loss_allowed = true;
     for server in 1..=3 {
-        assert_eq!(rule(&mut budget, server, Damage::Rot, true), Ruling::Strike);
+        assert_eq!(
+            decide(&mut budget, server, Damage::Rot, true),
+            Decision::Inject
+        );
     }
 }
 
@@ -422,7 +438,7 @@ fn each_configuration_has_its_budget() {
     let next = config(6, &[3, 4, 5]);
     budget.observe(ServerId(1), &Note::ConfigurationPending(next.clone()));
     assert!(
-        is_refused(&rule(&mut budget, 3, Damage::Wipe, true)),
+        is_refused(&decide(&mut budget, 3, Damage::Wipe, true)),
         "the joiners are blank"
     );
     for joiner in [4, 5] {
@@ -436,10 +452,10 @@ fn each_configuration_has_its_budget() {
     logged(&mut budget, ServerId(3), 6);
     committed(&mut budget, 6);
     budget.observe(ServerId(1), &Note::ConfigurationActive(next));
-    assert_eq!(rule(&mut budget, 1, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 1, Damage::Wipe, true), Decision::Inject);
     assert!(
-        is_refused(&rule(&mut budget, 2, Damage::Wipe, true)),
+        is_refused(&decide(&mut budget, 2, Damage::Wipe, true)),
         "perhaps only in memory"
     );
-    assert_eq!(rule(&mut budget, 4, Damage::Wipe, true), Ruling::Strike);
+    assert_eq!(decide(&mut budget, 4, Damage::Wipe, true), Decision::Inject);
 }

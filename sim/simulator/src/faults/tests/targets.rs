@@ -11,7 +11,7 @@ fn resolve(target: &Target, view: &Painted) -> Vec<u8> {
 }
 
 #[test]
-fn targets_mean_who_is_what_now() {
+fn targets_resolve_by_current_role() {
     let mut view = Painted::new(5, 2);
     view.leader = Some(ServerId(3));
     view.synchronizing = vec![ServerId(5)];
@@ -36,7 +36,7 @@ fn targets_mean_who_is_what_now() {
 }
 
 #[test]
-fn a_majority_holds_the_leader_and_the_minority_is_what_it_leaves() {
+fn the_majority_includes_the_leader_and_the_minority_is_the_rest() {
     let mut view = Painted::new(5, 2);
     view.leader = Some(ServerId(4));
     view.down = [ServerId(1), ServerId(2)].into();
@@ -53,7 +53,7 @@ fn a_majority_holds_the_leader_and_the_minority_is_what_it_leaves() {
 }
 
 #[test]
-fn what_is_drawn_is_up_unless_it_is_to_be_started() {
+fn random_targets_are_up_unless_the_fault_starts_them() {
     let mut view = Painted::new(5, 0);
     view.down = [2, 3].map(ServerId).into();
     for seed in 0..20 {
@@ -75,7 +75,7 @@ fn what_is_drawn_is_up_unless_it_is_to_be_started() {
 }
 
 #[test]
-fn a_partitions_groups_are_apart_and_the_rest_is_everybody_else() {
+fn partition_groups_are_disjoint_and_rest_selects_the_others() {
     let view = Painted::new(5, 2);
     for seed in 0..50 {
         let mut nemesis = Nemesis::new(
@@ -86,13 +86,16 @@ fn a_partitions_groups_are_apart_and_the_rest_is_everybody_else() {
             |groups: &[Vec<Target>]| nemesis.resolve_groups(0, groups, &view, Ends::default());
         let leader = split(&[vec![Target::Leader], vec![Target::Rest]]);
         assert_eq!(leader, [vec![ServerId(1)], (2..=7).map(ServerId).collect()]);
-        let drawn = split(&[
+        let generated = split(&[
             vec![Target::Random(2)],
             vec![Target::Leader],
             vec![Target::Rest],
         ]);
-        assert_eq!(drawn.iter().map(Vec::len).collect::<Vec<_>>(), [2, 1, 4]);
-        assert!(!drawn[0].contains(&ServerId(1)), "no accidental bridge");
+        assert_eq!(
+            generated.iter().map(Vec::len).collect::<Vec<_>>(),
+            [2, 1, 4]
+        );
+        assert!(!generated[0].contains(&ServerId(1)), "no accidental bridge");
         let halves = split(&[vec![Target::Minority], vec![Target::Majority]]);
         assert!(halves[0].iter().all(|s| !halves[1].contains(s)));
         let bridge = split(&[
@@ -105,7 +108,7 @@ fn a_partitions_groups_are_apart_and_the_rest_is_everybody_else() {
 }
 
 #[test]
-fn the_two_ends_of_a_link_are_two() {
+fn the_ends_of_a_link_are_distinct() {
     let view = Painted::new(3, 0);
     for seed in 0..50 {
         let mut nemesis = Nemesis::new(
@@ -126,10 +129,10 @@ fn the_two_ends_of_a_link_are_two() {
 }
 
 #[test]
-fn drawn_clients_are_one_and_moved_ones_are_all() {
+fn client_faults_default_to_one_client_and_moves_to_all() {
     let none = Vec::new;
-    let drawn = nemesis_of(Action::ClientCrash { clients: none() }).clients(0);
-    assert!(drawn.len() == 1 && (1..=4).contains(&drawn[0]));
+    let generated = nemesis_of(Action::ClientCrash { clients: none() }).clients(0);
+    assert!(generated.len() == 1 && (1..=4).contains(&generated[0]));
     assert_eq!(
         nemesis_of(Action::ClientCut { clients: none() }).clients(0),
         [1, 2, 3, 4]
@@ -144,7 +147,7 @@ fn drawn_clients_are_one_and_moved_ones_are_all() {
 
 /// Shrinking depends on this property.
 #[test]
-fn a_fault_taken_out_of_a_plan_changes_nothing_about_the_others() {
+fn removing_a_fault_does_not_affect_the_others() {
     let view = Painted::new(5, 2);
     let names = ["a", "b", "c", "d"];
     let faults = |left_out: Option<&str>| -> Vec<Fault> {
@@ -152,19 +155,19 @@ fn a_fault_taken_out_of_a_plan_changes_nothing_about_the_others() {
         kept.map(|name| fault(name, at_ms(1), Action::Mark))
             .collect()
     };
-    let draws = |left_out: Option<&str>| -> BTreeMap<String, Vec<Vec<ServerId>>> {
+    let samples = |left_out: Option<&str>| -> BTreeMap<String, Vec<Vec<ServerId>>> {
         let plan = plan(5, 2, 0, faults(left_out));
         let mut nemesis = Nemesis::new(&plan, 3);
-        let mut draws = BTreeMap::new();
+        let mut samples = BTreeMap::new();
         for index in (0..plan.faults.len()).rev() {
             let targets = [Target::Random(3), Target::Majority, Target::AnyFollower];
             let resolved = targets.map(|t| nemesis.resolve(index, &t, &view, Ends::default()));
-            draws.insert(nemesis.fault(index).label.clone(), resolved.into());
+            samples.insert(nemesis.fault(index).label.clone(), resolved.into());
         }
-        draws
+        samples
     };
-    let mut all = draws(None);
-    let without = draws(Some("b"));
+    let mut all = samples(None);
+    let without = samples(Some("b"));
     all.remove("b");
     assert_eq!(without, all);
     let different: BTreeSet<_> = all.values().collect();

@@ -25,7 +25,7 @@ fn nemesis(faults: Vec<Fault>) -> Nemesis {
 }
 
 #[test]
-fn a_fault_strikes_at_its_nth_event_and_then_nobody_listens_any_more() {
+fn a_fault_fires_at_its_nth_event_and_is_disarmed() {
     let newleader = send("NEWLEADER", Some(Target::Leader), None);
     let crash = Action::Crash {
         target: Target::Receiver,
@@ -34,7 +34,7 @@ fn a_fault_strikes_at_its_nth_event_and_then_nobody_listens_any_more() {
     };
     let mut nemesis = nemesis(vec![fault("crash", on(newleader, 2), crash)]);
     let view = Painted::new(3, 0);
-    assert!(nemesis.interested() && nemesis.timed().is_empty());
+    assert!(nemesis.has_event_triggers() && nemesis.timed().is_empty());
     assert_eq!(nemesis.untriggered(), ["crash"]);
 
     assert!(
@@ -66,13 +66,13 @@ fn a_fault_strikes_at_its_nth_event_and_then_nobody_listens_any_more() {
     let target = nemesis.resolve(0, &Target::Receiver, &view, event.ends());
     assert_eq!(target, [ServerId(3)]);
 
-    assert!(!nemesis.interested());
+    assert!(!nemesis.has_event_triggers());
     assert!(
         nemesis
             .observe(&sent(5, "NEWLEADER", 1, 3), &view)
             .is_empty()
     );
-    assert_eq!(nemesis.struck(0, Time::from_ms(4)), []);
+    assert_eq!(nemesis.mark_fired(0, Time::from_ms(4)), []);
     assert!(nemesis.untriggered().is_empty());
 }
 
@@ -101,14 +101,17 @@ fn a_script_of_several_steps_counts_from_the_step_before() {
     ]);
     let view = Painted::new(3, 0);
     assert_eq!(nemesis.timed(), [(Time::from_ms(8), 0)]);
-    assert!(!nemesis.interested(), "counting begins with `rejoin`");
+    assert!(
+        !nemesis.has_event_triggers(),
+        "counting begins with `rejoin`"
+    );
     assert!(
         nemesis
             .observe(&received(7, "UPTODATE", 1, 3), &view)
             .is_empty()
     );
-    assert_eq!(nemesis.struck(0, Time::from_ms(8)), []);
-    assert!(nemesis.interested());
+    assert_eq!(nemesis.mark_fired(0, Time::from_ms(8)), []);
+    assert!(nemesis.has_event_triggers());
     assert!(
         nemesis
             .observe(&received(9, "UPTODATE", 1, 3), &view)
@@ -117,12 +120,12 @@ fn a_script_of_several_steps_counts_from_the_step_before() {
     );
     assert_eq!(nemesis.observe(&received(11, "UPTODATE", 1, 3), &view), [1]);
     assert_eq!(
-        nemesis.struck(1, Time::from_ms(11)),
+        nemesis.mark_fired(1, Time::from_ms(11)),
         [(Time::from_ms(511), 2)]
     );
     assert_eq!(nemesis.untriggered(), ["pause"]);
     assert_eq!(
-        nemesis.struck(1, Time::from_ms(12)),
+        nemesis.mark_fired(1, Time::from_ms(12)),
         [],
         "a fault fires once"
     );
@@ -145,7 +148,7 @@ fn every_class_of_event_finds_its_pattern() {
         at: None,
     };
     let reply = |client| EventPattern::Reply { client };
-    let told = |client| EventPattern::Told { client };
+    let notified = |client| EventPattern::Told { client };
     let patterns = [
         disk("replace", Some("currentEpoch")),
         disk("append", Some("log")),
@@ -155,8 +158,8 @@ fn every_class_of_event_finds_its_pattern() {
         note,
         reply(None),
         reply(Some(2)),
-        told(None),
-        told(Some(2)),
+        notified(None),
+        notified(Some(2)),
     ];
     let faults = (0..)
         .zip(patterns)
@@ -191,8 +194,8 @@ fn every_class_of_event_finds_its_pattern() {
     assert_eq!(observe(2, EventKind::Note("established")), [5]);
     assert_eq!(observe(2, EventKind::Reply { client: 1 }), [6]);
     assert_eq!(observe(2, EventKind::Reply { client: 2 }), [7]);
-    assert_eq!(observe(2, EventKind::Told { client: 1 }), [8]);
-    assert_eq!(observe(2, EventKind::Told { client: 2 }), [9]);
+    assert_eq!(observe(2, EventKind::Notified { client: 1 }), [8]);
+    assert_eq!(observe(2, EventKind::Notified { client: 2 }), [9]);
     let armed = nemesis.armed.iter().map(|(_, fault)| *fault);
     assert_eq!(armed.collect::<Vec<_>>(), [3]);
 }
@@ -223,7 +226,7 @@ fn operations_are_timed_by_the_clock_and_by_faults() {
 }
 
 #[test]
-fn an_event_that_a_random_fault_waited_for_in_vain_is_no_script_gone_wrong() {
+fn an_untriggered_random_fault_is_not_reported() {
     let trunc = || on(send("TRUNC", None, None), 1);
     let faults = vec![
         fault("random-crash-at-effect-1", trunc(), Action::Mark),
@@ -234,7 +237,7 @@ fn an_event_that_a_random_fault_waited_for_in_vain_is_no_script_gone_wrong() {
 
 /// The names listed in error messages match the protocol's names.
 #[test]
-fn the_allowed_names_are_the_protocols() {
+fn allowed_names_match_the_protocol() {
     for name in [
         "FOLLOWERINFO",
         zab::Message::UpToDate.name(),

@@ -1,8 +1,8 @@
 //! The environment variables that processes inherit from the user's shell.
 //!
 //! Processes inherit only what selects their tools: `PATH`, `JAVA_HOME`, `VIRTUAL_ENV` and
-//! `CONDA_PREFIX`. A scenario that sets `PATH` itself inherits nothing, so its runs do not depend on
-//! the shell at all.
+//! `CONDA_PREFIX`. A scenario that sets `PATH` itself inherits nothing, so its runs do not depend
+//! on the shell at all.
 
 use std::env;
 use std::path::{Path, PathBuf};

@@ -31,13 +31,13 @@ pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
         .max(1)
 }
 
-/// Creates the host `name`, with an empty directory below `root` and no command yet. `fate`
+/// Creates the host `name`, with an empty directory below `root` and no command yet. `crash_stream`
 /// decides which unsynced changes survive a crash.
 pub(super) fn new_host(
     plan: &Plan,
     root: &Path,
     name: &str,
-    fate: Stream,
+    crash_stream: Stream,
     directory_sync: bool,
 ) -> io::Result<Host> {
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
@@ -62,7 +62,7 @@ pub(super) fn new_host(
     Ok(Host::new(
         launch,
         options,
-        Disk::new(directory, kept, fate, directory_sync),
+        Disk::new(directory, kept, crash_stream, directory_sync),
     ))
 }
 
@@ -72,7 +72,8 @@ pub(crate) fn set(launch: &mut Launch, name: String, value: String) {
     launch.environment.push((name, value));
 }
 
-/// Sets the variables that the process inherits from the user's shell, and then its `explicit` ones.
+/// Sets the variables that the process inherits from the user's shell, and then its `explicit`
+/// ones.
 pub(crate) fn set_environment(
     launch: &mut Launch,
     explicit: &[(String, String)],
@@ -89,11 +90,11 @@ pub(crate) fn set_environment(
 /// Checks that a command and its environment use only the placeholders in `placeholders`.
 pub(crate) fn check_placeholders(
     owner: &str,
-    words: &[String],
+    argv: &[String],
     environment: &[(String, String)],
     placeholders: &[(&str, String)],
 ) -> Result<(), SetupError> {
-    let mut texts = words
+    let mut texts = argv
         .iter()
         .chain(environment.iter().map(|(_, value)| value));
     let Some(found) = texts.find_map(|text| placeholders::unknown(text, placeholders)) else {
@@ -115,18 +116,15 @@ pub(crate) fn check_placeholders(
 /// Expands the placeholders in a command. A relative program path is resolved against `here`, where
 /// zabsim was started, because the program's own working directory is empty.
 pub(crate) fn command(
-    words: &[String],
+    argv: &[String],
     placeholders: &[(&str, String)],
     here: &Path,
 ) -> Vec<String> {
-    let mut words: Vec<String> = words
-        .iter()
-        .map(|word| expand(word, placeholders))
-        .collect();
-    if let Some(program) = words.first_mut()
+    let mut argv: Vec<String> = argv.iter().map(|word| expand(word, placeholders)).collect();
+    if let Some(program) = argv.first_mut()
         && program.contains('/')
     {
         *program = here.join(&*program).display().to_string();
     }
-    words
+    argv
 }

@@ -72,12 +72,12 @@ fn interpreter(script: &Path) -> Option<String> {
         .strip_prefix(b"#!")?
         .split(|byte| *byte == b'\n')
         .next()?;
-    let words: Vec<&str> = str::from_utf8(line)
+    let argv: Vec<&str> = str::from_utf8(line)
         .ok()?
         .split([' ', '\t'])
         .filter(|word| !word.is_empty())
         .collect();
-    match words[..] {
+    match argv[..] {
         [env, name] if env.ends_with("/env") && !name.starts_with('-') => Some(name.to_string()),
         [path, ..] if path.starts_with('/') => Some(path.to_string()),
         _ => None,

@@ -17,7 +17,7 @@ const OUTPUT_BYTES_MAX: u64 = 4 << 20;
 
 /// Thread preemptions per 1,000 system calls. One seed in four uses this rate to expose race
 /// conditions, and the others use zero.
-const SWITCHES: u32 = 20;
+const PREEMPTIONS_PER_MILLE: u32 = 20;
 
 /// An ordinary user, because some programs refuse to run as root.
 const DEFAULT_USER: u32 = 1_000;
@@ -30,14 +30,18 @@ pub(crate) fn program_host(
     (name, number): (&str, u64),
     options: &HostOptions,
 ) -> io::Result<Host> {
-    let fate = Stream::new(seed, streams::PROGRAM_DISK, number);
-    let mut host = new_host(plan, root, name, fate, options.directory_sync)?;
+    let crash_stream = Stream::new(seed, streams::PROGRAM_DISK, number);
+    let mut host = new_host(plan, root, name, crash_stream, options.directory_sync)?;
     let (launch, mut stream) = (
         &mut host.launch,
         Stream::new(seed, streams::PROGRAM, number),
     );
     launch.seed = stream.next_u64();
-    launch.switches = if seed % 4 == 3 { SWITCHES } else { 0 };
+    launch.switches = if seed % 4 == 3 {
+        PREEMPTIONS_PER_MILLE
+    } else {
+        0
+    };
     launch.limits.output_bytes = OUTPUT_BYTES_MAX;
     if let Some(mib) = options.memory_mib {
         launch.limits.memory_bytes = u64::from(mib) << 20;
@@ -63,15 +67,15 @@ pub(crate) fn program_host(
 pub(crate) fn configure(
     launch: &mut Launch,
     spec: &ProgramSpec,
-    words: &[String],
+    argv: &[String],
     placeholders: &Placeholders<'_>,
 ) {
     let here = env::current_dir().unwrap_or_default();
-    let words: Vec<String> = words
+    let argv: Vec<String> = argv
         .iter()
         .map(|word| placeholders.expand_lists(word))
         .collect();
-    launch.command = command(&words, &placeholders.values, &here);
+    launch.command = command(&argv, &placeholders.values, &here);
     // The executable is looked up from outside the host.
     if let Some(executable) = launch.command.first_mut()
         && let Ok(own) = Path::new(executable).strip_prefix(HOST_DIRECTORY)

@@ -8,7 +8,7 @@ use std::env;
 use std::net::Ipv4Addr;
 use std::sync::LazyLock;
 
-/// `{hosts:PROGRAM}`, `{hosts:PROGRAM:CLIENT_PORT}` or `{hosts:PROGRAM:FORMAT}`. A match that starts with
+/// `{hosts:PROGRAM}`, `{hosts:PROGRAM:PORT}` or `{hosts:PROGRAM:FORMAT}`. A match that starts with
 /// `$` belongs to a shell.
 static HOST_LIST: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"\$?\{hosts:([a-z0-9][a-z0-9-]*)(?::([^{}]+))?\}").expect("the pattern is valid")

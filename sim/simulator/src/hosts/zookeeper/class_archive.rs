@@ -17,9 +17,9 @@ use zabsim_client::{Client, ClientError, Multi, MultiRead};
 use zabsim_types::{AddWatchMode, CreateMode};
 
 /// Length of the training run that collects the class list, in microseconds.
-const LEARN_US: u64 = 2_000_000;
+const TRAINING_US: u64 = 2_000_000;
 /// The version of the training workload. Increment it when older archives would lack classes.
-const LESSON: u32 = 2;
+const TRAINING_VERSION: u32 = 2;
 
 /// Runs a plan with one program. It is passed in because this module cannot depend on the
 /// simulator.
@@ -42,7 +42,7 @@ pub(super) fn archive(
     lock.lock().ok()?;
     if !archive.exists() {
         let made = archive.with_extension("new");
-        if make(command, class_path, &made, run).is_err() {
+        if create_archive(command, class_path, &made, run).is_err() {
             // An empty file records the failure, so that later runs do not retry.
             fs::write(&made, "").ok()?;
         }
@@ -57,7 +57,7 @@ pub(super) fn archive(
 fn key(java: &str, class_path: &str) -> Option<u64> {
     let java = Path::new(java).canonicalize().ok()?;
     let files = format!("{}:{class_path}", java.display());
-    let mut text = format!("{LESSON} {files}");
+    let mut text = format!("{TRAINING_VERSION} {files}");
     for file in files.split(':') {
         let found = fs::metadata(file).ok()?;
         write!(
@@ -72,9 +72,14 @@ fn key(java: &str, class_path: &str) -> Option<u64> {
     Some(xxh3_64(text.as_bytes()))
 }
 
-fn make(command: &[String], class_path: &str, archive: &Path, run: RunOnce) -> io::Result<()> {
+fn create_archive(
+    command: &[String],
+    class_path: &str,
+    archive: &Path,
+    run: RunOnce,
+) -> io::Result<()> {
     let list = archive.with_extension("classes");
-    fs::write(&list, loaded(command, &list, run)?)?;
+    fs::write(&list, loaded_classes(command, &list, run)?)?;
     // The JVM reserves more address space than the limit it would inherit from a campaign worker.
     let made = Command::new("sh")
         .args(["-c", r#"ulimit -S -v "$(ulimit -H -v)"; exec "$0" "$@""#])
@@ -97,7 +102,7 @@ fn make(command: &[String], class_path: &str, archive: &Path, run: RunOnce) -> i
 
 /// Runs three servers through an election and typical requests, and returns the classes that they
 /// loaded in the JVM's class list format.
-fn loaded(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String> {
+fn loaded_classes(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String> {
     let list = |server: &str| beside.with_extension(format!("classes-{server}"));
     let mut command = command.to_vec();
     command.insert(
@@ -105,15 +110,15 @@ fn loaded(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String>
         format!("-XX:DumpLoadedClassList={}", list("{id}").display()),
     );
     let mut plan = Plan::of(3, 1);
-    plan.safety_us = LEARN_US;
+    plan.safety_us = TRAINING_US;
     plan.ensemble.foreign = Some(ForeignServer::new(ServerProgram::Command(command)));
-    let lesson: Program = Box::new(|context| {
+    let training: Program = Box::new(|context| {
         Box::pin(async move {
             // Errors are harmless: a class that is missing from the archive is loaded on demand.
-            let _ = usual_requests(&context.client).await;
+            let _ = typical_requests(&context.client).await;
         })
     });
-    run(&plan, lesson);
+    run(&plan, training);
     let mut classes = BTreeSet::new();
     for server in 1..=plan.ensemble.voters {
         let list = list(&server.to_string());
@@ -129,7 +134,7 @@ fn loaded(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String>
     Ok(Vec::from_iter(classes).join("\n"))
 }
 
-async fn usual_requests(client: &Client) -> Result<(), ClientError> {
+async fn typical_requests(client: &Client) -> Result<(), ClientError> {
     client.add_auth("digest", "user:password").await?;
     client.create("/a", b"", CreateMode::Persistent).await?;
     let _watches = (

@@ -141,7 +141,7 @@ impl EnsembleConnection {
     }
 
     /// Responds to the pending four-letter word.
-    pub(crate) fn answer_word(&mut self, status: &ServerStatus) {
+    pub(crate) fn respond_to_word(&mut self, status: &ServerStatus) {
         let Some(word) = self.word.take() else { return };
         // ZooKeeper allows these two without `4lw.commands.whitelist`, and clients depend on them.
         self.codec.answer(&match word {

@@ -24,14 +24,14 @@ pub(crate) fn server_hosts(
     run: RunOnce,
 ) -> Result<Vec<Host>, String> {
     let here = env::current_dir().unwrap_or_default();
-    let words = command_of(plan, foreign, &here, root.parent().unwrap_or(root), run)?;
+    let argv = command_of(plan, foreign, &here, root.parent().unwrap_or(root), run)?;
     let create = |server: usize| -> io::Result<Host> {
-        let fate = Stream::new(seed, streams::FOREIGN_DISK, server as u64);
+        let crash_stream = Stream::new(seed, streams::REAL_SERVER_DISK, server as u64);
         let mut host = new_host(
             plan,
             root,
             &format!("s{}", server + 1),
-            fate,
+            crash_stream,
             foreign.directory_sync,
         )?;
         let directory = &host.launch.folder;
@@ -47,9 +47,9 @@ pub(crate) fn server_hosts(
             to_properties(&lines(plan, foreign, server)),
         )?;
         let values = placeholders(directory, server);
-        host.launch.seed = Stream::new(seed, streams::FOREIGN, server as u64).next_u64();
+        host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
         host.launch.limits.output_bytes = u64::MAX;
-        host.launch.command = command(&words, &values, &here);
+        host.launch.command = command(&argv, &values, &here);
         set_environment(&mut host.launch, &foreign.environment, &values);
         Ok(host)
     };
@@ -153,22 +153,22 @@ fn command_of(
     match &foreign.program {
         ServerProgram::ZooKeeper(release) => {
             let class_path = zookeeper_at(release, here)?;
-            let mut words = zookeeper(plan, &class_path);
+            let mut argv = zookeeper(plan, &class_path);
             // The class archive must be made by the same Java that the servers use.
             if let Some(java) = executable(foreign).map_err(|error| error.to_string())? {
-                words[0] = java.display().to_string();
+                argv[0] = java.display().to_string();
             }
-            if let Some(archive) = class_archive::archive(&words, &class_path, home, run) {
-                words.insert(1, format!("-XX:SharedArchiveFile={}", archive.display()));
+            if let Some(archive) = class_archive::archive(&argv, &class_path, home, run) {
+                argv.insert(1, format!("-XX:SharedArchiveFile={}", archive.display()));
             }
-            Ok(words)
+            Ok(argv)
         }
-        ServerProgram::Command(words) => Ok(words.clone()),
+        ServerProgram::Command(argv) => Ok(argv.clone()),
     }
 }
 
 fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
-    let words = [
+    let argv = [
         "java",
         // These settings suit a short-lived JVM.
         "-XX:+UseSerialGC",
@@ -191,7 +191,7 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
         "-Dsun.net.inetaddr.ttl=1",
         "-Dlogback.configurationFile=logback.xml",
     ];
-    let mut words: Vec<String> = words.iter().map(|word| word.to_string()).collect();
+    let mut argv: Vec<String> = argv.iter().map(|word| word.to_string()).collect();
     let environment = plan
         .ensemble
         .foreign
@@ -202,12 +202,12 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
         .map(|(_, level)| level.as_str())
         .next_back();
     let level = level.unwrap_or("error");
-    words.push(format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}"));
+    argv.push(format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}"));
     let (ensemble, rules) = (&plan.ensemble, &plan.ensemble.rules);
     // Without local sessions, a read-only server rejects new clients with an error that the
     // handshake cannot carry.
     let reads_alone = ensemble.read_only_mode && ensemble.local_sessions;
-    words.extend([
+    argv.extend([
         format!("-Djute.maxbuffer={}", rules.frame_bytes_max),
         format!("-Dreadonlymode.enabled={reads_alone}"),
         format!(
@@ -225,8 +225,8 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
         "org.apache.zookeeper.server.quorum.QuorumPeerMain",
         "zoo.cfg",
     ];
-    words.extend(rest.iter().map(|word| word.to_string()));
-    words
+    argv.extend(rest.iter().map(|word| word.to_string()));
+    argv
 }
 
 #[cfg(test)]

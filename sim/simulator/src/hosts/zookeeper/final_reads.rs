@@ -8,11 +8,11 @@ use zabsim_types::SyncMode;
 
 /// ZooKeeper's internal nodes are skipped, because no transaction determines their times and
 /// versions.
-const OWN: &str = "/zookeeper";
+const SYSTEM_PATH: &str = "/zookeeper";
 /// Maximum number of nodes to read, in breadth-first order. Each costs three requests.
 const NODES_MAX: usize = 1_000;
 /// Number of nodes read concurrently, far below a server's limit on outstanding requests.
-const AT_ONCE: usize = 50;
+const BATCH_SIZE: usize = 50;
 
 /// Returns the program that reads the tree. Its client must be restricted to one server.
 pub(crate) fn final_reads() -> Program {
@@ -30,9 +30,9 @@ async fn read_tree(client: &Client) -> Result<(), ClientError> {
     client.sync("/", SyncMode::Leader).await?;
     let (mut paths, mut done) = (vec!["/".to_string()], 0);
     while done < paths.len().min(NODES_MAX) {
-        let batch = paths[done..].iter().take(AT_ONCE.min(NODES_MAX - done));
+        let batch = paths[done..].iter().take(BATCH_SIZE.min(NODES_MAX - done));
         for children in join_all(batch.map(|path| read_node(client, path))).await {
-            paths.extend(children?.into_iter().filter(|path| path != OWN));
+            paths.extend(children?.into_iter().filter(|path| path != SYSTEM_PATH));
             done += 1;
         }
     }
@@ -41,9 +41,9 @@ async fn read_tree(client: &Client) -> Result<(), ClientError> {
 
 /// Reads a node's data and ACL, and returns the paths of its children.
 async fn read_node(client: &Client, path: &str) -> Result<Vec<String>, ClientError> {
-    answered(client.get_data(path).await)?;
-    answered(client.get_acl(path).await)?;
-    let names = answered(client.get_children(path).await)?.unwrap_or_default();
+    ignore_service_error(client.get_data(path).await)?;
+    ignore_service_error(client.get_acl(path).await)?;
+    let names = ignore_service_error(client.get_children(path).await)?.unwrap_or_default();
     let parent = path.trim_end_matches('/');
     let below = names.iter().map(|name| format!("{parent}/{name}"));
     Ok(below.collect())
@@ -51,7 +51,7 @@ async fn read_node(client: &Client, path: &str) -> Result<Vec<String>, ClientErr
 
 /// Maps a service error, such as a missing node or a denied access, to `None`. Such a response is
 /// checked like any other.
-fn answered<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+fn ignore_service_error<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
     match outcome {
         Ok(found) => Ok(Some(found)),
         Err(ClientError::Service(_)) => Ok(None),

@@ -14,7 +14,7 @@ use zabsim_collections::CompactSort;
 /// Returns a message that says what is missing and how to fix it.
 pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
     let here = env::current_dir().unwrap_or_default();
-    let words: &[String] = match &foreign.program {
+    let argv: &[String] = match &foreign.program {
         ServerProgram::ZooKeeper(home) => {
             let class_path = zookeeper_at(home, &here)?;
             let is_missing = |part: &&str| !part.ends_with('*') && !Path::new(part).exists();
@@ -25,9 +25,9 @@ pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
             }
             &[]
         }
-        ServerProgram::Command(words) => words,
+        ServerProgram::Command(argv) => argv,
     };
-    check_placeholders(OWNER, words, &foreign.environment, &placeholders(&here, 0))
+    check_placeholders(OWNER, argv, &foreign.environment, &placeholders(&here, 0))
         .and_then(|()| executable(foreign).map(drop))
         .map_err(|error| error.to_string())
 }
@@ -40,7 +40,7 @@ const OWNER: &str = "the servers";
 pub(crate) fn executable(foreign: &ForeignServer) -> Result<Option<PathBuf>, SetupError> {
     let name = match &foreign.program {
         ServerProgram::ZooKeeper(_) => "java",
-        ServerProgram::Command(words) => words.first().map_or("", String::as_str),
+        ServerProgram::Command(argv) => argv.first().map_or("", String::as_str),
     };
     if name.contains("{folder}") {
         return Ok(None);

@@ -62,13 +62,13 @@ fn step(step: RecipeStep) -> HistoryKind {
 
 fn rendered(history: &[HistoryEvent], dead: &[u32]) -> Vec<String> {
     let dead = dead.iter().map(|client| ProcessId(*client)).collect();
-    let world = vec![TimelineEntry {
+    let simulator = vec![TimelineEntry {
         at: Time::from_ms(20),
         who: String::new(),
         topic: Topic::Fault,
         what: "first: crashes s1".into(),
     }];
-    merge(world, history, &dead, &[])
+    merge(simulator, history, &dead, &[])
         .into_iter()
         .map(|line| format!("{} {} {}", line.at.as_ms(), line.who, line.text()))
         .collect()
@@ -117,8 +117,8 @@ fn a_session_that_its_client_no_longer_has_is_a_former_one() {
         of(16, 8, connected(1, false)),
     ];
     let ends = |ms, session| expiry(ms, "s3", session);
-    let world = vec![ends(10, 7), ends(20, 7), ends(30, 8)];
-    let rendered = merge(world, &history, &BTreeSet::new(), &[]);
+    let simulator = vec![ends(10, 7), ends(20, 7), ends(30, 8)];
+    let rendered = merge(simulator, &history, &BTreeSet::new(), &[]);
     let rendered = rendered.iter().filter(|line| line.who == "s3");
     let rendered: Vec<_> = rendered.map(|line| line.text()).collect();
     assert_eq!(
@@ -218,9 +218,9 @@ fn a_lock_is_one_line_and_its_loss_another() {
 #[test]
 fn a_lock_ends_for_others_with_its_session() {
     let token = Zxid::new(1, 1);
-    let world = expiry(40, "s1", 7);
+    let simulator = expiry(40, "s1", 7);
     let rendered = |history: &[HistoryEvent]| {
-        let lines = merge(vec![world.clone()], history, &BTreeSet::new(), &[]);
+        let lines = merge(vec![simulator.clone()], history, &BTreeSet::new(), &[]);
         lines[0].text()
     };
     let mut history = vec![

@@ -24,20 +24,20 @@ impl Recorder {
         input: &Input,
         ends: &RecorderLinks,
     ) {
-        let (link, trial) = ends.links;
+        let (link, probe) = ends.links;
         match input {
             Input::Frame(frame) | Input::TrialFrame(frame) => {
                 let link = match input {
                     Input::Frame(_) => link,
-                    _ => trial,
+                    _ => probe,
                 };
                 if let Some(link) = link {
-                    self.receive_by(at, lane, link, server_frame(frame), ends);
+                    self.receive_on_link(at, lane, link, server_frame(frame), ends);
                 }
             }
             Input::Connected | Input::TrialConnected => {
-                let trial = matches!(input, Input::TrialConnected);
-                let link = if trial { trial_of(ends) } else { link };
+                let probe = matches!(input, Input::TrialConnected);
+                let link = if probe { probe_of(ends) } else { link };
                 let other = link.map_or(Lane::World, |link| ends.other(link, lane));
                 let cause = self.awaited(lane, Awaited::Connection(other));
                 self.link(at, lane, format!("is connected to {other}"), cause);
@@ -81,7 +81,7 @@ impl Recorder {
         effect: &Effect,
         ends: &RecorderLinks,
     ) {
-        let (link, trial) = ends.links;
+        let (link, probe) = ends.links;
         match effect {
             Effect::Connect { server } | Effect::Try { server } => {
                 self.awaits(lane, Awaited::Connection(Lane::Server(*server)));
@@ -89,16 +89,16 @@ impl Recorder {
             Effect::Send(frame) | Effect::TrialSend(frame) => {
                 let link = match effect {
                     Effect::Send(_) => link,
-                    _ => trial,
+                    _ => probe,
                 };
                 if let Some(link) = link {
-                    self.send_by(at, lane, link, client_frame(frame), ends);
+                    self.send_on_link(at, lane, link, client_frame(frame), ends);
                 }
             }
             Effect::Disconnect | Effect::TrialEnd => {
                 let link = match effect {
                     Effect::Disconnect => link,
-                    _ => trial,
+                    _ => probe,
                 };
                 if let Some(link) = link {
                     self.closes(lane, link);
@@ -127,18 +127,18 @@ impl Recorder {
         about: &[u32],
     ) -> Recording {
         for ((from, to), since) in std::mem::take(&mut self.cut) {
-            self.picture.cuts.push(Cut {
+            self.recording.cuts.push(Cut {
                 from: super::lane_of(from, u32::from(servers)),
                 to: super::lane_of(to, u32::from(servers)),
                 since,
                 until: end,
             });
         }
-        self.picture.cuts.compact_sort_by_key(|cut| cut.since);
-        for fault in &mut self.picture.faults {
+        self.recording.cuts.compact_sort_by_key(|cut| cut.since);
+        for fault in &mut self.recording.faults {
             fault.until = fault.until.min(end);
         }
-        let mut seen = Seen::default();
+        let mut seen = ClientActivity::default();
         for event in history {
             seen.take(event, &self.calls);
         }
@@ -146,7 +146,7 @@ impl Recorder {
         let mut reported = LookupSet::new();
         let evidence = about
             .iter()
-            .filter_map(|place| history.get(*place as usize))
+            .filter_map(|index| history.get(*index as usize))
             // Only clients have a lane. The violation's message names any other claimant.
             .filter(|event| event.process != ProcessId(0))
             .map(|event| evidence(event, calls))
@@ -165,27 +165,27 @@ impl Recorder {
             connections: seen.connections,
             violation,
             evidence,
-            ..self.picture
+            ..self.recording
         };
         self.window.finish(&mut recording);
         recording
     }
 }
 
-fn trial_of(ends: &RecorderLinks) -> Option<u32> {
+fn probe_of(ends: &RecorderLinks) -> Option<u32> {
     ends.links.1
 }
 
 /// The operations, holds and connections derived from a history.
 #[derive(Default)]
-struct Seen {
+struct ClientActivity {
     operations: Vec<Operation>,
     calls: Lookup<CallId, Place>,
     holds: Vec<Hold>,
     connections: Vec<Connection>,
 }
 
-impl Seen {
+impl ClientActivity {
     fn take(&mut self, event: &HistoryEvent, steps: &Lookup<CallId, (Place, Option<Place>)>) {
         let (at, client) = (event.time, event.process);
         match &event.kind {
@@ -243,8 +243,8 @@ impl Seen {
         answer: String,
         zxid: Option<Zxid>,
     ) {
-        if let Some(place) = self.calls.get(&id) {
-            let operation = &mut self.operations[*place as usize];
+        if let Some(index) = self.calls.get(&id) {
+            let operation = &mut self.operations[*index as usize];
             operation.session = event.session;
             operation.until = Some(event.time);
             operation.outcome = outcome;

@@ -1,7 +1,7 @@
 //! Labels for the messages, timers and states in a recording.
 
-use super::shared;
-use crate::record::trace::{message_words, notification_words};
+use super::shared_zxid;
+use crate::record::trace::{describe_message, describe_notification};
 use zabsim_collections::CompactSort;
 use zabsim_server::describe;
 use zabsim_types::recording::{Lane, Word};
@@ -42,24 +42,24 @@ pub(super) fn message(message: &zab::Message) -> Label {
         _ => None,
     };
     let name = message.name();
-    let text = carried(message).unwrap_or_else(|| {
-        let words = message_words(message);
-        words
+    let text = describe_payload(message).unwrap_or_else(|| {
+        let description = describe_message(message);
+        description
             .strip_prefix(name)
-            .unwrap_or(&words)
+            .unwrap_or(&description)
             .trim_start()
             .to_string()
     });
-    Label::new(name, zxid.map(shared), text)
+    Label::new(name, zxid.map(shared_zxid), text)
 }
 
 /// Describes a message's decoded payload, or returns `None` if it has none.
-fn carried(message: &zab::Message) -> Option<String> {
+fn describe_payload(message: &zab::Message) -> Option<String> {
     use zab::Message;
     match message {
         Message::Proposal(txn) | Message::Inform(txn) => {
-            let does = describe(txn.payload());
-            Some(format!("{} after {}: {does}", txn.zxid, txn.prev))
+            let summary = describe(txn.payload());
+            Some(format!("{} after {}: {summary}", txn.zxid, txn.prev))
         }
         Message::Request(payload) | Message::App(payload) => Some(describe(payload)),
         _ => None,
@@ -77,8 +77,12 @@ pub(super) fn packet(name: &'static str, zxid: Zxid) -> Label {
 }
 
 pub(super) fn notification(notification: &zab::Notification) -> Label {
-    let zxid = shared(notification.vote.zxid);
-    Label::new("NOTIFICATION", Some(zxid), notification_words(notification))
+    let zxid = shared_zxid(notification.vote.zxid);
+    Label::new(
+        "NOTIFICATION",
+        Some(zxid),
+        describe_notification(notification),
+    )
 }
 
 pub(super) fn client_frame(frame: &ClientFrame) -> Label {
@@ -108,8 +112,8 @@ pub(super) fn server_frame(frame: &ServerFrame) -> Label {
             Label::new("connected", None, format!("session {}", reply.session))
         }
         ServerFrame::Reply { xid, zxid, result } => {
-            let answer = text::result(result.as_ref());
-            Label::new("reply", Some(*zxid), format!("{} {answer}", xid.0))
+            let result_text = text::result(result.as_ref());
+            Label::new("reply", Some(*zxid), format!("{} {result_text}", xid.0))
         }
         ServerFrame::Event { zxid, event } => {
             Label::new("event", *zxid, format!("{} {}", event.kind, event.path))
@@ -160,8 +164,8 @@ pub(super) fn phase(phase: zab::Phase) -> Word {
 }
 
 /// Returns the processes that a fault's description mentions, as in `crashes s1 s3`.
-pub(super) fn lanes_in(words: &str) -> Vec<Lane> {
-    let names = words.split(|c: char| !c.is_ascii_alphanumeric());
+pub(super) fn lanes_in(description: &str) -> Vec<Lane> {
+    let names = description.split(|c: char| !c.is_ascii_alphanumeric());
     let mut lanes: Vec<Lane> = names
         .filter_map(|name| match name.split_at_checked(1)? {
             ("s", id) => Some(Lane::Server(ServerId(id.parse().ok()?))),

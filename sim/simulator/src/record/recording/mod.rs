@@ -7,23 +7,23 @@
 //! Recording uses no randomness and does not affect the run.
 
 mod clients;
+mod disk;
 mod labels;
 mod saved;
 mod window;
 
 use crate::environment::network::{Net, Node};
 use crate::environment::server_process::{stage_slot, timer_slot};
-use crate::faults::disk_event;
 use crate::plan::limits::Capture;
-use crate::record::trace::{Entry, Place as Where, ProcessEvent, program_words};
+use crate::record::trace::{Entry, Place as TraceProcess, ProcessEvent, describe_program_event};
 use labels::Label;
 pub use saved::{PICTURE, picture_of_saved};
 use std::collections::{BTreeMap, VecDeque};
 use window::Window;
 use zabsim_collections::Lookup;
 use zabsim_types::recording::{
-    Cut, DiskWork, FaultSpan, Lane, Life, Liveness, Message, Place, Recording, RoleChange,
-    ServerState, StateChange, Step, StepInput, Word,
+    Cut, FaultSpan, Lane, Life, Liveness, Message, Place, Recording, RoleChange, ServerState,
+    StateChange, Step, StepInput, Word,
 };
 use zabsim_types::{CallId, ServerId, Time, Zxid};
 
@@ -71,7 +71,7 @@ enum Awaited {
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
     /// Everything except the steps, messages and disk operations, which are in `window`.
-    picture: Recording,
+    recording: Recording,
     window: Window,
     /// The index of the latest fault with each label.
     faults: Lookup<String, usize>,
@@ -107,15 +107,15 @@ impl Recorder {
     pub(crate) fn record(
         &mut self,
         at: Time,
-        place: Where,
+        place: TraceProcess,
         entry: &Entry<'_>,
         ends: &RecorderLinks,
     ) {
         let lane = match place {
-            Where::World => Lane::World,
-            Where::Server(id) => Lane::Server(ServerId(id)),
-            Where::Client(id) => Lane::Client(zabsim_types::ProcessId(id)),
-            Where::Program(id) => Lane::Program(zabsim_types::ProgramId(id)),
+            TraceProcess::Simulator => Lane::World,
+            TraceProcess::Server(id) => Lane::Server(ServerId(id)),
+            TraceProcess::Client(id) => Lane::Client(zabsim_types::ProcessId(id)),
+            TraceProcess::Program(id) => Lane::Program(zabsim_types::ProgramId(id)),
         };
         // These are recorded for the whole run, even outside the window.
         match entry {
@@ -145,7 +145,7 @@ impl Recorder {
                 self.step(
                     at,
                     lane,
-                    StepInput::Program(program_words(event).into()),
+                    StepInput::Program(describe_program_event(event).into()),
                     None,
                 );
             }
@@ -202,25 +202,39 @@ impl Recorder {
         })
     }
 
-    fn send_by(&mut self, at: Time, lane: Lane, link: u32, label: Label, ends: &RecorderLinks) {
+    fn send_on_link(
+        &mut self,
+        at: Time,
+        lane: Lane,
+        link: u32,
+        label: Label,
+        ends: &RecorderLinks,
+    ) {
         self.send_to(at, (lane, ends.other(link, lane)), link, label);
     }
 
     fn send_to(&mut self, at: Time, (lane, to): (Lane, Lane), link: u32, label: Label) {
         let message = self.send(at, lane, to, label);
-        let way = self.in_flight.entry((link, lane)).or_default();
-        way.push_back(message);
+        let queue = self.in_flight.entry((link, lane)).or_default();
+        queue.push_back(message);
     }
 
     /// Records the arrival of a message on a link. A message without a recorded send comes from a
     /// fault that acts on a client's behalf.
-    fn receive_by(&mut self, at: Time, lane: Lane, link: u32, label: Label, ends: &RecorderLinks) {
+    fn receive_on_link(
+        &mut self,
+        at: Time,
+        lane: Lane,
+        link: u32,
+        label: Label,
+        ends: &RecorderLinks,
+    ) {
         self.receive_from(at, (ends.other(link, lane), lane), link, label);
     }
 
     fn receive_from(&mut self, at: Time, (from, lane): (Lane, Lane), link: u32, label: Label) {
-        let way = self.in_flight.get_mut(&(link, from));
-        let message = way.and_then(VecDeque::pop_front);
+        let queue = self.in_flight.get_mut(&(link, from));
+        let message = queue.and_then(VecDeque::pop_front);
         let message = self.sent_or_new(message, at, (from, lane), || label);
         self.receive(at, lane, message);
     }
@@ -301,7 +315,7 @@ impl Recorder {
             }
             Input::ClientFrame { conn, frame } => {
                 let label = labels::client_frame(frame);
-                self.receive_by(at, lane, conn.0 as u32, label, ends);
+                self.receive_on_link(at, lane, conn.0 as u32, label, ends);
             }
             Input::ClientClosed { conn } => self.broken(at, lane, conn.0 as u32, ends),
             Input::ExpireSession { session } => {
@@ -324,7 +338,7 @@ impl Recorder {
             Input::DiskFailed { file, .. } => self.disk_completed(at, lane, None, *file),
             Input::Message { link, message } => {
                 let label = labels::message(message);
-                self.receive_by(at, lane, link.0 as u32, label, ends);
+                self.receive_on_link(at, lane, link.0 as u32, label, ends);
             }
             Input::Notification { from, notification } => {
                 let waiting = self.votes.entry(lane).or_default().pop_front();
@@ -382,7 +396,7 @@ impl Recorder {
             Effect::SetTimer { timer, .. } => self.awaits(lane, Awaited::Timer(timer_slot(*timer))),
             Effect::Schedule(stage) => self.awaits(lane, Awaited::Stage(stage_slot(*stage))),
             Effect::Frame { conn, frame } => {
-                self.send_by(at, lane, conn.0 as u32, labels::server_frame(frame), ends);
+                self.send_on_link(at, lane, conn.0 as u32, labels::server_frame(frame), ends);
             }
             Effect::CloseClient { conn } => self.closes(lane, conn.0 as u32),
             Effect::Note(_) => {}
@@ -407,7 +421,7 @@ impl Recorder {
                 self.awaits(lane, Awaited::Connection(peer));
             }
             Effect::Send { link, message } => {
-                self.send_by(at, lane, link.0 as u32, labels::message(message), ends);
+                self.send_on_link(at, lane, link.0 as u32, labels::message(message), ends);
             }
             Effect::CloseLink { link } => self.closes(lane, link.0 as u32),
             Effect::Disk(op) => self.disk_issued(at, lane, op),
@@ -422,7 +436,7 @@ impl Recorder {
             Effect::Note(zab::Note::Established { .. }) => {
                 if let Some(role) = self.latest_role(lane).cloned() {
                     let established = true;
-                    self.picture.roles.push(RoleChange {
+                    self.recording.roles.push(RoleChange {
                         at,
                         established,
                         ..role
@@ -434,7 +448,7 @@ impl Recorder {
     }
 
     fn latest_role(&self, lane: Lane) -> Option<&RoleChange> {
-        let mut roles = self.picture.roles.iter().rev();
+        let mut roles = self.recording.roles.iter().rev();
         roles.find(|role| Lane::Server(role.server) == lane)
     }
 
@@ -446,7 +460,7 @@ impl Recorder {
         // A leader stays established across phase changes until it stops leading.
         let before = self.latest_role(lane).filter(|_| leads);
         let established = before.is_some_and(|before| before.established);
-        self.picture.roles.push(RoleChange {
+        self.recording.roles.push(RoleChange {
             at,
             server,
             state: labels::state(role.state),
@@ -457,92 +471,13 @@ impl Recorder {
         });
     }
 
-    fn disk_issued(&mut self, at: Time, lane: Lane, op: &zab::DiskOp) {
-        use zab::DiskOp;
-        let (kind, file) = disk_event(op);
-        let mut name = file.map(ToString::to_string).unwrap_or_default();
-        let ticket = match op {
-            DiskOp::Append { file, bytes } => {
-                let (count, len) = self.appended.entry((lane, *file)).or_default();
-                *count += 1;
-                *len += bytes.len();
-                return;
-            }
-            DiskOp::Sync { file, ticket } => {
-                if let Some((count, len)) = self.appended.remove(&(lane, *file)) {
-                    let appends = if count == 1 { "append" } else { "appends" };
-                    name = format!("{name}: {count} {appends}, {len} bytes");
-                }
-                *ticket
-            }
-            DiskOp::Replace { ticket, .. }
-            | DiskOp::Rename { ticket, .. }
-            | DiskOp::Truncate { ticket, .. }
-            | DiskOp::Delete { ticket, .. }
-            | DiskOp::List { ticket }
-            | DiskOp::Read { ticket, .. } => *ticket,
-        };
-        let (Lane::Server(server), Some(&asked)) = (lane, self.current.get(&lane)) else {
-            return;
-        };
-        self.disk.insert((lane, ticket), self.window.disk.end());
-        self.window.disk.push(DiskWork {
-            server,
-            kind: kind.into(),
-            file: name,
-            asked,
-            since: at,
-            until: None,
-            failed: false,
-        });
-    }
-
-    /// Records a disk completion. A failure has no ticket, so it is attributed to the first
-    /// operation on its file, or to the first overall if it names no file.
-    fn disk_completed(
-        &mut self,
-        at: Time,
-        lane: Lane,
-        ticket: Option<zab::Ticket>,
-        file: Option<zab::FileName>,
-    ) {
-        let file = file.map(|file| file.to_string()).unwrap_or_default();
-        let disk = &self.window.disk;
-        let place = match ticket {
-            Some(ticket) => self.disk.remove(&(lane, ticket)),
-            None => self
-                .disk
-                .iter()
-                .filter(|((of, _), _)| *of == lane)
-                .map(|(_, place)| *place)
-                .find(|place| {
-                    disk.get(*place)
-                        .is_some_and(|work| work.file.starts_with(&file))
-                }),
-        };
-        let Some(place) = place else {
-            let what = format!("disk error: {file}");
-            return self.link(at, lane, what, None);
-        };
-        let Some(work) = self.window.disk.get_mut(place) else {
-            let what = "completes a disk operation from before the recorded window";
-            return self.step(at, lane, StepInput::Process(what.into()), None);
-        };
-        work.until = Some(at);
-        work.failed = ticket.is_none();
-        let cause = work.asked;
-        self.step(at, lane, StepInput::Disk(place), Some(cause));
-    }
-
-    // Processes.
-
     fn life(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
         let state = match event {
             ProcessEvent::Crashes => Liveness::Down,
             ProcessEvent::Pauses => Liveness::Paused,
             ProcessEvent::Starts | ProcessEvent::Resumes => Liveness::Up,
         };
-        self.picture.lives.push(Life { at, lane, state });
+        self.recording.lives.push(Life { at, lane, state });
     }
 
     fn process(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
@@ -575,28 +510,28 @@ impl Recorder {
     pub(crate) fn state(&mut self, at: Time, server: ServerId, state: ServerState) {
         if self.states.insert(server, state) != Some(state) {
             let change = StateChange { at, server, state };
-            self.picture.states.push(change);
+            self.recording.states.push(change);
         }
     }
 
     /// Records the set of paths that are currently cut.
     pub(crate) fn cuts(&mut self, at: Time, servers: u32, cut: impl Iterator<Item = (Node, Node)>) {
         let mut before = std::mem::take(&mut self.cut);
-        for way in cut {
-            let since = before.remove(&way).unwrap_or(at);
-            self.cut.insert(way, since);
+        for queue in cut {
+            let since = before.remove(&queue).unwrap_or(at);
+            self.cut.insert(queue, since);
         }
         // A fast flap ends many cuts between two steps, so cuts need a bound of their own.
         let max = self.window.capture.steps_max.max(CUTS_KEPT_MIN);
-        if self.picture.cuts.len() >= max {
+        if self.recording.cuts.len() >= max {
             if at > self.window.capture.focus {
                 before.retain(|_, since| *since <= self.window.capture.focus);
             } else {
-                self.picture.cuts.drain(..max / 2);
+                self.recording.cuts.drain(..max / 2);
             }
         }
         for ((from, to), since) in before {
-            self.picture.cuts.push(Cut {
+            self.recording.cuts.push(Cut {
                 from: lane_of(from, servers),
                 to: lane_of(to, servers),
                 since,
@@ -608,10 +543,10 @@ impl Recorder {
     // Faults.
 
     /// Records that a fault took effect.
-    pub(crate) fn struck(&mut self, at: Time, label: &str, kind: &str, what: &str) {
+    pub(crate) fn fault_injected(&mut self, at: Time, label: &str, kind: &str, what: &str) {
         self.faults
-            .insert(label.to_string(), self.picture.faults.len());
-        self.picture.faults.push(FaultSpan {
+            .insert(label.to_string(), self.recording.faults.len());
+        self.recording.faults.push(FaultSpan {
             label: label.to_string(),
             kind: Word::Owned(kind.to_string()),
             what: what.to_string(),
@@ -622,14 +557,14 @@ impl Recorder {
     }
 
     /// Marks the latest fault with `label` as active until `over` is called or the run ends.
-    pub(crate) fn lasts(&mut self, label: &str) {
+    pub(crate) fn mark_fault_active(&mut self, label: &str) {
         if let Some(fault) = self.latest(label) {
             fault.until = Time(u64::MAX);
         }
     }
 
     /// Records the end of the latest fault with `label`.
-    pub(crate) fn over(&mut self, at: Time, label: &str) {
+    pub(crate) fn fault_ended(&mut self, at: Time, label: &str) {
         if let Some(fault) = self.latest(label)
             && fault.until > at
         {
@@ -638,11 +573,11 @@ impl Recorder {
     }
 
     fn latest(&mut self, label: &str) -> Option<&mut FaultSpan> {
-        self.picture.faults.get_mut(*self.faults.get(label)?)
+        self.recording.faults.get_mut(*self.faults.get(label)?)
     }
 }
 
 /// Converts a ZAB zxid to the shared `Zxid` type.
-fn shared(zxid: zab::Zxid) -> Zxid {
+fn shared_zxid(zxid: zab::Zxid) -> Zxid {
     Zxid(zxid.0)
 }

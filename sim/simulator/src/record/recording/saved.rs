@@ -18,10 +18,10 @@ pub fn picture_of_saved(report: &RunReport, history: &[HistoryEvent]) -> Recordi
     let mut recorder = Recorder::default();
     for fault in &report.faults {
         let at = Time::from_ms(fault.at_ms);
-        recorder.struck(at, &fault.kind, &fault.kind, &fault.what);
+        recorder.fault_injected(at, &fault.kind, &fault.kind, &fault.what);
     }
-    recorder.picture.lives = lives(report);
-    recorder.picture.roles = roles(report);
+    recorder.recording.lives = lives(report);
+    recorder.recording.roles = roles(report);
     // The report counts a program once, but each of its sessions has a lane.
     let clients = history.iter().map(|event| event.process.0);
     let lanes = (report.servers as u8, clients.fold(report.clients, u32::max));
@@ -110,8 +110,8 @@ mod tests {
         let outcome = run(&plan, 4, Vec::new(), options);
         let recorded = outcome.picture.expect("recording was enabled");
         let rebuilt = picture_of_saved(&outcome.report, &outcome.history);
-        let leaders = |picture: &Recording| -> Vec<(Time, ServerId, u32)> {
-            let mut leaders: Vec<_> = (picture.roles.iter())
+        let leaders = |recording: &Recording| -> Vec<(Time, ServerId, u32)> {
+            let mut leaders: Vec<_> = (recording.roles.iter())
                 .filter(|role| role.established)
                 .map(|role| (role.at, role.server, role.epoch))
                 .collect();

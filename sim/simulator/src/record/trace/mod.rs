@@ -13,7 +13,8 @@ use crate::plan::Action;
 use crate::plan::limits::{Capture, TRACE_CHECKPOINT_EVENTS};
 use encode::Encode;
 pub(crate) use render::{
-    message as message_words, notification as notification_words, program_event as program_words,
+    message as describe_message, notification as describe_notification,
+    program_event as describe_program_event,
 };
 use std::collections::VecDeque;
 use xxhash_rust::xxh3::xxh3_64;
@@ -24,7 +25,7 @@ use zabsim_types::{ClaimEvent, Time, Zxid};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Place {
     /// The simulator itself, for faults and phases.
-    World,
+    Simulator,
     /// The server with this ID.
     Server(u8),
     /// The client with this ID.
@@ -36,7 +37,7 @@ pub(crate) enum Place {
 impl std::fmt::Display for Place {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Place::World => write!(f, "--"),
+            Place::Simulator => write!(f, "--"),
             Place::Server(id) => write!(f, "s{id}"),
             Place::Client(id) => write!(f, "c{id}"),
             Place::Program(id) => write!(f, "p{id}"),
@@ -317,7 +318,7 @@ impl Trace {
 #[inline]
 fn head(at: Time, place: Place, tag: u8) -> [u8; 14] {
     let (kind, number) = match place {
-        Place::World => (0, 0),
+        Place::Simulator => (0, 0),
         Place::Server(id) => (1, u32::from(id)),
         Place::Client(id) => (2, id),
         Place::Program(id) => (3, id),
@@ -363,7 +364,7 @@ mod tests {
     #[test]
     fn a_long_trace_hashes_its_first_event_too() {
         let long = |first| {
-            let mut events = vec![(first, Place::World, Starts)];
+            let mut events = vec![(first, Place::Simulator, Starts)];
             events.extend((0..10_000).map(|at| (at, Place::Server(1), Starts)));
             hash_of(&events)
         };
@@ -382,7 +383,7 @@ mod tests {
                 stage,
                 text,
             };
-            trace.record(Time(1), Place::World, &fault);
+            trace.record(Time(1), Place::Simulator, &fault);
             trace.finish().0
         };
         let applied = |now| FaultStage::Applied {
@@ -413,7 +414,7 @@ mod tests {
         );
         trace.record(
             Time(2_000_001),
-            Place::World,
+            Place::Simulator,
             &Entry::Fault {
                 label: "split",
                 action: &Action::Heal,

@@ -28,8 +28,8 @@ pub(super) fn describe(entry: &Entry<'_>) -> String {
             is_sent,
             bytes,
         } => {
-            let way = if *is_sent { '→' } else { '←' };
-            format!("{way} l{link} {}", self::bytes(bytes))
+            let arrow = if *is_sent { '→' } else { '←' };
+            format!("{arrow} l{link} {}", self::bytes(bytes))
         }
         Entry::Packet {
             link,
@@ -38,8 +38,8 @@ pub(super) fn describe(entry: &Entry<'_>) -> String {
             name,
             zxid,
         } => {
-            let way = if *is_sent { '→' } else { '←' };
-            format!("{way} l{link} {name} {zxid}")
+            let arrow = if *is_sent { '→' } else { '←' };
+            format!("{arrow} l{link} {name} {zxid}")
         }
     }
 }

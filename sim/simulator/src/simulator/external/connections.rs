@@ -11,10 +11,10 @@
 use super::{Connection, State, Waiting};
 use crate::environment::client_process::ExternalClient;
 use crate::environment::external::{ConnectionId, ExternalOutput};
-use crate::environment::network::{Arrival, Death, Item, LinkKind, Node};
+use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::record::trace::{Entry, Place};
 use crate::simulator::clients::put_in_order;
-use crate::simulator::{World, record_size};
+use crate::simulator::{Simulator, record_size};
 use std::collections::VecDeque;
 use zabsim_client::{Effect, Input, Outcome};
 use zabsim_types::{
@@ -22,17 +22,17 @@ use zabsim_types::{
     OpResult, ProgramId, Reply, ServerFrame, ServerId, SessionChange, SessionId, Xid, Zxid,
 };
 
-impl World {
+impl Simulator {
     pub(super) fn open_external(&mut self, server: ServerId, program: Option<ProgramId>) {
         let clients = &self.clients;
-        let is_its_own = |client: &usize| {
+        let is_owned = |client: &usize| {
             let external = clients[*client].external.as_ref();
             external.is_some_and(|external| external.program == program)
         };
         let unused = self.external.as_mut().map(|external| &mut external.unused);
         let unused = unused.and_then(|unused| {
-            let place = unused.iter().rposition(is_its_own)?;
-            Some(unused.remove(place))
+            let index = unused.iter().rposition(is_owned)?;
+            Some(unused.remove(index))
         });
         let client = unused.or_else(|| self.vacant_client(program));
         let client = match client {
@@ -50,7 +50,7 @@ impl World {
         let link = self.net.connect(&mut self.queue, self.now, kind, node, to);
         self.clients[client].link = Some(link);
         self.record_external(client, &Entry::ClientEffect(&Effect::Connect { server }));
-        let external = self.outside();
+        let external = self.external_mut();
         external.opened += 1;
         let id = ConnectionId(external.opened);
         external.by_link.insert(link, id);
@@ -69,8 +69,11 @@ impl World {
         let client = self.new_client();
         self.clients[client].external = Some(Box::new(ExternalClient::new(program)));
         // The simulator does nothing on this client's behalf.
-        self.clients[client].directed = true;
-        let (node, link_us) = (self.client_node(client), self.outside().settings.link_us);
+        self.clients[client].is_test_client = true;
+        let (node, link_us) = (
+            self.client_node(client),
+            self.external_mut().settings.link_us,
+        );
         self.net.set_latency(node, link_us);
         self.nemesis.add_client();
         match program {
@@ -90,20 +93,20 @@ impl World {
 
     /// Resets an external connection. In-flight frames may be lost.
     pub(in crate::simulator) fn break_connection(&mut self, id: ConnectionId) {
-        let connection = &self.outside().connections[&id];
+        let connection = &self.external_mut().connections[&id];
         let (link, client) = (connection.link, connection.client);
         let node = self.client_node(client);
         self.net.close(&mut self.queue, self.now, link, node);
         self.forget_external(id);
-        self.outside().outputs.push(ExternalOutput::Broken(id));
+        self.external_mut().outputs.push(ExternalOutput::Broken(id));
     }
 
     /// Drops a connection whose client lost power. The server is not notified.
     pub(in crate::simulator) fn abandon_connection(&mut self, id: ConnectionId) {
-        let client = self.outside().connections[&id].client;
+        let client = self.external_mut().connections[&id].client;
         let node = self.client_node(client);
         self.net
-            .die(&mut self.queue, self.now, node, Death::Machine);
+            .terminate(&mut self.queue, self.now, node, Termination::Machine);
         self.forget_external(id);
     }
 
@@ -113,11 +116,11 @@ impl World {
 
     /// Forwards the held frames that the connection's state allows.
     pub(in crate::simulator) fn pass_held_frames(&mut self, id: ConnectionId) {
-        if self.is_unanswered(id) {
+        if self.is_stalled(id) {
             return;
         }
         loop {
-            let Some(connection) = self.outside().connections.get_mut(&id) else {
+            let Some(connection) = self.external_mut().connections.get_mut(&id) else {
                 return;
             };
             if matches!(connection.state, State::Opening | State::Attaching(_)) {
@@ -135,7 +138,7 @@ impl World {
 
     /// Handles a `Connect` frame, moving the connection to the session's client if that is known.
     fn attach_external(&mut self, id: ConnectionId, request: ConnectRequest) {
-        let external = self.outside();
+        let external = self.external_mut();
         let known = external.by_session.get(&request.session).copied();
         let connection = external
             .connections
@@ -155,17 +158,19 @@ impl World {
     }
 
     fn pass_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
-        let connection = &self.outside().connections[&id];
+        let connection = &self.external_mut().connections[&id];
         let (client, is_attached) = (connection.client, connection.state == State::Attached);
         let (waiting, frame) = match frame {
-            ClientFrame::Request { xid, op } if is_attached => self.ask_external(client, xid, op),
+            ClientFrame::Request { xid, op } if is_attached => {
+                self.submit_external(client, xid, op)
+            }
             // No session is attached here, so forward the request unrecorded and let the server
             // handle it.
             ClientFrame::Request { xid, op } => {
-                let (theirs, ours, closes) = (xid, xid, false);
+                let (client_xid, server_xid, closes) = (xid, xid, false);
                 let waiting = Waiting::Request {
-                    theirs,
-                    ours,
+                    client_xid,
+                    server_xid,
                     call: None,
                     closes,
                 };
@@ -192,44 +197,55 @@ impl World {
                     recursive: recursive.clone(),
                 };
                 let change = SessionChange::WatchesNamed(Box::new(named));
-                self.happened(client, HistoryKind::Session { change });
+                self.record_history(client, HistoryKind::Session { change });
                 (Waiting::SetWatches { relative }, frame)
             }
             ClientFrame::Connect(_) => unreachable!("the handshake is handled separately"),
         };
-        let connection = self.outside().connections.get_mut(&id);
+        let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         connection.waiting.push_back(waiting);
         self.send_external(id, frame);
     }
 
     /// Records a request in the history and assigns its new xid.
-    fn ask_external(&mut self, client: usize, theirs: Xid, op: Op) -> (Waiting, ClientFrame) {
+    fn submit_external(
+        &mut self,
+        client: usize,
+        client_xid: Xid,
+        op: Op,
+    ) -> (Waiting, ClientFrame) {
         let process = &mut self.clients[client];
         let external = process.external.as_mut().expect("the client is external");
         external.requests += 1;
         let call = CallId(u64::from(external.requests));
-        let ours = Xid(external.requests as i32);
+        let server_xid = Xid(external.requests as i32);
         let id = process.history_id(call);
         process.open_calls.push(id);
         let request = op.clone();
-        self.happened(client, HistoryKind::Invoke { id, request });
+        self.record_history(client, HistoryKind::Invoke { id, request });
         let submit = Input::Submit { call, op };
         self.record_external(client, &Entry::ClientInput(&submit));
         let Input::Submit { op, .. } = submit else {
             unreachable!("the input is a submit");
         };
         let waiting = Waiting::Request {
-            theirs,
-            ours,
+            client_xid,
+            server_xid,
             call: Some(call),
             closes: matches!(op, Op::CloseSession),
         };
-        (waiting, ClientFrame::Request { xid: ours, op })
+        (
+            waiting,
+            ClientFrame::Request {
+                xid: server_xid,
+                op,
+            },
+        )
     }
 
     fn send_external(&mut self, id: ConnectionId, frame: ClientFrame) {
-        let connection = &self.outside().connections[&id];
+        let connection = &self.external_mut().connections[&id];
         let (link, client) = (connection.link, connection.client);
         let effect = Effect::Send(frame);
         self.record_external(client, &Entry::ClientEffect(&effect));
@@ -242,10 +258,11 @@ impl World {
 
     /// Closes a connection at the client's end.
     pub(super) fn close_external(&mut self, id: ConnectionId) {
-        let connection = self.outside().connections.get(&id);
+        let connection = self.external_mut().connections.get(&id);
         if let Some((link, client)) = connection.map(|found| (found.link, found.client)) {
             let node = self.client_node(client);
-            self.net.close_gently(&mut self.queue, self.now, link, node);
+            self.net
+                .close_gracefully(&mut self.queue, self.now, link, node);
             self.forget_external(id);
         }
     }
@@ -262,7 +279,7 @@ impl World {
 
     /// Handles an arrival at the client's end of an external connection.
     pub(in crate::simulator) fn arrive_at_external(&mut self, arrival: Arrival) {
-        let external = self.outside();
+        let external = self.external_mut();
         let Some(&id) = external.by_link.get(&arrival.link) else {
             return;
         };
@@ -275,13 +292,13 @@ impl World {
             Item::Accepted => {
                 connection.state = State::Fresh;
                 self.record_external(client, &Entry::ClientInput(&Input::Connected));
-                self.program_is_connected(client, id);
+                self.on_program_connected(client, id);
                 self.pass_held_frames(id);
             }
             Item::Refused | Item::Broken => {
                 self.record_external(client, &Entry::ClientInput(&Input::Disconnected));
                 self.forget_external(id);
-                self.outside().outputs.push(ExternalOutput::Closed(id));
+                self.external_mut().outputs.push(ExternalOutput::Closed(id));
             }
             Item::ToClient(frame) => {
                 let input = Input::Frame(*frame);
@@ -290,7 +307,7 @@ impl World {
                     unreachable!("the input is a submit");
                 };
                 let frame = self.take_external_frame(id, frame);
-                self.outside()
+                self.external_mut()
                     .outputs
                     .push(ExternalOutput::Frame(id, frame));
                 self.pass_held_frames(id);
@@ -302,7 +319,7 @@ impl World {
     /// Removes a connection that is closed at the client's end.
     fn forget_external(&mut self, id: ConnectionId) {
         self.leave_connection(id);
-        let external = self.outside();
+        let external = self.external_mut();
         let connection = external.connections.remove(&id);
         let Connection { link, client, .. } = connection.expect("the connection is open");
         external.by_link.remove(&link);
@@ -312,15 +329,15 @@ impl World {
         }
         let is_unused = |external: &ExternalClient| external.connections == 0;
         if process.external.as_deref().is_some_and(is_unused) {
-            self.outside().unused.push(client);
+            self.external_mut().unused.push(client);
         }
-        self.program_is_disconnected(client);
-        self.is_told_of_end(client);
+        self.on_program_disconnected(client);
+        self.end_expiry_excuse(client);
     }
 
     /// Detaches the session from a connection and records its in-flight requests as lost.
     fn leave_connection(&mut self, id: ConnectionId) {
-        let connection = self.outside().connections.get_mut(&id);
+        let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         if connection.state != State::Attached {
             return;
@@ -337,13 +354,16 @@ impl World {
 
     /// Records the in-flight requests of a connection as having an unknown outcome.
     fn lose_external_requests(&mut self, id: ConnectionId) {
-        let connection = self.outside().connections.get_mut(&id);
+        let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         let client = connection.client;
         let mut lost = Vec::new();
         for waiting in &mut connection.waiting {
-            if let Waiting::Request { ours, call, .. } = waiting {
-                lost.extend(call.take().map(|call| (*ours, call)));
+            if let Waiting::Request {
+                server_xid, call, ..
+            } = waiting
+            {
+                lost.extend(call.take().map(|call| (*server_xid, call)));
             }
         }
         for (xid, call) in lost {
@@ -363,7 +383,7 @@ impl World {
 
     /// Records a server's frame in the history and returns it with the client's own xid.
     fn take_external_frame(&mut self, id: ConnectionId, frame: ServerFrame) -> ServerFrame {
-        let connection = &self.outside().connections[&id];
+        let connection = &self.external_mut().connections[&id];
         let client = connection.client;
         if let State::Attaching(request) = &connection.state {
             let request = request.clone();
@@ -377,17 +397,17 @@ impl World {
         let conn = external.map_or(0, |external| external.connections);
         match frame {
             ServerFrame::Reply { xid, zxid, result } => {
-                self.external_answered(id, conn, (xid, zxid, result))
+                self.complete_external(id, conn, (xid, zxid, result))
             }
             ServerFrame::Event { zxid, event } if is_attached => {
-                let told = event.clone();
+                let notification = event.clone();
                 let kind = HistoryKind::Watch {
                     zxid,
                     conn,
-                    event: told,
+                    event: notification,
                 };
-                self.happened(client, kind);
-                self.triggered_at_client(client, |client| crate::faults::EventKind::Told {
+                self.record_history(client, kind);
+                self.triggered_at_client(client, |client| crate::faults::EventKind::Notified {
                     client,
                 });
                 ServerFrame::Event { zxid, event }
@@ -414,26 +434,25 @@ impl World {
     }
 
     fn next_waiting(&mut self, id: ConnectionId) -> Option<Waiting> {
-        let connection = self.outside().connections.get_mut(&id)?;
+        let connection = self.external_mut().connections.get_mut(&id)?;
         connection.waiting.pop_front()
     }
 
-    fn external_answered(
+    fn complete_external(
         &mut self,
         id: ConnectionId,
         conn: u32,
         (xid, zxid, result): (Xid, Zxid, OpResult),
     ) -> ServerFrame {
-        let connection = self.outside().connections.get_mut(&id);
+        let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         let client = connection.client;
         // This is the first waiting request, unless a server bug reorders responses.
-        let is_it =
-            |waiting: &Waiting| matches!(waiting, Waiting::Request { ours, .. } if *ours == xid);
-        let at = connection.waiting.iter().position(is_it);
+        let is_match = |waiting: &Waiting| matches!(waiting, Waiting::Request { server_xid, .. } if *server_xid == xid);
+        let at = connection.waiting.iter().position(is_match);
         let Some(Waiting::Request {
-            theirs,
-            ours,
+            client_xid,
+            server_xid,
             call,
             closes,
         }) = at.and_then(|at| connection.waiting.remove(at))
@@ -442,15 +461,15 @@ impl World {
         };
         if let Some(call) = call {
             self.add_to_record(record_size::of_result(&result));
-            let mut told = result.clone();
+            let mut notification = result.clone();
             if self.has_real_servers() {
-                put_in_order(&mut told);
+                put_in_order(&mut notification);
             }
             let outcome = Outcome::Replied {
-                xid: ours,
+                xid: server_xid,
                 conn,
                 zxid,
-                result: told,
+                result: notification,
             };
             self.complete(client, call, outcome);
         }
@@ -460,7 +479,7 @@ impl World {
             self.end_external_session(client);
         }
         ServerFrame::Reply {
-            xid: theirs,
+            xid: client_xid,
             zxid,
             result,
         }
@@ -473,7 +492,7 @@ impl World {
         request: &ConnectRequest,
         reply: &ConnectReply,
     ) {
-        let connection = self.outside().connections.get_mut(&id);
+        let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         let (client, server) = (connection.client, connection.server);
         let known = self.clients[client].external.as_ref();
@@ -481,11 +500,11 @@ impl World {
         let former = known.connection;
         if reply.session == SessionId::NONE || reply.timeout_ms == 0 {
             // A wrong password or a session from another run gets the same response as an expiry.
-            let is_its_own = request.session != SessionId::NONE
+            let is_owned = request.session != SessionId::NONE
                 && request.session == known.session
                 && request.password == known.password;
             self.set_state(id, State::Left);
-            if is_its_own {
+            if is_owned {
                 former.into_iter().for_each(|id| self.leave_connection(id));
                 self.external_changed(client, SessionChange::Expired);
                 self.end_external_session(client);
@@ -511,13 +530,13 @@ impl World {
             reattached,
             read_only: reply.read_only,
         };
-        self.outside().by_session.insert(reply.session, client);
+        self.external_mut().by_session.insert(reply.session, client);
         self.external_changed(client, change);
         self.external_changed(client, SessionChange::WatchesNamed(Box::default()));
     }
 
     fn set_state(&mut self, id: ConnectionId, state: State) {
-        if let Some(connection) = self.outside().connections.get_mut(&id) {
+        if let Some(connection) = self.external_mut().connections.get_mut(&id) {
             connection.state = state;
         }
     }
@@ -533,6 +552,6 @@ impl World {
         if let Some(id) = connection {
             self.set_state(id, State::Left);
         }
-        self.outside().by_session.remove(&session);
+        self.external_mut().by_session.remove(&session);
     }
 }

@@ -1,6 +1,6 @@
 //! Client faults: crashes, pauses, moves, network faults, session expiry and duplicate connections.
 
-use super::super::World;
+use super::super::Simulator;
 use super::targets::range;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
@@ -24,28 +24,28 @@ pub(in crate::simulator) enum Hampered {
     Unanswered,
 }
 
-impl World {
+impl Simulator {
     pub(super) fn kill_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.each_client(&clients, "kills", |world, client| {
-            match world.clients[client].external {
+        self.each_client(&clients, "kills", |simulator, client| {
+            match simulator.clients[client].external {
                 // The simulator cannot kill an external process, so it resets the connection.
-                Some(_) => world.break_external(client),
-                None => world.crash_client(client),
+                Some(_) => simulator.break_external(client),
+                None => simulator.crash_client(client),
             }
         })
     }
 
     pub(super) fn pause_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.each_client(&clients, "pauses", |world, client| {
-            if world.clients[client].external.is_some() {
+        self.each_client(&clients, "pauses", |simulator, client| {
+            if simulator.clients[client].external.is_some() {
                 // The simulator cannot pause an external process, but a cut looks the same to the
                 // servers.
-                return world.hamper_client(context.strike, client, Hampered::Cut);
+                return simulator.disrupt_client(context.injection, client, Hampered::Cut);
             }
-            world.pause_client(client);
-            world.undo_later(context, Undo::ResumeClient(client));
+            simulator.pause_client(client);
+            simulator.undo_later(context, Undo::ResumeClient(client));
         })
     }
 
@@ -60,11 +60,11 @@ impl World {
             Some(target) => Some(*self.resolve(context, target).first()?),
         };
         let to = to.map(|server| self.servers[server].id);
-        let moved = self.each_client(&clients, "moves", |world, client| {
-            if world.clients[client].external.is_some() {
-                return world.break_external(client);
+        let moved = self.each_client(&clients, "moves", |simulator, client| {
+            if simulator.clients[client].external.is_some() {
+                return simulator.break_external(client);
             }
-            world.client_input(client, None, Input::Move { to });
+            simulator.client_input(client, None, Input::Move { to });
         });
         moved.map(|moved| match to {
             Some(id) => format!("{moved} to {id}"),
@@ -74,51 +74,54 @@ impl World {
 
     /// Applies a network fault to clients. A fault on all clients also affects external clients
     /// that connect while it is active.
-    pub(super) fn hamper_clients(
+    pub(super) fn disrupt_clients(
         &mut self,
         context: FaultContext,
         how: Hampered,
     ) -> Option<String> {
-        let is_of_all = match &self.plan.faults[context.fault].action {
+        let targets_all = match &self.plan.faults[context.fault].action {
             Action::ClientCut { clients }
             | Action::ClientDelay { clients, .. }
             | Action::ClientStall { clients } => clients.is_empty(),
             _ => false,
         };
-        let clients = self.pick_clients_for_ways(context);
+        let clients = self.pick_clients_for_network_fault(context);
         for client in &clients {
-            self.hamper_client(context.strike, *client, how);
+            self.disrupt_client(context.injection, *client, how);
         }
-        let mut whom = Vec::from_iter((!clients.is_empty()).then(|| self.client_names(&clients)));
+        let mut targets =
+            Vec::from_iter((!clients.is_empty()).then(|| self.client_names(&clients)));
         match &mut self.external {
-            Some(outside) if is_of_all => {
-                outside.for_newcomers.push((context.strike, how));
-                self.undo_later(context, Undo::Newcomers);
-                whom.push("future clients".to_string());
+            Some(external) if targets_all => {
+                external.new_client_faults.push((context.injection, how));
+                self.undo_later(context, Undo::NewClients);
+                targets.push("future clients".to_string());
             }
             _ => {}
         }
-        let whom = whom.join(" and ");
-        (!whom.is_empty()).then(|| match how {
-            Hampered::Cut => format!("cuts off {whom}"),
-            Hampered::Delayed(extra_us) => format!("delays {whom} by {}", range(extra_us)),
-            Hampered::Unanswered => format!("withholds responses from {whom}"),
+        let targets = targets.join(" and ");
+        (!targets.is_empty()).then(|| match how {
+            Hampered::Cut => format!("cuts off {targets}"),
+            Hampered::Delayed(extra_us) => format!("delays {targets} by {}", range(extra_us)),
+            Hampered::Unanswered => format!("withholds responses from {targets}"),
         })
     }
 
     /// Applies a network fault to one client, once per injection even if the client's slot is
     /// reused.
-    fn hamper_client(&mut self, strike: usize, client: usize, how: Hampered) {
-        let hampered = &mut self.active_faults[strike].hampered;
-        if hampered.contains(&client) {
+    fn disrupt_client(&mut self, injection: usize, client: usize, how: Hampered) {
+        let disrupted = &mut self.active_faults[injection].disrupted;
+        if disrupted.contains(&client) {
             return;
         }
-        hampered.push(client);
+        disrupted.push(client);
         if how == Hampered::Unanswered
             && let Some(external) = &mut self.clients[client].external
         {
-            external.unanswered += 1;
-            self.active_faults[strike].undo.push(Undo::Answer(client));
+            external.stalls += 1;
+            self.active_faults[injection]
+                .undo
+                .push(Undo::UnstallClient(client));
             return;
         }
         let node = self.client_node(client);
@@ -130,7 +133,7 @@ impl World {
                         Undo::Unblock(from, to)
                     }
                     Hampered::Delayed(extra_us) => {
-                        self.net.delay(strike as u32, from, to, extra_us);
+                        self.net.delay(injection as u32, from, to, extra_us);
                         continue;
                     }
                     Hampered::Unanswered => {
@@ -138,55 +141,58 @@ impl World {
                         Undo::Unstall(from, to)
                     }
                 };
-                self.active_faults[strike].undo.push(undo);
+                self.active_faults[injection].undo.push(undo);
             }
         }
         if let Hampered::Delayed(_) = how {
-            self.active_faults[strike].undo.push(Undo::ClearDelays);
+            self.active_faults[injection].undo.push(Undo::ClearDelays);
         }
     }
 
     /// Whether a network fault is active on a client's slot and would affect a client that reused
     /// it.
     pub(in crate::simulator) fn is_hampered(&self, client: usize) -> bool {
-        let mut strikes = self.active_faults.iter().filter(|strike| !strike.over);
-        strikes.any(|strike| strike.hampered.contains(&client))
+        let mut injections = self
+            .active_faults
+            .iter()
+            .filter(|injection| !injection.is_undone);
+        injections.any(|injection| injection.disrupted.contains(&client))
     }
 
     /// Applies the active faults on all clients to a new external client.
     pub(in crate::simulator) fn hamper_newcomer(&mut self, client: usize) {
-        for (strike, how) in self.outside().for_newcomers.clone() {
-            self.hamper_client(strike, client, how);
+        for (injection, how) in self.external_mut().new_client_faults.clone() {
+            self.disrupt_client(injection, client, how);
         }
     }
 
-    pub(super) fn spare_newcomers(&mut self, strike: usize) {
-        let newcomers = &mut self.outside().for_newcomers;
-        newcomers.retain(|(by, _)| *by != strike);
+    pub(super) fn stop_disrupting_new_clients(&mut self, injection: usize) {
+        let new_clients = &mut self.external_mut().new_client_faults;
+        new_clients.retain(|(by, _)| *by != injection);
     }
 
     /// Ends one stall of an external client, and forwards its held frames if no other remains.
-    pub(super) fn answer_client(&mut self, client: usize) {
+    pub(super) fn unstall_client(&mut self, client: usize) {
         if let Some(external) = &mut self.clients[client].external {
-            external.unanswered -= 1;
+            external.stalls -= 1;
         }
         // The client's `Connect` may be held on a connection that is not assigned to it yet.
-        let open: Vec<ConnectionId> = self.outside().connections.keys().copied().collect();
+        let open: Vec<ConnectionId> = self.external_mut().connections.keys().copied().collect();
         open.into_iter().for_each(|id| self.pass_held_frames(id));
     }
 
     /// Describes the effects of faults that remain on external clients.
-    pub(super) fn left_at_clients_from_outside(&self) -> Vec<String> {
+    pub(super) fn remaining_client_effects(&self) -> Vec<String> {
         let clients = self.clients.iter();
-        let unanswered = clients.filter(|client| {
+        let stalls = clients.filter(|client| {
             let external = client.external.as_deref();
-            external.is_some_and(|external| external.unanswered > 0)
+            external.is_some_and(|external| external.stalls > 0)
         });
-        let mut left: Vec<String> = unanswered
+        let mut left: Vec<String> = stalls
             .map(|client| format!("responses to {} are withheld", client.name()))
             .collect();
-        let outside = self.external.as_deref();
-        if outside.is_some_and(|outside| !outside.for_newcomers.is_empty()) {
+        let external = self.external.as_deref();
+        if external.is_some_and(|external| !external.new_client_faults.is_empty()) {
             left.push("a fault applies to future clients".to_string());
         }
         left
@@ -195,24 +201,28 @@ impl World {
     /// Expires the sessions of the target clients. Returns `None`, so that the fault is retried,
     /// until there is a leader and a target has a session.
     pub(super) fn expire_clients(&mut self, context: FaultContext) -> Option<String> {
-        self.may_be_led().then_some(())?;
+        self.has_leader_if_observable().then_some(())?;
         let mut clients = self.pick_clients(context);
         clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
-        self.each_client(&clients, "expires the session of", |world, client| {
-            world.sessions_may_end_early();
-            world.expire_external(world.clients[client].session_id());
+        self.each_client(&clients, "expires the session of", |simulator, client| {
+            simulator.sessions_may_end_early();
+            simulator.expire_external(simulator.clients[client].session_id());
         })
     }
 
     pub(super) fn duplicate_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.each_client(&clients, "duplicates the connection of", |world, client| {
-            world.open_ghost(context, client);
-        })
+        self.each_client(
+            &clients,
+            "duplicates the connection of",
+            |simulator, client| {
+                simulator.open_duplicate(context, client);
+            },
+        )
     }
 
     /// Opens a duplicate connection for a client's session to another server.
-    fn open_ghost(&mut self, context: FaultContext, client: usize) {
+    fn open_duplicate(&mut self, context: FaultContext, client: usize) {
         let attached = self.clients[client].session.attached_to();
         let others: Vec<ServerId> = self
             .servers
@@ -224,16 +234,16 @@ impl World {
             return;
         };
         let name = xxh3_64(self.plan.faults[context.fault].label.as_bytes());
-        let mut stream = Stream::new(self.seed, streams::GHOST, name);
+        let mut stream = Stream::new(self.seed, streams::DUPLICATE_CONNECTION, name);
         let to = Node::from(stream.pick(&others).0) - 1;
         let node = self.client_node(client);
         let link = self
             .net
-            .connect(&mut self.queue, self.now, LinkKind::Ghost, node, to);
+            .connect(&mut self.queue, self.now, LinkKind::Duplicate, node, to);
         let lasts = stream.range((50_000, 2_000_000));
         self.queue
-            .push(self.now.plus(lasts), Event::GhostEnd { link });
-        self.undo_later(context, Undo::Ghost(link));
+            .push(self.now.plus(lasts), Event::CloseDuplicate { link });
+        self.undo_later(context, Undo::Duplicate(link));
     }
 
     /// Takes over the session on the duplicate connection, like a client that assumes that its

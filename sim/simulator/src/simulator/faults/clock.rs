@@ -1,13 +1,13 @@
 //! Clock faults. A jump is permanent, and a drift ends with its fault.
 
-use super::super::World;
+use super::super::Simulator;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::plan::Target;
 use crate::record::client_timeline::span;
 
-impl World {
+impl Simulator {
     pub(super) fn clock_jump(
         &mut self,
         context: FaultContext,
@@ -16,9 +16,9 @@ impl World {
     ) -> Option<String> {
         let servers = self.resolve(context, target);
         self.sessions_may_end_early();
-        let set = self.each(&servers, "sets the clock of", |world, server| {
-            world.servers[server].clock.jump(world.now, by_us);
-            world.adjust_timers(server);
+        let set = self.each(&servers, "sets the clock of", |simulator, server| {
+            simulator.servers[server].clock.jump(simulator.now, by_us);
+            simulator.adjust_timers(server);
         })?;
         Some(format!("{set} ahead by {}", span(by_us)))
     }
@@ -30,18 +30,14 @@ impl World {
         ppm: i32,
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        let drifts = self.each(&servers, "runs the clock of", |world, server| {
-            let strike = context.strike as u32;
-            world.servers[server].clock.drift(world.now, strike, ppm);
-            world.order_host(
-                server,
-                HostOrder::Drift {
-                    injection: strike,
-                    ppm,
-                },
-            );
-            world.adjust_timers(server);
-            world.undo_later(context, Undo::Drift(server));
+        let drifts = self.each(&servers, "runs the clock of", |simulator, server| {
+            let injection = context.injection as u32;
+            simulator.servers[server]
+                .clock
+                .drift(simulator.now, injection, ppm);
+            simulator.order_host(server, HostOrder::Drift { injection, ppm });
+            simulator.adjust_timers(server);
+            simulator.undo_later(context, Undo::Drift(server));
         })?;
         let how = if ppm < 0 { "slow" } else { "fast" };
         let share = match ppm.unsigned_abs() {

@@ -1,14 +1,14 @@
 //! Disk faults, including damage, which is subject to the damage budget.
 
-use super::super::World;
+use super::super::Simulator;
 use super::{FaultContext, FaultOutcome, Undo};
 use crate::environment::disk::DiskFault;
 use crate::environment::host_event::HostOrder;
-use crate::faults::damage_budget::{Damage, Ruling};
+use crate::faults::damage_budget::{Damage, Decision};
 use crate::plan::{Action, Target, Unsynced};
 use zabsim_types::ServerId;
 
-impl World {
+impl Simulator {
     pub(super) fn slow_disk(
         &mut self,
         context: FaultContext,
@@ -16,17 +16,17 @@ impl World {
         extra_us: (u64, u64),
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.each(&servers, "slows the disk of", |world, server| {
-            let strike = context.strike as u32;
-            world.servers[server].disk.slow(strike, extra_us);
-            world.order_host(
+        self.each(&servers, "slows the disk of", |simulator, server| {
+            let injection = context.injection as u32;
+            simulator.servers[server].disk.slow(injection, extra_us);
+            simulator.order_host(
                 server,
                 HostOrder::SlowDisk {
-                    injection: strike,
+                    injection,
                     extra_us,
                 },
             );
-            world.undo_later(context, Undo::DiskSpeed(server));
+            simulator.undo_later(context, Undo::DiskSpeed(server));
         })
     }
 
@@ -37,31 +37,33 @@ impl World {
         fault: DiskFault,
     ) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        let does = match fault {
-            DiskFault::ForGood => "fails the next fsync of",
+        let description = match fault {
+            DiskFault::Persistent => "fails the next fsync of",
             DiskFault::Once => "fails a single fsync of",
         };
-        self.each(&servers, does, |world, server| {
-            world.servers[server].disk.fail_next_sync(fault);
-            world.order_host(server, HostOrder::FailNextSync);
+        self.each(&servers, description, |simulator, server| {
+            simulator.servers[server].disk.fail_next_sync(fault);
+            simulator.order_host(server, HostOrder::FailNextSync);
         })
     }
 
     pub(super) fn fill_disk(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.each(&servers, "fills the disk of", |world, server| {
-            world.servers[server].disk.fill(context.strike as u32);
-            world.order_host(
+        self.each(&servers, "fills the disk of", |simulator, server| {
+            simulator.servers[server]
+                .disk
+                .fill(context.injection as u32);
+            simulator.order_host(
                 server,
                 HostOrder::FillDisk {
-                    injection: context.strike as u32,
+                    injection: context.injection as u32,
                 },
             );
-            world.undo_later(context, Undo::DiskSpace(server));
+            simulator.undo_later(context, Undo::DiskSpace(server));
         })
     }
 
-    pub(super) fn harm(
+    pub(super) fn damage_disks(
         &mut self,
         context: FaultContext,
         target: &Target,
@@ -70,13 +72,13 @@ impl World {
         let servers = self.resolve(context, target);
         let outcome = servers
             .iter()
-            .map(|&server| self.harm_server(context.fault, server, harm));
+            .map(|&server| self.request_damage(context.fault, server, harm));
         outcome.reduce(FaultOutcome::join)
     }
 
-    fn harm_server(&mut self, fault: usize, server: usize, harm: Damage) -> FaultOutcome {
+    fn request_damage(&mut self, fault: usize, server: usize, harm: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
-        if harm == Damage::Wipe && self.has_real_servers() && !self.can_spare(server) {
+        if harm == Damage::Wipe && self.has_real_servers() && !self.can_wipe(server) {
             self.reached("damage-refused");
             let why = "the other up-to-date servers do not form a quorum, so committed data could be lost";
             return FaultOutcome {
@@ -86,21 +88,21 @@ impl World {
         }
         let up = self.servers[server].is_up();
         let servers = &self.servers;
-        let rotten = |id: ServerId| servers[usize::from(id.0) - 1].disk.is_rotten();
-        match self.damage_budget.rule(fault, id, harm, up, &rotten) {
-            Ruling::Refused(refusal) => {
+        let corrupt = |id: ServerId| servers[usize::from(id.0) - 1].disk.is_corrupt();
+        match self.damage_budget.decide(fault, id, harm, up, &corrupt) {
+            Decision::Refused(refusal) => {
                 self.reached("damage-refused");
                 FaultOutcome {
                     refused: vec![format!("{id}: {refusal}")],
                     ..FaultOutcome::default()
                 }
             }
-            Ruling::AtNextCrash => FaultOutcome {
+            Decision::AtNextCrash => FaultOutcome {
                 deferred: vec![format!("waits until {id} is down")],
                 ..FaultOutcome::default()
             },
-            Ruling::Strike => {
-                self.checks_damaged(server, harm);
+            Decision::Inject => {
+                self.notify_checks_of_damage(server, harm);
                 self.damage(fault, server, harm)
             }
         }
@@ -109,11 +111,11 @@ impl World {
     /// Whether a real server's disk can be wiped: the other serving, up-to-date servers must be a
     /// quorum. This is conservative because the simulator does not track what real servers have on
     /// disk.
-    fn can_spare(&self, server: usize) -> bool {
+    fn can_wipe(&self, server: usize) -> bool {
         let newest = self.servers.iter().map(|one| one.applied).max();
         let others = self.servers.iter().enumerate();
-        let others = others.filter(|(place, other)| {
-            *place != server && other.serves() && Some(other.applied) == newest
+        let others = others.filter(|(index, other)| {
+            *index != server && other.serves() && Some(other.applied) == newest
         });
         let others = others.map(|(_, other)| other.id);
         let is_known = !self.plan.ensemble.is_opaque();
@@ -138,7 +140,7 @@ impl World {
                     Action::BitRot { file, .. } => file.clone(),
                     _ => None,
                 };
-                let Some(flipped) = self.servers[server].disk.rot(file.as_deref()) else {
+                let Some(flipped) = self.servers[server].disk.flip_bit(file.as_deref()) else {
                     return FaultOutcome {
                         refused: vec![format!("{id} has no matching data on its disk")],
                         ..FaultOutcome::default()
@@ -169,7 +171,7 @@ impl World {
                 _ => Damage::Wipe,
             };
             let line = self.records.timeline.len();
-            let outcome = self.harm_server(fault, server, harm);
+            let outcome = self.request_damage(fault, server, harm);
             self.report_outcome(fault, &outcome, line);
         }
     }

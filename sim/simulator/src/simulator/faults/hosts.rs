@@ -3,7 +3,7 @@
 //! Targets and descriptions depend only on recorded inputs, never on the hosts themselves, so a
 //! fault has the same outcome in a replay without the programs.
 
-use super::super::World;
+use super::super::Simulator;
 use super::programs::ProgramUndo;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use zabsim_types::ProgramId;
 use zabsim_types::text::duration;
 
-impl World {
+impl Simulator {
     /// Returns the indexes of the programs that `target` selects. `all` and `rest` select those
     /// that are not `taken`, but only if the fault names a program or there are no servers.
     pub(super) fn resolve_programs(
@@ -52,7 +52,7 @@ impl World {
                     });
             let mut matches: Vec<usize> = matches.map(|(index, _)| index).collect();
             if matches!(hosts, Some(HostTarget::AnyCopy(_))) && !matches.is_empty() {
-                matches = vec![matches[self.nemesis.place_below(context.fault, matches.len())]];
+                matches = vec![matches[self.nemesis.sample_index(context.fault, matches.len())]];
             }
             selected.extend(matches);
         }
@@ -107,7 +107,7 @@ impl World {
     }
 
     fn inject_into_host(&mut self, context: FaultContext, program: usize, action: &Action) {
-        let injection = context.strike as u32;
+        let injection = context.injection as u32;
         let order = match *action {
             Action::Crash { unsynced, .. } => return self.crash_host(context, program, unsynced),
             Action::Pause { .. } => return self.pause_program(context, program),
@@ -120,7 +120,11 @@ impl World {
                 HostOrder::Wipe
             }
             Action::Restart { .. } => {
-                match self.outside().programs[program].faults.crashed_by.take() {
+                match self.external_mut().programs[program]
+                    .faults
+                    .crashed_by
+                    .take()
+                {
                     Some(_) => HostOrder::Start,
                     None => HostOrder::Restart,
                 }
@@ -152,9 +156,9 @@ impl World {
             let (min_us, max_us) = self.plan.climate.restart_us;
             let extra_us = self
                 .nemesis
-                .place_below(context.fault, (max_us - min_us) as usize + 1);
+                .sample_index(context.fault, (max_us - min_us) as usize + 1);
             let event = Event::Undo {
-                strike: context.strike as u32,
+                injection: context.injection as u32,
             };
             self.queue
                 .push(self.now.plus(min_us + extra_us as u64), event);
@@ -172,7 +176,7 @@ impl World {
         if !paths.is_empty() {
             self.undo_later(context, Undo::HostPaths);
         }
-        self.impair_hosts(context.strike as u32, paths, how);
+        self.impair_hosts(context.injection as u32, paths, how);
         self.between_servers(paths)
     }
 
@@ -198,7 +202,10 @@ impl World {
                     is_outbound,
                     how,
                 };
-                self.outside().programs[program].faults.paths.push(fault);
+                self.external_mut().programs[program]
+                    .faults
+                    .paths
+                    .push(fault);
                 for client in self.clients_of(program) {
                     self.impair_client(client, fault);
                 }
@@ -228,7 +235,7 @@ impl World {
     pub(super) fn restore_hosts(&mut self, injection: u32) {
         self.restore_host_paths(injection);
         for program in 0..self.programs().len() {
-            let paths = &mut self.outside().programs[program].faults.paths;
+            let paths = &mut self.external_mut().programs[program].faults.paths;
             let ended = paths.extract_if(.., |fault| fault.injection == injection);
             let blocks: Vec<_> = ended
                 .filter(|fault| fault.how == Impairment::Block)

@@ -1,8 +1,8 @@
 //! Injects, reports and undoes faults. The submodules implement the actions.
 //!
-//! Each injection of a fault has its own number, called `strike` in the code. Lasting effects are
+//! Each injection of a fault has its own number. Lasting effects are
 //! tagged with that number or counted, so overlapping faults can end in any order and each undoes
-//! only its own part. No effect may remain after the heal ([`World::assert_healed`]).
+//! only its own part. No effect may remain after the heal ([`Simulator::assert_healed`]).
 
 mod clients;
 mod clock;
@@ -15,7 +15,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 
-use super::World;
+use super::Simulator;
 use crate::environment::disk::DiskFault;
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
@@ -36,8 +36,8 @@ pub(crate) struct ActiveFault {
     undo: Vec<Undo>,
     flap: Option<Flap>,
     /// The clients whose paths this injection affects.
-    hampered: Vec<usize>,
-    over: bool,
+    disrupted: Vec<usize>,
+    is_undone: bool,
     /// What the fault did, for the timeline entry of its end.
     action: String,
 }
@@ -52,14 +52,14 @@ enum Undo {
     Resume(usize),
     ResumeClient(usize),
     /// Resumes responses to this external client.
-    Answer(usize),
+    UnstallClient(usize),
     /// Stops applying the fault to new external clients.
-    Newcomers,
+    NewClients,
     /// Ends the fault's effect on the program at this index.
     Program(usize, programs::ProgramUndo),
     /// Restores the paths between hosts, and between programs and servers.
     HostPaths,
-    Ghost(u32),
+    Duplicate(u32),
     DiskSpeed(usize),
     DiskSpace(usize),
     Drift(usize),
@@ -71,7 +71,7 @@ enum Undo {
 #[derive(Clone, Copy, Debug)]
 struct FaultContext {
     fault: usize,
-    strike: usize,
+    injection: usize,
     ends: Ends,
 }
 
@@ -111,14 +111,14 @@ impl FaultOutcome {
     }
 
     /// Describes the outcome for the requester. It is an error if every effect was refused.
-    fn told(&self) -> Result<String, String> {
+    fn to_result(&self) -> Result<String, String> {
         match self.applied.is_empty() && self.deferred.is_empty() && !self.refused.is_empty() {
-            true => Err(self.words()),
-            false => Ok(self.words()),
+            true => Err(self.describe()),
+            false => Ok(self.describe()),
         }
     }
 
-    fn words(&self) -> String {
+    fn describe(&self) -> String {
         let refused = self.refused.iter().map(|why| format!("skipped: {why}"));
         let all: Vec<String> = self.applied.iter().chain(&self.deferred).cloned().collect();
         all.into_iter()
@@ -128,14 +128,14 @@ impl FaultOutcome {
     }
 }
 
-impl World {
+impl Simulator {
     /// Fires a fault, or schedules a retry if it has no target.
-    pub(crate) fn strike(&mut self, fault: usize, ends: Ends) {
+    pub(crate) fn fire_fault(&mut self, fault: usize, ends: Ends) {
         if !self.healed && self.apply_fault(fault, ends).is_none() {
             self.waits_since.entry(fault).or_insert(self.now);
             let fault = fault as u32;
             self.queue
-                .push(self.now.plus(RETRY_US), Event::Strike { fault });
+                .push(self.now.plus(RETRY_US), Event::Inject { fault });
         }
     }
 
@@ -149,18 +149,18 @@ impl World {
         let Fault {
             action, lasts_us, ..
         } = self.plan.faults[fault].clone();
-        let strike = self.active_faults.len();
+        let injection = self.active_faults.len();
         self.active_faults.push(ActiveFault {
             fault,
             undo: Vec::new(),
             flap: None,
-            hampered: Vec::new(),
-            over: false,
+            disrupted: Vec::new(),
+            is_undone: false,
             action: String::new(),
         });
         let context = FaultContext {
             fault,
-            strike,
+            injection,
             ends,
         };
         let line = self.records.timeline.len();
@@ -169,38 +169,40 @@ impl World {
             return None;
         };
         if !matches!(action, Action::Mark | Action::Heal) {
-            let ActiveFault { undo, flap, .. } = &self.active_faults[strike];
+            let ActiveFault { undo, flap, .. } = &self.active_faults[injection];
             let lasts = !undo.is_empty() || flap.is_some();
-            self.records.fault_periods.begins(strike, self.now, lasts);
+            self.records
+                .fault_periods
+                .begins(injection, self.now, lasts);
             self.disturbed();
         }
         self.report_outcome(fault, &outcome, line);
-        self.active_faults[strike].action = outcome.applied.join("; ");
-        self.record_lasting(strike);
+        self.active_faults[injection].action = outcome.applied.join("; ");
+        self.record_lasting(injection);
         if let Some(lasts) = lasts_us {
-            let strike = strike as u32;
+            let injection = injection as u32;
             self.queue
-                .push(self.now.plus(lasts), Event::Undo { strike });
+                .push(self.now.plus(lasts), Event::Undo { injection });
         }
         for (at, op) in self.nemesis.ops_after(fault, self.now) {
             self.schedule_op(at, op);
         }
-        for (at, fault) in self.nemesis.struck(fault, self.now) {
+        for (at, fault) in self.nemesis.mark_fired(fault, self.now) {
             let fault = fault as u32;
-            self.queue.push(at, Event::Strike { fault });
+            self.queue.push(at, Event::Inject { fault });
         }
-        Some(outcome.told())
+        Some(outcome.to_result())
     }
 
     /// Marks an injection in the recording if it has lasting effects.
-    fn record_lasting(&mut self, strike: usize) {
+    fn record_lasting(&mut self, injection: usize) {
         let ActiveFault {
             fault, undo, flap, ..
-        } = &self.active_faults[strike];
+        } = &self.active_faults[injection];
         if let Some(recorder) = &mut self.recorder
             && (!undo.is_empty() || flap.is_some())
         {
-            recorder.lasts(&self.plan.faults[*fault].label);
+            recorder.mark_fault_active(&self.plan.faults[*fault].label);
         }
     }
 
@@ -228,7 +230,7 @@ impl World {
             self.done.insert(fault);
             if !is_mark {
                 if let Some(recorder) = &mut self.recorder {
-                    recorder.struck(self.now, &label, kind, &what);
+                    recorder.fault_injected(self.now, &label, kind, &what);
                 }
                 self.records.faults.push(FaultRecord {
                     at_ms: self.now.as_ms(),
@@ -253,9 +255,9 @@ impl World {
             label: &label,
             action: &self.plan.faults[fault].action,
             stage: outcome.stage(),
-            text: &outcome.words(),
+            text: &outcome.describe(),
         };
-        self.trace.record(self.now, Place::World, &happened);
+        self.trace.record(self.now, Place::Simulator, &happened);
         self.records.timeline.splice(line..line, lines);
     }
 
@@ -272,9 +274,9 @@ impl World {
     }
 
     /// Records a refused fault and adds it to the timeline.
-    pub(super) fn tell_refusal(&mut self, fault: usize, why: &str) {
-        let told = self.refuse(fault, why);
-        self.tell(Topic::Refused, "", told);
+    pub(super) fn log_refusal(&mut self, fault: usize, why: &str) {
+        let reported = self.refuse(fault, why);
+        self.log_text(Topic::Refused, "", reported);
     }
 
     /// Performs a fault's action. Returns `None` if it had no target.
@@ -299,7 +301,7 @@ impl World {
                 ..FaultOutcome::default()
             });
         }
-        let did = match action {
+        let description = match action {
             Action::Crash {
                 target,
                 after_effects,
@@ -309,7 +311,7 @@ impl World {
             Action::Restart { target } => self.restart(context, target),
             Action::Pause { target } => self.pause(context, target),
             Action::RollingRestart { gap_us } => {
-                self.roll(context.strike, 0);
+                self.restart_next(context.injection, 0);
                 Some(format!("restarts all servers, {} ms apart", gap_us / 1_000))
             }
             Action::Partition { groups } => self.partition(context, groups),
@@ -339,14 +341,18 @@ impl World {
             Action::ElectionLoss {
                 lost_per_mille,
                 repeated_per_mille,
-            } => self.lose_votes(context, *lost_per_mille, *repeated_per_mille),
+            } => self.drop_election_messages(context, *lost_per_mille, *repeated_per_mille),
             Action::SlowDisk { target, extra_us } => self.slow_disk(context, target, *extra_us),
-            Action::FsyncError { target } => self.fail_disk(context, target, DiskFault::ForGood),
+            Action::FsyncError { target } => self.fail_disk(context, target, DiskFault::Persistent),
             Action::DiskErrorOnce { target } => self.fail_disk(context, target, DiskFault::Once),
             Action::DiskFull { target } => self.fill_disk(context, target),
-            Action::Wipe { target } => return self.harm(context, target, Damage::Wipe),
-            Action::BitRot { target, .. } => return self.harm(context, target, Damage::Rot),
-            Action::BadRead { target } => return self.harm(context, target, Damage::BadRead),
+            Action::Wipe { target } => return self.damage_disks(context, target, Damage::Wipe),
+            Action::BitRot { target, .. } => {
+                return self.damage_disks(context, target, Damage::Rot);
+            }
+            Action::BadRead { target } => {
+                return self.damage_disks(context, target, Damage::BadRead);
+            }
             Action::ClockJump { target, by_us } => self.clock_jump(context, target, *by_us),
             Action::ClockDrift { target, ppm } => self.clock_drift(context, target, *ppm),
             Action::SlowStage {
@@ -357,11 +363,11 @@ impl World {
             Action::ClientCrash { .. } => self.kill_clients(context),
             Action::ClientPause { .. } => self.pause_clients(context),
             Action::ClientMove { to, .. } => self.move_clients(context, to.as_ref()),
-            Action::ClientCut { .. } => self.hamper_clients(context, Hampered::Cut),
+            Action::ClientCut { .. } => self.disrupt_clients(context, Hampered::Cut),
             Action::ClientDelay { extra_us, .. } => {
-                self.hamper_clients(context, Hampered::Delayed(*extra_us))
+                self.disrupt_clients(context, Hampered::Delayed(*extra_us))
             }
-            Action::ClientStall { .. } => self.hamper_clients(context, Hampered::Unanswered),
+            Action::ClientStall { .. } => self.disrupt_clients(context, Hampered::Unanswered),
             Action::ClientDuplicate { .. } => self.duplicate_clients(context),
             Action::ClientExpire { .. } => self.expire_clients(context),
             Action::Program { programs, fault } => {
@@ -378,18 +384,18 @@ impl World {
                 Some("ends all active faults".to_string())
             }
         };
-        did.map(FaultOutcome::applied)
+        description.map(FaultOutcome::applied)
     }
 
     /// Performs the next step of a multi-step fault.
-    pub(super) fn continue_strike(&mut self, strike: u32, step: u32) {
-        let strike = strike as usize;
-        if self.active_faults[strike].over {
+    pub(super) fn continue_injection(&mut self, injection: u32, step: u32) {
+        let injection = injection as usize;
+        if self.active_faults[injection].is_undone {
             return;
         }
-        match self.plan.faults[self.active_faults[strike].fault].action {
-            Action::RollingRestart { .. } => self.roll(strike, step),
-            Action::Flap { .. } => self.flap_once(strike),
+        match self.plan.faults[self.active_faults[injection].fault].action {
+            Action::RollingRestart { .. } => self.restart_next(injection, step),
+            Action::Flap { .. } => self.flap_once(injection),
             _ => unreachable!("this fault has only one step"),
         }
     }
@@ -397,21 +403,21 @@ impl World {
     // Ending faults.
 
     fn undo_later(&mut self, context: FaultContext, undo: Undo) {
-        self.active_faults[context.strike].undo.push(undo);
+        self.active_faults[context.injection].undo.push(undo);
     }
 
     /// Undoes an injection. Repeated calls have no effect.
-    pub(crate) fn undo(&mut self, strike: usize) {
-        if std::mem::replace(&mut self.active_faults[strike].over, true) {
+    pub(crate) fn undo(&mut self, injection: usize) {
+        if std::mem::replace(&mut self.active_faults[injection].is_undone, true) {
             return;
         }
-        self.records.fault_periods.ends(strike, self.now);
+        self.records.fault_periods.ends(injection, self.now);
         self.disturbed();
-        let undo = std::mem::take(&mut self.active_faults[strike].undo);
-        let flap = self.active_faults[strike].flap.take();
-        let lasts = |undo: &Undo| !matches!(undo, Undo::Ghost(_));
+        let undo = std::mem::take(&mut self.active_faults[injection].undo);
+        let flap = self.active_faults[injection].flap.take();
+        let lasts = |undo: &Undo| !matches!(undo, Undo::Duplicate(_));
         if undo.iter().any(lasts) || flap.is_some() {
-            let fault = self.plan.faults[self.active_faults[strike].fault].clone();
+            let fault = self.plan.faults[self.active_faults[injection].fault].clone();
             let label = fault.label;
             let happened = Entry::Fault {
                 label: &label,
@@ -419,11 +425,11 @@ impl World {
                 stage: FaultStage::Over,
                 text: "ended",
             };
-            self.record(Place::World, &happened);
+            self.record(Place::Simulator, &happened);
             if let Some(recorder) = &mut self.recorder {
-                recorder.over(self.now, &label);
+                recorder.fault_ended(self.now, &label);
             }
-            let action = Some(std::mem::take(&mut self.active_faults[strike].action));
+            let action = Some(std::mem::take(&mut self.active_faults[injection].action));
             self.log_event(
                 Topic::FaultOver,
                 "",
@@ -431,41 +437,43 @@ impl World {
             );
         }
         if let Some(flap) = flap {
-            self.end_flap(strike as u32, &flap);
+            self.end_flap(injection as u32, &flap);
         }
         for undo in undo {
-            self.undo_part(strike as u32, undo);
+            self.undo_part(injection as u32, undo);
         }
     }
 
-    fn undo_part(&mut self, strike: u32, undo: Undo) {
+    fn undo_part(&mut self, injection: u32, undo: Undo) {
         match undo {
             Undo::Unblock(from, to) => self.net.unblock(&mut self.queue, self.now, from, to),
             Undo::Unstall(from, to) => self.net.unstall(&mut self.queue, self.now, from, to),
-            Undo::ClearDelays => self.net.clear_delays(strike),
+            Undo::ClearDelays => self.net.clear_delays(injection),
             Undo::Resume(server) => self.resume_server(server),
             Undo::ResumeClient(client) => self.resume_client(client),
-            Undo::Answer(client) => self.answer_client(client),
-            Undo::Newcomers => self.spare_newcomers(strike as usize),
-            Undo::Program(program, undo) => self.end_program_fault(strike as usize, program, undo),
-            Undo::HostPaths => self.restore_hosts(strike),
-            Undo::Ghost(link) => self.end_ghost(link),
+            Undo::UnstallClient(client) => self.unstall_client(client),
+            Undo::NewClients => self.stop_disrupting_new_clients(injection as usize),
+            Undo::Program(program, undo) => {
+                self.end_program_fault(injection as usize, program, undo)
+            }
+            Undo::HostPaths => self.restore_hosts(injection),
+            Undo::Duplicate(link) => self.end_ghost(link),
             Undo::DiskSpeed(server) => {
-                self.servers[server].disk.clear_slowdown(strike);
-                self.order_host(server, HostOrder::Restore { injection: strike });
+                self.servers[server].disk.clear_slowdown(injection);
+                self.order_host(server, HostOrder::Restore { injection });
             }
             Undo::DiskSpace(server) => {
-                self.servers[server].disk.clear_full(strike);
-                self.order_host(server, HostOrder::Restore { injection: strike });
+                self.servers[server].disk.clear_full(injection);
+                self.order_host(server, HostOrder::Restore { injection });
             }
             Undo::Drift(server) => {
-                self.servers[server].clock.clear_drift(self.now, strike);
+                self.servers[server].clock.clear_drift(self.now, injection);
                 self.adjust_timers(server);
-                self.order_host(server, HostOrder::Restore { injection: strike });
+                self.order_host(server, HostOrder::Restore { injection });
             }
             Undo::Stage(server) => {
                 for stage in &mut self.servers[server].stages {
-                    stage.delays.retain(|(by, _)| *by != strike);
+                    stage.delays.retain(|(by, _)| *by != injection);
                 }
             }
         }
@@ -473,20 +481,22 @@ impl World {
 
     /// Whether any fault has an active effect.
     pub(crate) fn is_fault_active(&self) -> bool {
-        let mut strikes = self.active_faults.iter();
-        strikes.any(|strike| !strike.over && (!strike.undo.is_empty() || strike.flap.is_some()))
+        let mut injections = self.active_faults.iter();
+        injections.any(|injection| {
+            !injection.is_undone && (!injection.undo.is_empty() || injection.flap.is_some())
+        })
     }
 
     /// Undoes all active faults.
     pub(crate) fn undo_all(&mut self) {
-        for strike in 0..self.active_faults.len() {
-            self.undo(strike);
+        for injection in 0..self.active_faults.len() {
+            self.undo(injection);
         }
     }
 
     /// Describes the remaining effects of faults. The result must be empty after the heal.
-    pub(crate) fn left_by_faults(&self) -> Vec<String> {
-        let mut left = self.net.left_by_faults();
+    pub(crate) fn remaining_fault_effects(&self) -> Vec<String> {
+        let mut left = self.net.remaining_fault_effects();
         for server in self.servers.iter().filter(|server| !server.stays_broken) {
             let id = server.id;
             if server.paused > 0 {
@@ -501,22 +511,22 @@ impl World {
             if server.clock.drifts() {
                 left.push(format!("the clock of {id} drifts"));
             }
-            if let Some(what) = server.disk.left_by_faults() {
+            if let Some(what) = server.disk.remaining_fault_effects() {
                 left.push(format!("the disk of {id} {what}"));
             }
         }
         for client in self.clients.iter().filter(|client| client.paused > 0) {
             left.push(format!("c{} is paused", client.id.0));
         }
-        left.extend(self.left_at_programs());
-        left.extend(self.left_at_clients_from_outside());
+        left.extend(self.remaining_program_effects());
+        left.extend(self.remaining_client_effects());
         left
     }
 
     /// Asserts that no fault survived the heal. It would break the liveness phase and look like a
     /// bug in the ensemble.
     pub(crate) fn assert_healed(&self) {
-        let left = self.left_by_faults();
+        let left = self.remaining_fault_effects();
         assert!(left.is_empty(), "all faults ended, but {}", left.join(", "));
     }
 
@@ -524,16 +534,16 @@ impl World {
 
     /// Adds timeline entries for faults that never had a target and for damage that is still
     /// deferred.
-    pub(crate) fn tell_of_missed_faults(&mut self) {
+    pub(crate) fn log_missed_faults(&mut self) {
         for (fault, since) in std::mem::take(&mut self.waits_since) {
             let label = &self.plan.faults[fault].label;
             let what = format!("{label} never found a target (due at {since})");
-            self.tell(Topic::Fault, "", what);
+            self.log_text(Topic::Fault, "", what);
         }
         for (server, fault) in self.damage_budget.waiting() {
             let label = &self.plan.faults[fault].label;
             let what = format!("{label} was not injected because {server} never went down");
-            self.tell(Topic::Fault, "", what);
+            self.log_text(Topic::Fault, "", what);
         }
     }
 

@@ -1,8 +1,8 @@
 //! Network faults: partitions, resets, delays, bandwidth limits and message loss. Their effects are
 //! cumulative, and each injection undoes only its own part.
 
-use super::super::{World, sight};
-use super::targets::{places, range, ways};
+use super::super::{Simulator, ensemble_view};
+use super::targets::{paths_between, range, to_indexes};
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::Impairment;
@@ -13,25 +13,25 @@ use std::collections::BTreeSet;
 /// The state of flapping links.
 #[derive(Debug)]
 pub(super) struct Flap {
-    ways: Vec<(Node, Node)>,
+    paths: Vec<(Node, Node)>,
     down_us: u64,
     up_us: u64,
     down: bool,
 }
 
-impl World {
+impl Simulator {
     pub(super) fn partition(
         &mut self,
         context: FaultContext,
         groups: &[Vec<Target>],
     ) -> Option<String> {
-        let sight = sight!(self);
-        let resolved = self
-            .nemesis
-            .resolve_groups(context.fault, groups, &sight, context.ends);
+        let ensemble_view = ensemble_view!(self);
+        let resolved =
+            self.nemesis
+                .resolve_groups(context.fault, groups, &ensemble_view, context.ends);
         let mut sets: Vec<BTreeSet<usize>> = resolved
             .into_iter()
-            .map(|group| places(group).into_iter().collect())
+            .map(|group| to_indexes(group).into_iter().collect())
             .collect();
         let mut named = BTreeSet::new();
         for is_rest in [false, true] {
@@ -48,20 +48,20 @@ impl World {
         }
         let together = |a, b| sets.iter().any(|set| set.contains(&a) && set.contains(&b));
         let all: BTreeSet<usize> = sets.iter().flatten().copied().collect();
-        let mut ways = Vec::new();
+        let mut paths = Vec::new();
         for &a in &all {
             for &b in &all {
                 if a != b && !together(a, b) {
-                    ways.push((a as Node, b as Node));
+                    paths.push((a as Node, b as Node));
                 }
             }
         }
-        self.block_all(context, &ways);
-        let words: Vec<String> = sets
+        self.block_all(context, &paths);
+        let description: Vec<String> = sets
             .iter()
             .map(|set| self.names(&set.iter().copied().collect::<Vec<_>>()))
             .collect();
-        (!ways.is_empty()).then(|| format!("cuts {}", words.join(" | ")))
+        (!paths.is_empty()).then(|| format!("cuts {}", description.join(" | ")))
     }
 
     pub(super) fn one_way(
@@ -71,14 +71,14 @@ impl World {
         to: &Target,
     ) -> Option<String> {
         let (from, to) = self.resolve_ends(context, from, to);
-        let ways = ways(&from, &to);
-        self.block_all(context, &ways);
-        let words = format!("cuts {} → {}", self.names(&from), self.names(&to));
-        (!ways.is_empty()).then_some(words)
+        let paths = paths_between(&from, &to);
+        self.block_all(context, &paths);
+        let description = format!("cuts {} → {}", self.names(&from), self.names(&to));
+        (!paths.is_empty()).then_some(description)
     }
 
-    pub(super) fn block_all(&mut self, context: FaultContext, ways: &[(Node, Node)]) {
-        for (from, to) in self.impair(context, ways, Impairment::Block) {
+    pub(super) fn block_all(&mut self, context: FaultContext, paths: &[(Node, Node)]) {
+        for (from, to) in self.impair(context, paths, Impairment::Block) {
             self.net.block(from, to);
             self.undo_later(context, Undo::Unblock(from, to));
         }
@@ -90,28 +90,28 @@ impl World {
         (between, and): (&Target, &Target),
         (down_us, up_us): (u64, u64),
     ) -> Option<String> {
-        let (ways, words) = self.between(context, between, and)?;
-        self.active_faults[context.strike].flap = Some(Flap {
-            ways,
+        let (paths, description) = self.between(context, between, and)?;
+        self.active_faults[context.injection].flap = Some(Flap {
+            paths,
             down_us,
             up_us,
             down: false,
         });
-        self.flap_once(context.strike);
-        Some(format!("flaps {words}"))
+        self.flap_once(context.injection);
+        Some(format!("flaps {description}"))
     }
 
     /// Toggles flapping links and schedules the next toggle.
-    pub(super) fn flap_once(&mut self, strike: usize) {
-        let Some(mut flap) = self.active_faults[strike].flap.take() else {
+    pub(super) fn flap_once(&mut self, injection: usize) {
+        let Some(mut flap) = self.active_faults[injection].flap.take() else {
             return;
         };
         flap.down = !flap.down;
         match flap.down {
-            true => self.impair_hosts(strike as u32, &flap.ways, Impairment::Block),
-            false => self.restore_hosts(strike as u32),
+            true => self.impair_hosts(injection as u32, &flap.paths, Impairment::Block),
+            false => self.restore_hosts(injection as u32),
         }
-        for (from, to) in self.between_servers(&flap.ways) {
+        for (from, to) in self.between_servers(&flap.paths) {
             match flap.down {
                 true => self.net.block(from, to),
                 false => self.net.unblock(&mut self.queue, self.now, from, to),
@@ -119,18 +119,18 @@ impl World {
         }
         let next = if flap.down { flap.down_us } else { flap.up_us };
         let event = Event::Continue {
-            strike: strike as u32,
+            injection: injection as u32,
             step: 0,
         };
         self.queue.push(self.now.plus(next.max(1)), event);
-        self.active_faults[strike].flap = Some(flap);
+        self.active_faults[injection].flap = Some(flap);
     }
 
     /// Ends a flap and leaves its links up.
     pub(super) fn end_flap(&mut self, injection: u32, flap: &Flap) {
         if flap.down {
             self.restore_hosts(injection);
-            for (from, to) in self.between_servers(&flap.ways) {
+            for (from, to) in self.between_servers(&flap.paths) {
                 self.net.unblock(&mut self.queue, self.now, from, to);
             }
         }
@@ -163,12 +163,12 @@ impl World {
         and: &Target,
         extra_us: (u64, u64),
     ) -> Option<String> {
-        let (ways, words) = self.between(context, between, and)?;
-        for (from, to) in self.impair(context, &ways, Impairment::Delay(extra_us)) {
-            self.net.delay(context.strike as u32, from, to, extra_us);
+        let (paths, description) = self.between(context, between, and)?;
+        for (from, to) in self.impair(context, &paths, Impairment::Delay(extra_us)) {
+            self.net.delay(context.injection as u32, from, to, extra_us);
         }
         self.undo_later(context, Undo::ClearDelays);
-        Some(format!("delays {words} by {}", range(extra_us)))
+        Some(format!("delays {description} by {}", range(extra_us)))
     }
 
     pub(super) fn stall(
@@ -177,12 +177,12 @@ impl World {
         between: &Target,
         and: &Target,
     ) -> Option<String> {
-        let (ways, words) = self.between(context, between, and)?;
-        for (from, to) in self.impair(context, &ways, Impairment::Block) {
+        let (paths, description) = self.between(context, between, and)?;
+        for (from, to) in self.impair(context, &paths, Impairment::Block) {
             self.net.stall(from, to);
             self.undo_later(context, Undo::Unstall(from, to));
         }
-        Some(format!("stalls {words}"))
+        Some(format!("stalls {description}"))
     }
 
     pub(super) fn limit(
@@ -192,23 +192,24 @@ impl World {
         and: &Target,
         bytes_per_s: u64,
     ) -> Option<String> {
-        let (ways, words) = self.between(context, between, and)?;
-        for (from, to) in self.impair(context, &ways, Impairment::Bandwidth(bytes_per_s)) {
-            self.net.limit(context.strike as u32, from, to, bytes_per_s);
+        let (paths, description) = self.between(context, between, and)?;
+        for (from, to) in self.impair(context, &paths, Impairment::Bandwidth(bytes_per_s)) {
+            self.net
+                .limit(context.injection as u32, from, to, bytes_per_s);
         }
         self.undo_later(context, Undo::ClearDelays);
-        Some(format!("limits {words} to {bytes_per_s} bytes/s"))
+        Some(format!("limits {description} to {bytes_per_s} bytes/s"))
     }
 
-    pub(super) fn lose_votes(
+    pub(super) fn drop_election_messages(
         &mut self,
         context: FaultContext,
         lost_per_mille: u32,
         repeated_per_mille: u32,
     ) -> Option<String> {
         self.net
-            .lose(context.strike as u32, lost_per_mille, repeated_per_mille);
-        self.disturb_host_datagrams(context.strike as u32, lost_per_mille, repeated_per_mille);
+            .set_election_loss(context.injection as u32, lost_per_mille, repeated_per_mille);
+        self.disturb_host_datagrams(context.injection as u32, lost_per_mille, repeated_per_mille);
         self.undo_later(context, Undo::HostPaths);
         let what = if self.programs().is_empty() {
             "election messages"

@@ -1,13 +1,13 @@
 //! Server process faults: crashes, restarts, pauses and slow pipeline stages.
 
-use super::super::World;
+use super::super::Simulator;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::environment::server_process::{PendingCrash, STAGES};
 use crate::plan::{Action, Target, Unsynced, streams};
 
-impl World {
+impl Simulator {
     pub(super) fn crash(
         &mut self,
         context: FaultContext,
@@ -16,8 +16,8 @@ impl World {
         unsynced: Unsynced,
     ) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.each(&servers, "crashes", |world, server| {
-            world.crash_one(context, server, after_effects, unsynced);
+        self.each(&servers, "crashes", |simulator, server| {
+            simulator.crash_one(context, server, after_effects, unsynced);
         })
     }
 
@@ -27,10 +27,10 @@ impl World {
         target: &Target,
     ) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.each(&servers, "changes the address of", |world, server| {
-            world.crash_one(context, server, 0, Unsynced::Kept);
-            world.move_host(server);
-            world.order_all(HostOrder::ServerMoved(world.servers[server].id));
+        self.each(&servers, "changes the address of", |simulator, server| {
+            simulator.crash_one(context, server, 0, Unsynced::Kept);
+            simulator.move_host(server);
+            simulator.order_all(HostOrder::ServerMoved(simulator.servers[server].id));
         })
     }
 
@@ -65,23 +65,23 @@ impl World {
     pub(super) fn restart(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let mut servers = self.resolve(context, target);
         servers.retain(|&server| !self.servers[server].is_up());
-        self.each(&servers, "starts", |world, server| {
-            world.start_server_at(server, 0);
+        self.each(&servers, "starts", |simulator, server| {
+            simulator.start_server_at(server, 0);
         })
     }
 
     pub(super) fn pause(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.each(&servers, "pauses", |world, server| {
-            world.pause_server(server);
-            world.undo_later(context, Undo::Resume(server));
+        self.each(&servers, "pauses", |simulator, server| {
+            simulator.pause_server(server);
+            simulator.undo_later(context, Undo::Resume(server));
         })
     }
 
     /// Restarts one server of a rolling restart and schedules the next.
-    pub(super) fn roll(&mut self, strike: usize, step: u32) {
+    pub(super) fn restart_next(&mut self, injection: usize, step: u32) {
         let Action::RollingRestart { gap_us } =
-            self.plan.faults[self.active_faults[strike].fault].action
+            self.plan.faults[self.active_faults[injection].fault].action
         else {
             unreachable!("the fault is not a rolling restart");
         };
@@ -91,9 +91,9 @@ impl World {
             self.crash_server(server, Unsynced::Kept, Some(restart));
         }
         if server + 1 < self.servers.len() {
-            let (strike, step) = (strike as u32, step + 1);
+            let (injection, step) = (injection as u32, step + 1);
             self.queue
-                .push(self.now.plus(gap_us), Event::Continue { strike, step });
+                .push(self.now.plus(gap_us), Event::Continue { injection, step });
         }
     }
 
@@ -111,10 +111,10 @@ impl World {
             streams::APPLY => "slows the apply stage of",
             _ => "slows the snapshot stage of",
         };
-        self.each(&servers, what, |world, server| {
-            let delays = &mut world.servers[server].stages[slot].delays;
-            delays.push((context.strike as u32, extra_us));
-            world.undo_later(context, Undo::Stage(server));
+        self.each(&servers, what, |simulator, server| {
+            let delays = &mut simulator.servers[server].stages[slot].delays;
+            delays.push((context.injection as u32, extra_us));
+            simulator.undo_later(context, Undo::Stage(server));
         })
     }
 }

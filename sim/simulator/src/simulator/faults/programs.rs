@@ -1,9 +1,9 @@
 //! Faults of unmodified programs. The simulator handles their connections and claims, and sends the
 //! driver an instruction ([`HostOrder`]) for anything that affects their processes.
 
-use super::super::World;
+use super::super::Simulator;
 use super::super::claims::Claimant;
-use super::targets::{listed, range};
+use super::targets::{join_names, range};
 use super::{FaultContext, Undo};
 use crate::environment::external::ConnectionId;
 use crate::environment::host_event::{HostOrder, Impairment};
@@ -22,32 +22,32 @@ pub(super) enum ProgramUndo {
     Order(HostOrder),
 }
 
-impl World {
+impl Simulator {
     pub(super) fn inject_into_programs(
         &mut self,
         context: FaultContext,
         named: &[String],
         fault: &ProgramFault,
     ) -> Option<String> {
-        let programs = self.external.iter().flat_map(|outside| &outside.programs);
+        let programs = self.external.iter().flat_map(|external| &external.programs);
         let found = programs.enumerate().filter(|(_, program)| {
             let is_named = named.iter().any(|name| **name == **program.name());
             let is_exempt = program.is_protected && fault.affects_machine();
             program.is_up() && !is_exempt && (is_named || named.is_empty())
         });
         let mut found: Vec<usize> = found.map(|(index, _)| index).collect();
-        if named.is_empty() && !fault.is_of_connections() && !found.is_empty() {
-            let index = self.nemesis.place_below(context.fault, found.len());
+        if named.is_empty() && !fault.affects_only_connections() && !found.is_empty() {
+            let index = self.nemesis.sample_index(context.fault, found.len());
             found = vec![found[index]];
         }
         let mut names = Vec::new();
         for index in found {
             if self.inject_into_program(context, index, fault) {
-                names.push(self.outside().programs[index].name().to_string());
+                names.push(self.external_mut().programs[index].name().to_string());
             }
         }
-        let all = (self.external.as_ref()).map_or(0, |outside| outside.programs.len());
-        let names = listed(names, all, "programs");
+        let all = (self.external.as_ref()).map_or(0, |external| external.programs.len());
+        let names = join_names(names, all, "programs");
         (!names.is_empty()).then(|| match fault {
             ProgramFault::Crash => format!("kills {names}"),
             ProgramFault::Pause => format!("pauses {names}"),
@@ -74,8 +74,8 @@ impl World {
         index: usize,
         fault: &ProgramFault,
     ) -> bool {
-        let claimant = Claimant::Named(self.outside().programs[index].name().clone());
-        let faults = &mut self.outside().programs[index].faults;
+        let claimant = Claimant::Named(self.external_mut().programs[index].name().clone());
+        let faults = &mut self.external_mut().programs[index].faults;
         match fault {
             ProgramFault::Crash => self.crash_program(context, index, Unsynced::Kept),
             ProgramFault::Pause => self.pause_program(context, index),
@@ -85,7 +85,7 @@ impl World {
                 self.undo_later(context, Undo::ClearDelays);
             }
             ProgramFault::Stall => {
-                faults.unanswered += 1;
+                faults.stalls += 1;
                 self.undo_later(context, Undo::Program(index, ProgramUndo::Respond));
             }
             ProgramFault::ClockJump { by_us } => {
@@ -101,7 +101,7 @@ impl World {
             ProgramFault::Expire => {
                 // Opaque servers have no committed log that shows which sessions are open.
                 let sessions = match self.plan.ensemble.is_opaque() {
-                    true => self.sessions_ever_of(index),
+                    true => self.all_sessions_of(index),
                     false => self.sessions_of(index),
                 };
                 let ended = sessions
@@ -111,9 +111,9 @@ impl World {
                 // The program finds out when its connection closes. Without a connection, it cannot
                 // rely on its session anyway.
                 if has_ended && !self.connections_of(index).is_empty() {
-                    let faults = &mut self.outside().programs[index].faults;
+                    let faults = &mut self.external_mut().programs[index].faults;
                     if !std::mem::replace(&mut faults.expired, true) {
-                        self.is_unaware(claimant);
+                        self.begin_unaware_span(claimant);
                     }
                 }
                 return has_ended;
@@ -129,7 +129,7 @@ impl World {
         index: usize,
         unsynced: Unsynced,
     ) {
-        self.outside().programs[index].faults.crashed_by = Some(context.strike);
+        self.external_mut().programs[index].faults.crashed_by = Some(context.injection);
         if unsynced != Unsynced::Kept {
             self.connections_of(index)
                 .into_iter()
@@ -140,11 +140,11 @@ impl World {
     }
 
     pub(super) fn pause_program(&mut self, context: FaultContext, index: usize) {
-        let program = &mut self.outside().programs[index];
+        let program = &mut self.external_mut().programs[index];
         program.faults.paused += 1;
         if program.faults.paused == 1 {
             let claimant = Claimant::Named(program.name().clone());
-            self.is_unaware(claimant);
+            self.begin_unaware_span(claimant);
             self.order(index, HostOrder::Pause);
         }
         self.undo_later(context, Undo::Program(index, ProgramUndo::Resume));
@@ -163,8 +163,8 @@ impl World {
 
     /// Ends one effect of an injection on a program.
     pub(super) fn end_program_fault(&mut self, injection: usize, index: usize, undo: ProgramUndo) {
-        let claimant = Claimant::Named(self.outside().programs[index].name().clone());
-        let faults = &mut self.outside().programs[index].faults;
+        let claimant = Claimant::Named(self.external_mut().programs[index].name().clone());
+        let faults = &mut self.external_mut().programs[index].faults;
         match undo {
             ProgramUndo::Start => {
                 if faults.crashed_by.take_if(|by| *by == injection).is_some() {
@@ -174,12 +174,12 @@ impl World {
             ProgramUndo::Resume => {
                 faults.paused -= 1;
                 if faults.paused == 0 {
-                    self.is_aware_again(&claimant);
+                    self.end_unaware_span(&claimant);
                     self.order(index, HostOrder::Resume);
                 }
             }
             ProgramUndo::Respond => {
-                faults.unanswered -= 1;
+                faults.stalls -= 1;
                 for id in self.connections_of(index) {
                     self.pass_held_frames(id);
                 }
@@ -190,12 +190,12 @@ impl World {
 
     pub(super) fn order(&mut self, index: usize, order: HostOrder) {
         let program = ProgramId(index as u32 + 1);
-        self.outside().orders.push((program, order));
+        self.external_mut().orders.push((program, order));
     }
 
     /// Issues an instruction for every program, whether or not it is running.
     pub(super) fn order_all(&mut self, order: HostOrder) {
-        let all = (self.external.as_ref()).map_or(0, |outside| outside.programs.len());
+        let all = (self.external.as_ref()).map_or(0, |external| external.programs.len());
         (0..all).for_each(|index| self.order(index, order));
     }
 
@@ -213,8 +213,8 @@ impl World {
     }
 
     fn connections_of(&self, index: usize) -> Vec<ConnectionId> {
-        let outside = self.external.iter();
-        let open = outside.flat_map(|outside| &outside.connections);
+        let external = self.external.iter();
+        let open = external.flat_map(|external| &external.connections);
         open.filter(|(_, open)| self.is_client_of(index, open.client))
             .map(|(id, _)| *id)
             .collect()
@@ -222,29 +222,29 @@ impl World {
 
     /// Returns a program's open sessions.
     pub(in crate::simulator) fn sessions_of(&mut self, index: usize) -> Vec<SessionId> {
-        let mut sessions = self.sessions_ever_of(index);
+        let mut sessions = self.all_sessions_of(index);
         sessions.retain(|id| self.log.is_open(*id));
         sessions
     }
 
     /// Returns all sessions that a program has had.
-    fn sessions_ever_of(&self, index: usize) -> Vec<SessionId> {
+    fn all_sessions_of(&self, index: usize) -> Vec<SessionId> {
         let clients = self.clients_of(index).into_iter();
         let sessions = clients.map(|client| self.clients[client].session_id());
         sessions.filter(|id| *id != SessionId::NONE).collect()
     }
 
     /// Whether a stall fault holds the frames of this connection.
-    pub(crate) fn is_unanswered(&mut self, id: ConnectionId) -> bool {
-        let Some(outside) = &self.external else {
+    pub(crate) fn is_stalled(&mut self, id: ConnectionId) -> bool {
+        let Some(state) = &self.external else {
             return false;
         };
-        let Some(open) = outside.connections.get(&id) else {
+        let Some(open) = state.connections.get(&id) else {
             return false;
         };
         // A held `Connect` may move the connection to another client, so check that client too.
         let named = match open.held.front() {
-            Some(ClientFrame::Connect(request)) => outside.by_session.get(&request.session),
+            Some(ClientFrame::Connect(request)) => state.by_session.get(&request.session),
             _ => None,
         };
         [Some(&open.client), named]
@@ -255,20 +255,19 @@ impl World {
                 external.is_some_and(|external| {
                     let program = external
                         .program
-                        .map(|id| &outside.programs[id.0 as usize - 1]);
-                    external.unanswered > 0
-                        || program.is_some_and(|program| program.faults.unanswered > 0)
+                        .map(|id| &state.programs[id.0 as usize - 1]);
+                    external.stalls > 0 || program.is_some_and(|program| program.faults.stalls > 0)
                 })
             })
     }
 
     /// Describes the effects of faults that remain on programs.
-    pub(super) fn left_at_programs(&self) -> Vec<String> {
-        let programs = self.external.iter().flat_map(|outside| &outside.programs);
+    pub(super) fn remaining_program_effects(&self) -> Vec<String> {
+        let programs = self.external.iter().flat_map(|external| &external.programs);
         let faults = programs.filter(|program| {
             let faults = &program.faults;
             faults.crashed_by.is_some()
-                || faults.paused + faults.unanswered > 0
+                || faults.paused + faults.stalls > 0
                 || !faults.paths.is_empty()
         });
         faults

@@ -1,6 +1,6 @@
 //! Resolves fault targets to server and client indexes, and formats them for descriptions.
 
-use super::super::{World, sight};
+use super::super::{Simulator, ensemble_view};
 use super::FaultContext;
 use crate::environment::network::Node;
 use crate::plan::Target;
@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
-impl World {
+impl Simulator {
     pub(super) fn resolve(&mut self, context: FaultContext, target: &Target) -> Vec<usize> {
-        let sight = sight!(self);
-        places(
+        let ensemble_view = ensemble_view!(self);
+        to_indexes(
             self.nemesis
-                .resolve(context.fault, target, &sight, context.ends),
+                .resolve(context.fault, target, &ensemble_view, context.ends),
         )
     }
 
@@ -24,17 +24,17 @@ impl World {
         between: &Target,
         and: &Target,
     ) -> (Vec<usize>, Vec<usize>) {
-        let sight = sight!(self);
+        let ensemble_view = ensemble_view!(self);
         let (from, to) =
             self.nemesis
-                .resolve_ends(context.fault, between, and, &sight, context.ends);
+                .resolve_ends(context.fault, between, and, &ensemble_view, context.ends);
         let near = self.resolve_programs(context, between, &BTreeSet::new());
         let far = self.resolve_programs(context, and, &near);
         let hosts = |servers, programs: BTreeSet<usize>| {
             let programs = programs
                 .into_iter()
                 .map(|program| self.servers.len() + program);
-            places(servers).into_iter().chain(programs).collect()
+            to_indexes(servers).into_iter().chain(programs).collect()
         };
         (hosts(from, near), hosts(to, far))
     }
@@ -55,12 +55,12 @@ impl World {
         and: &Target,
     ) -> Option<(Vec<(Node, Node)>, String)> {
         let (from, to) = self.resolve_ends(context, between, and);
-        let mut both: Vec<(Node, Node)> = ways(&from, &to);
-        both.extend(ways(&to, &from));
+        let mut both: Vec<(Node, Node)> = paths_between(&from, &to);
+        both.extend(paths_between(&to, &from));
         both.compact_sort();
         both.dedup();
-        let words = format!("{} – {}", self.names(&from), self.names(&to));
-        (!both.is_empty()).then_some((both, words))
+        let description = format!("{} – {}", self.names(&from), self.names(&to));
+        (!both.is_empty()).then_some((both, description))
     }
 
     pub(super) fn names(&self, hosts: &[usize]) -> String {
@@ -78,7 +78,7 @@ impl World {
         &mut self,
         servers: &[usize],
         what: &str,
-        mut act: impl FnMut(&mut World, usize),
+        mut act: impl FnMut(&mut Simulator, usize),
     ) -> Option<String> {
         for &server in servers {
             act(self, server);
@@ -90,7 +90,7 @@ impl World {
         &mut self,
         clients: &[usize],
         what: &str,
-        mut act: impl FnMut(&mut World, usize),
+        mut act: impl FnMut(&mut Simulator, usize),
     ) -> Option<String> {
         for &client in clients {
             act(self, client);
@@ -100,19 +100,19 @@ impl World {
 
     pub(super) fn client_names(&self, clients: &[usize]) -> String {
         let names = clients.iter().map(|&client| self.clients[client].name());
-        listed(names.collect(), self.clients.len(), "clients")
+        join_names(names.collect(), self.clients.len(), "clients")
     }
 
     /// Returns the target clients of a network fault. An external client counts while its session
     /// is open, even between connections.
-    pub(super) fn pick_clients_for_ways(&mut self, context: FaultContext) -> Vec<usize> {
+    pub(super) fn pick_clients_for_network_fault(&mut self, context: FaultContext) -> Vec<usize> {
         let named = self.nemesis.clients(context.fault);
         let mut clients: Vec<usize> = named.into_iter().map(|n| n as usize - 1).collect();
         let log = &mut self.log;
         clients.retain(|&client| {
             self.clients.get(client).is_some_and(|client| {
-                let is_from_outside = client.external.is_some();
-                client.can_be_struck() || is_from_outside && log.is_open(client.session_id())
+                let is_external = client.external.is_some();
+                client.is_fault_target() || is_external && log.is_open(client.session_id())
             })
         });
         clients
@@ -121,15 +121,19 @@ impl World {
     /// Returns the target clients that a fault can affect.
     pub(super) fn pick_clients(&mut self, context: FaultContext) -> Vec<usize> {
         let named = self.nemesis.clients(context.fault);
-        let places = named.into_iter().map(|client| client as usize - 1);
-        places
-            .filter(|&client| self.clients.get(client).is_some_and(|c| c.can_be_struck()))
+        let indexes = named.into_iter().map(|client| client as usize - 1);
+        indexes
+            .filter(|&client| {
+                self.clients
+                    .get(client)
+                    .is_some_and(|c| c.is_fault_target())
+            })
             .collect()
     }
 }
 
 /// Joins names for a description. A long list that includes everyone is replaced by its count.
-pub(super) fn listed(names: Vec<String>, all: usize, what: &str) -> String {
+pub(super) fn join_names(names: Vec<String>, all: usize, what: &str) -> String {
     match names.len() {
         many if many > LISTED_MAX && many == all => format!("all {many} {what}"),
         _ => names.join(" "),
@@ -139,30 +143,30 @@ pub(super) fn listed(names: Vec<String>, all: usize, what: &str) -> String {
 const LISTED_MAX: usize = 5;
 
 /// Formats a range of microseconds, such as `5 to 82 ms`.
-pub(super) fn range((least, most): (u64, u64)) -> String {
-    let (least, most) = (span(least), span(most));
-    if least == most {
-        return most;
+pub(super) fn range((min, max): (u64, u64)) -> String {
+    let (min, max) = (span(min), span(max));
+    if min == max {
+        return max;
     }
-    let unit = most.rsplit(' ').next().unwrap_or_default();
-    let least = least.strip_suffix(unit).map_or(&*least, str::trim_end);
-    format!("{least} to {most}")
+    let unit = max.rsplit(' ').next().unwrap_or_default();
+    let min = min.strip_suffix(unit).map_or(&*min, str::trim_end);
+    format!("{min} to {max}")
 }
 
 /// Returns the paths from each server in `from` to each other server in `to`.
-pub(super) fn ways(from: &[usize], to: &[usize]) -> Vec<(Node, Node)> {
-    let mut ways = Vec::new();
+pub(super) fn paths_between(from: &[usize], to: &[usize]) -> Vec<(Node, Node)> {
+    let mut paths = Vec::new();
     for &a in from {
         for &b in to {
             if a != b {
-                ways.push((a as Node, b as Node));
+                paths.push((a as Node, b as Node));
             }
         }
     }
-    ways
+    paths
 }
 
 /// Converts server IDs to zero-based indexes.
-pub(super) fn places(ids: Vec<ServerId>) -> Vec<usize> {
+pub(super) fn to_indexes(ids: Vec<ServerId>) -> Vec<usize> {
     ids.into_iter().map(|id| usize::from(id.0) - 1).collect()
 }

@@ -66,7 +66,7 @@ fn lasting() -> Vec<Action> {
 
 /// Creates a simulation that injects `action` twice. `times` holds each start and end, in tenths of
 /// a second.
-fn twice(action: &Action, times: [(u64, u64); 2]) -> World {
+fn twice(action: &Action, times: [(u64, u64); 2]) -> Simulator {
     let mut plan = plan(3, 2);
     for (n, (from, until)) in times.into_iter().enumerate() {
         plan.faults.push(Fault {
@@ -76,19 +76,19 @@ fn twice(action: &Action, times: [(u64, u64); 2]) -> World {
             lasts_us: Some((until - from) * SEC / 10),
         });
     }
-    let mut world = World::new(
+    let mut simulator = Simulator::new(
         plan,
         1,
         Box::new(EchoSoftware),
         Box::new(Bare::default()),
         false,
     );
-    world.start(Vec::new());
-    world
+    simulator.start(Vec::new());
+    simulator
 }
 
 #[test]
-fn of_two_that_overlap_each_takes_back_its_own_part_alone() {
+fn overlapping_faults_are_undone_independently() {
     // Staggered, nested, and ending at the same time.
     let times = [
         [(10, 30), (20, 40)],
@@ -97,10 +97,10 @@ fn of_two_that_overlap_each_takes_back_its_own_part_alone() {
     ];
     for action in lasting() {
         for times in times {
-            let mut world = twice(&action, times);
+            let mut simulator = twice(&action, times);
             for (tenths, lasts) in [(9, false), (15, true), (25, true), (35, true), (45, false)] {
-                world.run_until(Time(tenths * SEC / 10));
-                let left = world.left_by_faults();
+                simulator.run_until(Time(tenths * SEC / 10));
+                let left = simulator.remaining_fault_effects();
                 assert_eq!(
                     !left.is_empty(),
                     lasts,
@@ -113,20 +113,20 @@ fn of_two_that_overlap_each_takes_back_its_own_part_alone() {
 
 /// `heal` asserts this too. A fault that has already ended must not be undone again.
 #[test]
-fn healing_leaves_nothing_of_any() {
+fn healing_undoes_every_fault() {
     for action in lasting() {
         for tenths in [15, 25, 35, 45] {
-            let mut world = twice(&action, [(10, 30), (20, 40)]);
-            world.run_until(Time(tenths * SEC / 10));
-            world.heal();
+            let mut simulator = twice(&action, [(10, 30), (20, 40)]);
+            simulator.run_until(Time(tenths * SEC / 10));
+            simulator.heal();
             assert_eq!(
-                world.left_by_faults(),
+                simulator.remaining_fault_effects(),
                 Vec::<String>::new(),
                 "{action:?} {tenths}"
             );
-            world.run_until(Time(6 * SEC));
+            simulator.run_until(Time(6 * SEC));
             assert_eq!(
-                world.left_by_faults(),
+                simulator.remaining_fault_effects(),
                 Vec::<String>::new(),
                 "{action:?} {tenths}"
             );
@@ -135,7 +135,7 @@ fn healing_leaves_nothing_of_any() {
 }
 
 #[test]
-fn what_was_yet_to_strike_does_not_strike_a_world_that_has_healed() {
+fn pending_faults_do_not_fire_after_the_heal() {
     let target = Target::Server(ServerId(1));
     let armed = [
         Action::FsyncError {
@@ -148,47 +148,54 @@ fn what_was_yet_to_strike_does_not_strike_a_world_that_has_healed() {
         },
     ];
     for action in armed {
-        let mut world = twice(&action, [(10, 20), (11, 21)]);
-        world.run_until(Time(12 * SEC / 10));
-        assert!(!world.left_by_faults().is_empty(), "{action:?}");
-        world.heal();
-        assert_eq!(world.left_by_faults(), Vec::<String>::new(), "{action:?}");
+        let mut simulator = twice(&action, [(10, 20), (11, 21)]);
+        simulator.run_until(Time(12 * SEC / 10));
+        assert!(
+            !simulator.remaining_fault_effects().is_empty(),
+            "{action:?}"
+        );
+        simulator.heal();
+        assert_eq!(
+            simulator.remaining_fault_effects(),
+            Vec::<String>::new(),
+            "{action:?}"
+        );
     }
 }
 
 #[test]
 #[should_panic(expected = "all faults ended, but the disk of s2 is full")]
-fn a_fault_that_outlives_the_healing_is_a_bug_of_the_world() {
-    let mut world = twice(&Action::Mark, [(10, 20), (11, 21)]);
-    world.servers[1].disk.fill(99);
-    world.heal();
+fn a_fault_that_survives_the_heal_is_a_simulator_bug() {
+    let mut simulator = twice(&Action::Mark, [(10, 20), (11, 21)]);
+    simulator.servers[1].disk.fill(99);
+    simulator.heal();
 }
 
 /// A fault's entry precedes the effects that occur at the same time.
 #[test]
-fn the_timeline_tells_the_cause_before_the_effect() {
+fn the_timeline_lists_the_cause_before_the_effect() {
     let crash = Action::Crash {
         target: Target::Server(ServerId(1)),
         after_effects: 0,
         unsynced: crate::plan::Unsynced::Kept,
     };
-    let mut world = twice(&crash, [(10, 20), (50, 60)]);
-    world.run_until(Time(2 * SEC));
-    let told: Vec<String> = world
+    let mut simulator = twice(&crash, [(10, 20), (50, 60)]);
+    simulator.run_until(Time(2 * SEC));
+    let logged: Vec<String> = simulator
         .records
         .timeline
         .iter()
         .map(|line| line.text())
         .collect();
     assert_eq!(
-        told[..2],
+        logged[..2],
         ["fault-0: crashes s1", "crashes; nothing was unsynced"]
     );
 }
 
 #[test]
-fn many_clients_are_counted_where_nobody_is_left_out() {
-    let told = |clients: Vec<u32>| {
+fn a_long_list_of_all_clients_is_shown_as_a_count() {
+    let logged = |clients: Vec<u32>| {
         let mut plan = plan(1, 8);
         plan.faults.push(Fault {
             label: "gone".to_string(),
@@ -197,23 +204,26 @@ fn many_clients_are_counted_where_nobody_is_left_out() {
             lasts_us: None,
         });
         let executor = Box::new(Bare::default());
-        let mut world = World::new(plan, 1, Box::new(EchoSoftware), executor, false);
-        world.start(Vec::new());
-        world.run_until(Time(2 * SEC));
-        world.records.timeline[0].text()
+        let mut simulator = Simulator::new(plan, 1, Box::new(EchoSoftware), executor, false);
+        simulator.start(Vec::new());
+        simulator.run_until(Time(2 * SEC));
+        simulator.records.timeline[0].text()
     };
-    assert_eq!(told((1..=8).collect()), "gone: kills all 8 clients");
-    assert_eq!(told((2..=8).collect()), "gone: kills c2 c3 c4 c5 c6 c7 c8");
+    assert_eq!(logged((1..=8).collect()), "gone: kills all 8 clients");
+    assert_eq!(
+        logged((2..=8).collect()),
+        "gone: kills c2 c3 c4 c5 c6 c7 c8"
+    );
 }
 
 /// Durations use a suitable unit and only significant digits.
 #[test]
-fn how_much_a_fault_does_is_told_as_people_say_it() {
-    let told = |action: Action| {
-        let mut world = twice(&action, [(10, 20), (50, 60)]);
-        world.run_until(Time(2 * SEC));
-        let struck = world.records.timeline[0].text();
-        struck.replacen("fault-0: ", "", 1)
+fn fault_magnitudes_use_readable_units() {
+    let logged = |action: Action| {
+        let mut simulator = twice(&action, [(10, 20), (50, 60)]);
+        simulator.run_until(Time(2 * SEC));
+        let first_entry = simulator.records.timeline[0].text();
+        first_entry.replacen("fault-0: ", "", 1)
     };
     let of = || Target::Server(ServerId(1));
     let delay = |extra_us| Action::Delay {
@@ -222,7 +232,7 @@ fn how_much_a_fault_does_is_told_as_people_say_it() {
         extra_us,
     };
     let drift = |ppm| Action::ClockDrift { target: of(), ppm };
-    for (action, words) in [
+    for (action, description) in [
         (delay((SEC, SEC)), "delays s1 – s2 by 1.0 s"),
         (delay((4_736, 82_199)), "delays s1 – s2 by 4 to 82 ms"),
         (delay((500, 2_000)), "delays s1 – s2 by 500 µs to 2 ms"),
@@ -236,6 +246,6 @@ fn how_much_a_fault_does_is_told_as_people_say_it() {
         (drift(-183_077), "runs the clock of s1 18.3 % too slow"),
         (drift(500), "runs the clock of s1 500 ppm too fast"),
     ] {
-        assert_eq!(told(action), words);
+        assert_eq!(logged(action), description);
     }
 }

@@ -5,12 +5,12 @@ use crate::environment::external::{ExternalInput, ExternalOutput};
 use crate::hosts::launch::CLIENT_PORT;
 use crate::hosts::network::HostId;
 use crate::hosts::zookeeper::EnsembleConnection;
-use crate::simulator::World;
+use crate::simulator::Simulator;
 use zabsim_programs::{Input, Output};
 use zabsim_types::text::duration;
 use zabsim_types::{ServerId, Time};
 
-impl World {
+impl Simulator {
     /// Handles `output` if it concerns a connection to the client port, and returns whether it did.
     pub(super) fn intercept_client_port(&mut self, host: HostId, output: &Output) -> bool {
         let number = match *output {
@@ -165,14 +165,14 @@ impl World {
             return;
         }
         if self.servers[usize::from(server.0) - 1].paused > 0
-            || id.is_some_and(|id| self.is_unanswered(id))
+            || id.is_some_and(|id| self.is_stalled(id))
         {
             self.hosts().programs.delayed_words.insert((host, number));
             return;
         }
         let status = self.server_status(server);
         if let Some(connection) = self.unit(host).connections.get_mut(&number) {
-            connection.answer_word(&status);
+            connection.respond_to_word(&status);
         }
         self.pump(host, number);
     }

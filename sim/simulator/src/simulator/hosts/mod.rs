@@ -18,7 +18,7 @@ mod supervisor;
 pub(super) use crate::hosts::Hosts;
 pub(super) use servers::{accepts_client, observed_state};
 
-use super::World;
+use super::Simulator;
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
@@ -30,7 +30,7 @@ use std::io;
 use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
 use zabsim_types::{Time, diagnosis};
 
-impl World {
+impl Simulator {
     fn hosts(&mut self) -> &mut Hosts {
         self.hosts.as_mut().expect("the run has hosts")
     }

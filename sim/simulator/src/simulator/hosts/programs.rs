@@ -9,7 +9,7 @@ use crate::hosts::programs::{Phase, Programs, Unit, program_host};
 use crate::hosts::{Effect, FLOODED, Hosts};
 use crate::plan::programs::ProgramSpec;
 use crate::plan::{ProgramKind, Readiness};
-use crate::simulator::World;
+use crate::simulator::Simulator;
 use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::ProgramId;
 
@@ -23,7 +23,7 @@ const CRASH_LOOP_FAILURES: u32 = 3;
 /// Maximum number of warnings about one host.
 const WARNINGS_MAX: usize = 20;
 
-impl World {
+impl Simulator {
     /// Creates a host for each copy of each program. Nothing starts yet.
     pub(crate) fn add_programs(&mut self, specs: Vec<ProgramSpec>) -> Result<(), String> {
         let hosts = match &mut self.hosts {
@@ -141,7 +141,7 @@ impl World {
             return;
         };
         let programs = &mut hosts.programs;
-        let has_work = external.has_news() || !programs.delayed_words.is_empty();
+        let has_work = external.has_pending_output() || !programs.delayed_words.is_empty();
         if has_work
             && !programs.units.is_empty()
             && !std::mem::replace(&mut programs.is_exchange_scheduled, true)
@@ -160,10 +160,10 @@ impl World {
     pub(super) fn exchange_with_programs(&mut self) {
         while !self.program_hosts().is_empty() {
             self.deliver_frames();
-            for (program, order) in std::mem::take(&mut self.outside().orders) {
+            for (program, order) in std::mem::take(&mut self.external_mut().orders) {
                 self.execute_order(self.servers.len() + program.0 as usize - 1, order);
             }
-            if !self.outside().has_news() {
+            if !self.external_mut().has_pending_output() {
                 return;
             }
         }
@@ -199,7 +199,7 @@ impl World {
                 if unit.phase == Phase::Running
                     && unit.options.ready == Some(Readiness::Port(*port))
                 {
-                    self.program_is_ready(host);
+                    self.on_program_ready(host);
                 }
             }
             Effect::Output(Output::Connect { to, .. })
@@ -269,7 +269,7 @@ impl World {
             self.report(host, event);
         }
         if is_ready {
-            self.program_is_ready(host);
+            self.on_program_ready(host);
         }
     }
 }

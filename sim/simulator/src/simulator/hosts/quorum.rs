@@ -4,7 +4,7 @@ use crate::environment::server_process::NO_ROLE;
 use crate::faults::{CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind};
 use crate::hosts::zookeeper::{Candidate, LogFiles, configuration_of};
 use crate::record::trace::{Entry, Place};
-use crate::simulator::World;
+use crate::simulator::Simulator;
 use std::io;
 use zab::{Epoch, Note, PeerId, PeerState, Phase, Role};
 use zabsim_model::CommittedTxn;
@@ -18,7 +18,7 @@ use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
 /// The name of the check that each new leader has all committed transactions.
 const DURABILITY: &str = "committed-durability";
 
-impl World {
+impl Simulator {
     pub(super) fn observe_role(&mut self, server: usize, role: Role) {
         // A standalone server listens before it writes anything, so it serves only from its first
         // transaction.
@@ -112,7 +112,7 @@ impl World {
     /// much later or never.
     pub(super) fn report_log_holes(&mut self, server: usize) {
         let files = LogFiles::new(&self.host(server).launch.folder);
-        let committed = self.log.so_far().txns.iter().map(|txn| txn.zxid);
+        let committed = self.log.committed_so_far().txns.iter().map(|txn| txn.zxid);
         let lacks = match files.holes(committed).unwrap_or_default()[..] {
             [] => return,
             [one] => format!("{one}, which was committed"),
@@ -124,7 +124,7 @@ impl World {
             }
         };
         let what = format!("starts with a hole in its log: it lacks {lacks}");
-        self.tell(Topic::Process, self.servers[server].id, what);
+        self.log_text(Topic::Process, self.servers[server].id, what);
     }
 
     /// Returns the result of the durability check and its violation, or `None` without real
@@ -168,7 +168,7 @@ impl World {
                 self.reached(mark);
                 self.servers[server].synchronizing.insert(learner);
                 let what = format!("synchronizes with {}: {how}", self.servers[server].id);
-                self.tell(Topic::Recovery, learner, what);
+                self.log_text(Topic::Recovery, learner, what);
                 self.emit_note(server, Some(learner), mark);
                 self.emit_note(server, Some(learner), "sync-chosen");
             }
@@ -220,7 +220,7 @@ impl World {
 
     /// Shows the nemesis the note that a built-in server would emit here.
     fn emit_note(&mut self, server: usize, peer: Option<ServerId>, note: &'static str) {
-        if self.nemesis.interested() {
+        if self.nemesis.has_event_triggers() {
             self.triggered(server, peer, EventKind::Note(note));
         }
     }
@@ -286,7 +286,7 @@ impl World {
     /// Processes the membership note that a built-in server would emit here.
     fn observe_membership(&mut self, server: usize, note: &Note) {
         if self.memberships.observe(note) {
-            self.electorate_changed(self.servers[server].id, note);
+            self.voters_changed(self.servers[server].id, note);
             match note {
                 Note::ConfigurationPending(_) => {
                     self.emit_note(server, None, CONFIGURATION_PENDING)

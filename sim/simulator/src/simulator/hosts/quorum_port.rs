@@ -7,7 +7,7 @@ use crate::hosts::launch::CLIENT_PORT;
 use crate::hosts::network::{Delivery, Flow, is_incoming};
 use crate::hosts::zookeeper::QUORUM_PORT;
 use crate::record::trace::{Entry, Place};
-use crate::simulator::World;
+use crate::simulator::Simulator;
 use zab::{Epoch, PeerId};
 use zabsim_programs::{Input, Output};
 use zabsim_wire::QuorumPacket;
@@ -15,7 +15,7 @@ use zabsim_wire::QuorumPacket;
 /// Distinguishes the connections between hosts from the built-in network's links in the trace.
 const HOST_LINK: u32 = 1 << 31;
 
-impl World {
+impl Simulator {
     fn is_quorum_port(&self, port: u16) -> bool {
         port == QUORUM_PORT && !self.plan.ensemble.is_opaque()
     }

@@ -1,7 +1,7 @@
 //! Runs real servers on hosts in place of the built-in ones: their life cycle, their client port,
 //! and the file operations that trigger faults.
 
-use crate::environment::external::{CALENDAR_US, ProgramEvent};
+use crate::environment::external::{ProgramEvent, WALL_CLOCK_START_US};
 use crate::environment::network::{Arrival, Item, Node};
 use crate::environment::server_process::{NO_ROLE, ServerProcess};
 use crate::faults::EventKind;
@@ -12,9 +12,9 @@ use crate::hosts::zookeeper::{
 };
 use crate::hosts::{Effect, Hosts};
 use crate::plan::Unsynced;
-use crate::record::trace::{Entry, Place, program_words};
+use crate::record::trace::{Entry, Place, describe_program_event};
 use crate::simulator::clients::put_in_order;
-use crate::simulator::{CLOCK_START_US, World};
+use crate::simulator::{CLOCK_START_US, Simulator};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zab::FileName;
@@ -27,7 +27,7 @@ use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ServerFrame, diagnosis};
 use zabsim_wire::ClientConnection;
 
-impl World {
+impl Simulator {
     /// Creates the hosts of the plan's real servers, if it has any. Call it before the run starts.
     pub(crate) fn add_real_servers(&mut self, run: RunOnce) {
         let Some(spec) = &self.plan.ensemble.foreign else {
@@ -167,7 +167,7 @@ impl World {
         let wall_us = if start_us.is_some() {
             reading_us
         } else {
-            reading_us + CALENDAR_US - CLOCK_START_US
+            reading_us + WALL_CLOCK_START_US - CLOCK_START_US
         };
         self.host(server).set_wall_clock(now, wall_us);
     }
@@ -186,7 +186,7 @@ impl World {
                 None => break,
                 Some(Effect::Output(output)) => self.perform_server_output(server, output),
                 Some(Effect::Exit(end)) => {
-                    let mut reason = program_words(&ProgramEvent::Ends(end));
+                    let mut reason = describe_program_event(&ProgramEvent::Ends(end));
                     let last = self.observed_server(server).output.last();
                     if !last.is_empty() {
                         reason += &format!("; last output: {last}");
@@ -262,7 +262,7 @@ impl World {
             _ => observed.remove_client(connection),
         }
         self.net
-            .close_gently(&mut self.queue, self.now, link, server as Node);
+            .close_gracefully(&mut self.queue, self.now, link, server as Node);
     }
 
     /// Decodes the frames that a server sent to a client and forwards them.
@@ -363,7 +363,7 @@ impl World {
         if encoded.is_none() {
             self.observed_server(server).remove_client(connection);
             self.net
-                .close_gently(&mut self.queue, self.now, link, server as Node);
+                .close_gracefully(&mut self.queue, self.now, link, server as Node);
         }
         encoded.map(|bytes| Input::Received { connection, bytes })
     }
@@ -383,7 +383,7 @@ impl World {
             _ => None,
         };
         self.host(server).disk.record(change);
-        let Some((op, name)) = done.filter(|_| self.nemesis.interested()) else {
+        let Some((op, name)) = done.filter(|_| self.nemesis.has_event_triggers()) else {
             return;
         };
         if let Some(file) = file_name(&name) {

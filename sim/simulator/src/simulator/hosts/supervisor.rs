@@ -5,7 +5,7 @@ use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::hosts::network::HostId;
 use crate::hosts::programs::{Phase, Placeholders, configure, provision};
 use crate::plan::{ProgramKind, Readiness, Unsynced};
-use crate::simulator::World;
+use crate::simulator::Simulator;
 use zabsim_programs::Control;
 use zabsim_types::Time;
 
@@ -16,7 +16,7 @@ const SIGTERM: i32 = 15;
 const START_TIMEOUT_US: u64 = 120_000_000;
 const STOP_TIMEOUT_US: u64 = 10_000_000;
 
-impl World {
+impl Simulator {
     /// Starts the programs that no longer wait for another one.
     pub(crate) fn start_unblocked_programs(&mut self) {
         let now = self.now;
@@ -106,7 +106,7 @@ impl World {
         }
         let unit = self.unit(host);
         if unit.is_set_up && unit.options.ready.is_none() && !unit.is_awaited_job {
-            self.program_is_ready(host);
+            self.on_program_ready(host);
         }
     }
 
@@ -131,16 +131,16 @@ impl World {
             unit.is_set_up = unit.options.setup.is_empty();
         }
         let spec = &specs[unit.spec];
-        let (phase, words) = match unit.is_set_up {
+        let (phase, argv) = match unit.is_set_up {
             true => (Phase::Running, &spec.run),
             false => (Phase::SettingUp, &unit.options.setup),
         };
         unit.phase = phase;
-        configure(&mut machine.launch, spec, words, &placeholders);
+        configure(&mut machine.launch, spec, argv, &placeholders);
         Ok(())
     }
 
-    pub(super) fn program_is_ready(&mut self, host: HostId) {
+    pub(super) fn on_program_ready(&mut self, host: HostId) {
         let unit = self.unit(host);
         if std::mem::replace(&mut unit.is_ready, true) {
             return;
@@ -191,7 +191,7 @@ impl World {
         self.hosts().programs.exited += 1;
         self.report(host, ProgramEvent::Ends(end));
         if is_awaited_job && has_succeeded {
-            self.program_is_ready(host);
+            self.on_program_ready(host);
         } else if !has_been_ready {
             self.fail_startup(host);
         }

@@ -12,13 +12,13 @@ use crate::environment::membership::MembershipHistory;
 use crate::faults::damage_budget::DamageBudget;
 use crate::plan::{Unsynced, quorum_config};
 use crate::record::committed_log::LostEnsemble;
-use crate::simulator::{World, new_checks, quorum_less};
+use crate::simulator::{Simulator, new_checks, non_members};
 use zabsim_invariants::Observed;
 use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::run::Topic;
 use zabsim_types::{Xid, Zxid};
 
-impl World {
+impl Simulator {
     /// Whether faults have left no built-in server with an initialized disk.
     pub(super) fn has_lost_all_data(&mut self) -> bool {
         let marker = zab::FileName::Initialized;
@@ -32,7 +32,7 @@ impl World {
     /// Formats all disks and starts the checks and the committed log from the beginning.
     pub(super) fn form_new_ensemble(&mut self) {
         let what = "all data is lost: the servers form a new, empty ensemble";
-        self.tell(Topic::Recovery, "", what.to_string());
+        self.log_text(Topic::Recovery, "", what.to_string());
         // A server that restarted while others still had data is waiting with a blank disk.
         for server in 0..self.servers.len() {
             self.crash_server(server, Unsynced::Lost, Some(0));
@@ -52,7 +52,7 @@ impl World {
         self.memberships = MembershipHistory::new(quorum.clone());
         self.voters = self.memberships.voters();
         self.others.retain(|id| !self.voters.contains(id));
-        let joiners = quorum_less(&quorum, self.servers.len() as u8);
+        let joiners = non_members(&quorum, self.servers.len() as u8);
         self.damage_budget = DamageBudget::new(quorum.clone(), joiners, true);
         self.checks = new_checks(&self.plan);
         let accepted = zab::Epoch(self.plan.ensemble.first_epoch - 1);
@@ -74,7 +74,7 @@ impl World {
         let mut log = std::mem::take(&mut self.log);
         self.log.lost = std::mem::take(&mut log.lost);
         let open = log.all_open();
-        let mut txns = log.so_far().txns.clone();
+        let mut txns = log.committed_so_far().txns.clone();
         if let Some((last, time_ms)) = txns.last().map(|txn| (txn.zxid, txn.time_ms)) {
             txns.extend(
                 (last.0 + 1..)

@@ -1,6 +1,6 @@
 //! Read-only queries for the drivers of external clients: server status and client addresses.
 
-use super::World;
+use super::Simulator;
 use crate::environment::client_process::{ClientProcess, program_address};
 use crate::environment::network::Node;
 use crate::environment::server_status::ServerStatus;
@@ -18,7 +18,7 @@ fn address_of(client: &ClientProcess) -> Option<Ipv4Addr> {
     client.external.as_ref()?.program.map(program_address)
 }
 
-impl World {
+impl Simulator {
     /// The built-in server with this ID, or `None` if it is down or a real server replaces it.
     pub(crate) fn built_in_server(&self, server: ServerId) -> Option<&Server> {
         self.servers[usize::from(server.0) - 1]
@@ -58,7 +58,7 @@ impl World {
     /// The number of nodes that the committed log leaves. A real server's tree cannot be read.
     fn committed_nodes(&self) -> usize {
         let (mut count, mut owners) = (SYSTEM_NODES, Lookup::<&str, SessionId>::new());
-        for txn in &self.log.so_far().txns {
+        for txn in &self.log.committed_so_far().txns {
             let parts = match &txn.what {
                 TxnKind::Multi { parts } => parts.as_slice(),
                 what => std::slice::from_ref(what),

@@ -4,8 +4,8 @@
 //! the same run on the plain executor.
 
 use crate::environment::client_process::ClientProcess;
-use crate::environment::executor::{Host, Moment};
-use crate::simulator::World;
+use crate::environment::executor::{Host, StepCounter};
+use crate::simulator::Simulator;
 use crate::simulator::test_requests::TestChannel;
 use zabsim_client::Calling;
 use zabsim_types::Time;
@@ -15,12 +15,12 @@ struct TaskHost<'a> {
     clients: &'a [ClientProcess],
     calling: &'a Calling,
     test: Option<&'a TestChannel>,
-    moment: &'a Moment,
+    step_counter: &'a StepCounter,
 }
 
 impl Host for TaskHost<'_> {
     fn set_time(&self, now: Time) {
-        self.moment.pass();
+        self.step_counter.next_step();
         for client in self.clients {
             if client.alive && client.paused == 0 {
                 client.port.set_now(now);
@@ -36,7 +36,7 @@ impl Host for TaskHost<'_> {
     }
 }
 
-impl World {
+impl Simulator {
     /// Advances the executor's clock to the next event, or to `until` if that is earlier.
     ///
     /// Returns `true` if a timer gave tasks something to do first, and they have done it.
@@ -46,15 +46,15 @@ impl World {
             clients: &self.clients,
             calling: &self.calling,
             test: self.test_driver.as_ref().map(|driver| &driver.channel),
-            moment: &self.moment,
+            step_counter: &self.step_counter,
         };
         let Some(at) = self.executor.advance(limit, &host) else {
             return false;
         };
         self.now = self.now.max(at);
         host.set_time(self.now);
-        self.at_once = 0;
-        self.awake = true;
+        self.events_at_instant = 0;
+        self.has_runnable_tasks = true;
         self.run_programs();
         true
     }

@@ -8,31 +8,31 @@ use std::task::{Wake, Waker};
 
 /// The queue of runnable tasks, by index.
 #[derive(Clone, Default)]
-pub(super) struct Awake(Arc<Mutex<VecDeque<usize>>>);
+pub(super) struct RunQueue(Arc<Mutex<VecDeque<usize>>>);
 
 /// A task's waker. It appends the task to the run queue unless the task is already queued.
-pub(super) struct Bell {
+pub(super) struct TaskWaker {
     task: usize,
     queued: AtomicBool,
-    awake: Awake,
+    run_queue: RunQueue,
 }
 
-impl Awake {
+impl RunQueue {
     /// Creates the waker of a new task and queues the task.
-    pub(super) fn bell(&self, task: usize) -> Arc<Bell> {
-        let bell = Arc::new(Bell {
+    pub(super) fn add_task(&self, task: usize) -> Arc<TaskWaker> {
+        let task_waker = Arc::new(TaskWaker {
             task,
             queued: AtomicBool::new(false),
-            awake: self.clone(),
+            run_queue: self.clone(),
         });
-        bell.wake_by_ref();
-        bell
+        task_waker.wake_by_ref();
+        task_waker
     }
 
     /// Returns the number of runnable tasks.
     #[cfg(feature = "madsim")]
     pub(super) fn len(&self) -> usize {
-        self.0.lock().map_or(0, |awake| awake.len())
+        self.0.lock().map_or(0, |run_queue| run_queue.len())
     }
 
     /// Removes and returns the task that was woken first, if any.
@@ -41,9 +41,9 @@ impl Awake {
     }
 }
 
-impl Bell {
+impl TaskWaker {
     /// Marks the task as about to run, so that the next wake-up queues it again.
-    pub(super) fn taken(&self) {
+    pub(super) fn mark_dequeued(&self) {
         self.queued.store(false, Ordering::Relaxed);
     }
 
@@ -52,16 +52,16 @@ impl Bell {
     }
 }
 
-impl Wake for Bell {
+impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
         if !self.queued.swap(true, Ordering::Relaxed)
-            && let Ok(mut awake) = self.awake.0.lock()
+            && let Ok(mut run_queue) = self.run_queue.0.lock()
         {
-            awake.push_back(self.task);
+            run_queue.push_back(self.task);
         }
     }
 }

@@ -9,28 +9,28 @@ use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
 /// The fields of the simulator that the nemesis reads while it is mutably borrowed.
-pub(super) struct Sight<'a> {
+pub(super) struct EnsembleView<'a> {
     pub(super) servers: &'a [ServerProcess],
     pub(super) voters: &'a [ServerId],
     pub(super) others: &'a [ServerId],
     pub(super) memberships: &'a MembershipHistory,
 }
 
-/// Builds a `Sight` from individual fields, so that the `nemesis` field can still be borrowed
-/// mutably.
-macro_rules! sight {
-    ($world:expr) => {
-        $crate::simulator::view::Sight {
-            servers: &$world.servers,
-            voters: &$world.voters,
-            others: &$world.others,
-            memberships: &$world.memberships,
+/// Builds an `EnsembleView` from individual fields, so that the `nemesis` field can still be
+/// borrowed mutably.
+macro_rules! ensemble_view {
+    ($simulator:expr) => {
+        $crate::simulator::ensemble_view::EnsembleView {
+            servers: &$simulator.servers,
+            voters: &$simulator.voters,
+            others: &$simulator.others,
+            memberships: &$simulator.memberships,
         }
     };
 }
-pub(super) use sight;
+pub(super) use ensemble_view;
 
-impl View for Sight<'_> {
+impl View for EnsembleView<'_> {
     fn voters(&self) -> &[ServerId] {
         self.voters
     }
@@ -78,7 +78,7 @@ impl View for Sight<'_> {
     }
 }
 
-impl Sight<'_> {
+impl EnsembleView<'_> {
     fn process(&self, server: ServerId) -> &ServerProcess {
         &self.servers[usize::from(server.0) - 1]
     }

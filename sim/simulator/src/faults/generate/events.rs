@@ -1,7 +1,7 @@
 //! Faults triggered by protocol events, between the steps of an election, synchronization or
 //! commit. A random time rarely falls in those windows, yet most real ZooKeeper bugs occur there.
 
-use super::{Draw, crash_of};
+use super::{Generator, crash_of};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
@@ -39,7 +39,7 @@ const DISK_STEPS: [(&str, &str, u64); 9] = [
 
 /// Notes that mark a state transition, each with the maximum number of occurrences before the fault
 /// fires.
-const TURNS: [(&str, u64); 8] = [
+const TRANSITION_NOTES: [(&str, u64); 8] = [
     ("established", 1),
     ("learner-up-to-date", 3),
     ("sync-chosen", 3),
@@ -50,22 +50,22 @@ const TURNS: [(&str, u64); 8] = [
     ("committed", 80),
 ];
 
-fn on(d: &mut Draw<'_>, event: EventPattern, most: u64) -> (u64, Trigger) {
-    let at = d.moment();
+fn on(g: &mut Generator<'_>, event: EventPattern, max: u64) -> (u64, Trigger) {
+    let at = g.start_time();
     let trigger = Trigger::On {
         event,
-        nth: 1 + d.stream.below(most) as u32,
+        nth: 1 + g.stream.below(max) as u32,
         not_before: Time(at),
         after: None,
     };
     (at, trigger)
 }
 
-fn message(d: &mut Draw<'_>) -> (String, u64) {
-    if d.stream.per_mille(700) {
-        ((*d.stream.pick(&SYNC_MESSAGES)).into(), 4)
+fn message(g: &mut Generator<'_>) -> (String, u64) {
+    if g.stream.per_mille(700) {
+        ((*g.stream.pick(&SYNC_MESSAGES)).into(), 4)
     } else {
-        ((*d.stream.pick(&BROADCAST_MESSAGES)).into(), 200)
+        ((*g.stream.pick(&BROADCAST_MESSAGES)).into(), 200)
     }
 }
 
@@ -87,32 +87,32 @@ fn received(message: &str) -> EventPattern {
 
 /// Crashes a server at a protocol event or a few effects later. The target is the server where the
 /// event occurred, because only it has effects to count.
-pub(super) fn crash_at_effect(d: &mut Draw<'_>) {
-    let (event, most, target) = match d.stream.below(4) {
+pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
+    let (event, max, target) = match g.stream.below(4) {
         0 => {
-            let (message, most) = message(d);
-            (sent(&message), most, Target::Sender)
+            let (message, max) = message(g);
+            (sent(&message), max, Target::Sender)
         }
         1 => {
-            let (message, most) = message(d);
-            (received(&message), most, Target::Receiver)
+            let (message, max) = message(g);
+            (received(&message), max, Target::Receiver)
         }
         2 => {
-            let &(op, file, most) = d.stream.pick(&DISK_STEPS);
+            let &(op, file, max) = g.stream.pick(&DISK_STEPS);
             let (op, file) = (op.into(), Some(file.into()));
             (
                 EventPattern::Disk { op, file, at: None },
-                most,
+                max,
                 Target::Sender,
             )
         }
         _ => {
-            let &(note, most) = d.stream.pick(&TURNS);
+            let &(note, max) = g.stream.pick(&TRANSITION_NOTES);
             let note = note.into();
-            (EventPattern::Note { note, at: None }, most, Target::Sender)
+            (EventPattern::Note { note, at: None }, max, Target::Sender)
         }
     };
-    let after_effects = d.stream.below(6) as u32;
+    let after_effects = g.stream.below(6) as u32;
     let any = [
         Unsynced::Drawn,
         Unsynced::Drawn,
@@ -120,12 +120,12 @@ pub(super) fn crash_at_effect(d: &mut Draw<'_>) {
         Unsynced::Kept,
         Unsynced::Torn,
     ];
-    let unsynced = *d.stream.pick(&any);
-    let down = d.length(300, 5_000);
-    let (at, trigger) = on(d, event, most);
-    let label = d.label.clone();
+    let unsynced = *g.stream.pick(&any);
+    let down = g.duration(300, 5_000);
+    let (at, trigger) = on(g, event, max);
+    let label = g.label.clone();
     let crash = crash_of(target, after_effects, unsynced);
-    d.push(at, label, trigger, crash, Some(down));
+    g.push(at, label, trigger, crash, Some(down));
 }
 
 /// The notes emitted during a reconfiguration.
@@ -139,40 +139,40 @@ const RECONFIG_NOTES: [&str; 5] = [
 
 /// Crashes or isolates a server during a reconfiguration: before a second server logs it, between
 /// its two quorums, or while the new members take over.
-pub(super) fn fault_in_reconfig(d: &mut Draw<'_>) {
-    if d.plan.ensemble.joiners == 0 {
+pub(super) fn fault_in_reconfig(g: &mut Generator<'_>) {
+    if g.plan.ensemble.joiners == 0 {
         return;
     }
-    let note = (*d.stream.pick(&RECONFIG_NOTES)).into();
-    let (at, trigger) = on(d, EventPattern::Note { note, at: None }, 4);
-    let target = match d.stream.per_mille(500) {
+    let note = (*g.stream.pick(&RECONFIG_NOTES)).into();
+    let (at, trigger) = on(g, EventPattern::Note { note, at: None }, 4);
+    let target = match g.stream.per_mille(500) {
         true => Target::Sender,
         false => Target::Leader,
     };
-    let (after_effects, lasts) = (d.stream.below(4) as u32, d.some_time());
-    let action = match d.stream.below(3) {
+    let (after_effects, lasts) = (g.stream.below(4) as u32, g.any_duration());
+    let action = match g.stream.below(3) {
         0 | 1 => crash_of(target, after_effects, Unsynced::Drawn),
         _ => Action::Partition {
             groups: vec![vec![target], vec![Target::Rest]],
         },
     };
-    let label = d.label.clone();
-    d.push(at, label, trigger, action, Some(lasts));
+    let label = g.label.clone();
+    g.push(at, label, trigger, action, Some(lasts));
 }
 
 /// Breaks the link between leader and learner during synchronization, for example between TRUNC and
 /// NEWLEADER, between snapshot chunks, or before an acknowledgment arrives.
-pub(super) fn cut_in_sync(d: &mut Draw<'_>) {
-    if d.servers() < 2 {
+pub(super) fn cut_in_sync(g: &mut Generator<'_>) {
+    if g.servers() < 2 {
         return;
     }
-    let message = *d.stream.pick(&SYNC_MESSAGES);
-    let (at, trigger) = on(d, sent(message), 4);
+    let message = *g.stream.pick(&SYNC_MESSAGES);
+    let (at, trigger) = on(g, sent(message), 4);
     let (sender, receiver) = (Target::Sender, Target::Receiver);
-    let lasts = d.some_time();
-    let (action, lasts) = match d.stream.below(5) {
+    let lasts = g.any_duration();
+    let (action, lasts) = match g.stream.below(5) {
         0 => {
-            let half_open = d.stream.per_mille(300);
+            let half_open = g.stream.per_mille(300);
             let (between, and) = (sender, receiver);
             (
                 Action::Reset {
@@ -211,8 +211,8 @@ pub(super) fn cut_in_sync(d: &mut Draw<'_>) {
             Some(lasts),
         ),
     };
-    let label = d.label.clone();
-    d.push(at, label, trigger, action, lasts);
+    let label = g.label.clone();
+    g.push(at, label, trigger, action, lasts);
 }
 
 /// Coverage marks of the rare synchronization modes, each of which has its own race windows.
@@ -226,72 +226,72 @@ const RARE_SYNCS: [&str; 5] = [
 
 /// Breaks the link a few messages into a rare synchronization mode, then restarts a learner so that
 /// it recovers from the partial state.
-pub(super) fn cut_in_rare_sync(d: &mut Draw<'_>) {
-    if d.servers() < 2 {
+pub(super) fn cut_in_rare_sync(g: &mut Generator<'_>) {
+    if g.servers() < 2 {
         return;
     }
-    let at = d.moment();
-    let note = (*d.stream.pick(&RARE_SYNCS)).into();
+    let at = g.start_time();
+    let note = (*g.stream.pick(&RARE_SYNCS)).into();
     let chosen = Trigger::On {
         event: EventPattern::Note { note, at: None },
         nth: 1,
         not_before: Time(at),
         after: None,
     };
-    let label = d.label.clone();
-    d.push(at, label.clone(), chosen, Action::Mark, None);
-    let (message, most) = *d
+    let label = g.label.clone();
+    g.push(at, label.clone(), chosen, Action::Mark, None);
+    let (message, max) = *g
         .stream
         .pick(&[("PROPOSAL", 6), ("NEWLEADER", 1), ("UPTODATE", 1)]);
-    let amid = Trigger::On {
+    let during_sync = Trigger::On {
         event: sent(message),
-        nth: 1 + d.stream.below(most) as u32,
+        nth: 1 + g.stream.below(max) as u32,
         not_before: Time(at),
         after: Some(label),
     };
     let reset = Action::Reset {
         between: Target::Sender,
         and: Target::Receiver,
-        half_open: d.stream.per_mille(200),
+        half_open: g.stream.per_mille(200),
     };
-    d.then(at, "cut", amid, reset, None);
-    let delay_us = d.length(100, 5_000);
+    g.then(at, "cut", during_sync, reset, None);
+    let delay_us = g.duration(100, 5_000);
     let again = Trigger::After {
-        label: format!("{}-cut", d.label),
+        label: format!("{}-cut", g.label),
         delay_us,
     };
     let crash = crash_of(Target::AnyFollower, 0, Unsynced::Drawn);
-    let down = d.briefly();
-    d.then(at + delay_us, "again", again, crash, Some(down));
+    let down = g.short_duration();
+    g.then(at + delay_us, "again", again, crash, Some(down));
 }
 
 /// Pauses one side during synchronization, until shortly before or after the other side times out.
-pub(super) fn pause_in_sync(d: &mut Draw<'_>) {
-    if d.servers() < 2 {
+pub(super) fn pause_in_sync(g: &mut Generator<'_>) {
+    if g.servers() < 2 {
         return;
     }
-    let message = *d.stream.pick(&SYNC_MESSAGES);
-    let (at, trigger) = on(d, received(message), 4);
-    let target = if d.stream.per_mille(700) {
+    let message = *g.stream.pick(&SYNC_MESSAGES);
+    let (at, trigger) = on(g, received(message), 4);
+    let target = if g.stream.per_mille(700) {
         Target::Receiver
     } else {
         Target::Sender
     };
-    let lasts = d.some_time();
-    let label = d.label.clone();
-    d.push(at, label, trigger, Action::Pause { target }, Some(lasts));
+    let lasts = g.any_duration();
+    let label = g.label.clone();
+    g.push(at, label, trigger, Action::Pause { target }, Some(lasts));
 }
 
 /// Fails or slows a disk at an operation on which a durability promise depends.
-pub(super) fn disk_error_in_sync(d: &mut Draw<'_>) {
-    let &(op, file, most) = d.stream.pick(&DISK_STEPS);
+pub(super) fn disk_error_in_sync(g: &mut Generator<'_>) {
+    let &(op, file, max) = g.stream.pick(&DISK_STEPS);
     let (op, file) = (op.into(), Some(file.into()));
-    let (at, trigger) = on(d, EventPattern::Disk { op, file, at: None }, most);
+    let (at, trigger) = on(g, EventPattern::Disk { op, file, at: None }, max);
     let target = Target::Sender;
-    let lasts = d.some_time();
-    let slow = d.length(20, 800);
-    let (action, lasts) = match d.stream.below(3) {
-        0 if d.stream.per_mille(500) => (Action::DiskErrorOnce { target }, None),
+    let lasts = g.any_duration();
+    let slow = g.duration(20, 800);
+    let (action, lasts) = match g.stream.below(3) {
+        0 if g.stream.per_mille(500) => (Action::DiskErrorOnce { target }, None),
         0 => (Action::FsyncError { target }, None),
         1 => (Action::DiskFull { target }, Some(lasts)),
         _ => (
@@ -302,6 +302,6 @@ pub(super) fn disk_error_in_sync(d: &mut Draw<'_>) {
             Some(lasts),
         ),
     };
-    let label = d.label.clone();
-    d.push(at, label, trigger, action, lasts);
+    let label = g.label.clone();
+    g.push(at, label, trigger, action, lasts);
 }

@@ -6,13 +6,13 @@ fn standard(seed: u64) -> Vec<Fault> {
 }
 
 /// Returns the earliest time at which a fault can fire, according to the plan.
-fn moment(fault: &Fault, all: &[Fault]) -> u64 {
+fn start_time(fault: &Fault, all: &[Fault]) -> u64 {
     match &fault.trigger {
         Trigger::At(at) => at.0,
         Trigger::On { not_before, .. } => not_before.0,
         Trigger::After { label, delay_us } => {
             let before = all.iter().find(|other| other.label == *label);
-            moment(before.expect("the label exists"), all) + delay_us
+            start_time(before.expect("the label exists"), all) + delay_us
         }
     }
 }
@@ -53,13 +53,13 @@ fn a_standard_run_has_some_faults_and_several_reasons_to_elect() {
     for seed in 1..=200 {
         let faults = standard(seed);
         counts.push(faults.iter().filter(|f| is_timed(f)).count() as u64);
-        leaderless.push(faults.iter().filter(|f| takes_the_leader(f)).count() as u64);
+        leaderless.push(faults.iter().filter(|f| disrupts_leader(f)).count() as u64);
     }
-    let (least, most) = (*counts.iter().min().unwrap(), *counts.iter().max().unwrap());
+    let (min, max) = (*counts.iter().min().unwrap(), *counts.iter().max().unwrap());
     let (count, elections) = (median(counts), median(leaderless));
     assert!(
         (14..=30).contains(&count),
-        "{count} faults in the median run, {least} to {most}"
+        "{count} faults in the median run, {min} to {max}"
     );
     assert!(
         (4..=9).contains(&elections),
@@ -68,7 +68,7 @@ fn a_standard_run_has_some_faults_and_several_reasons_to_elect() {
 }
 
 /// Whether a fault is certain to depose the current leader.
-fn takes_the_leader(fault: &Fault) -> bool {
+fn disrupts_leader(fault: &Fault) -> bool {
     let long = fault.lasts_us.is_none_or(|us| us >= 3_000_000);
     match &fault.action {
         _ if !is_timed(fault) => false,
@@ -85,13 +85,13 @@ fn takes_the_leader(fault: &Fault) -> bool {
 
 /// Clients need fault-free periods to make progress.
 #[test]
-fn much_of_a_standard_run_is_calm() {
+fn much_of_a_standard_run_is_fault_free() {
     let mut calm = Vec::new();
     for seed in 1..=100 {
         let faults = standard(seed);
         let mut troubled = [false; 600];
         for fault in faults.iter().filter(|f| is_timed(f)) {
-            let from = moment(fault, &faults) / 100_000;
+            let from = start_time(fault, &faults) / 100_000;
             let to = from + fault.lasts_us.unwrap_or(1_000_000) / 100_000;
             for tenth in from..=to.min(599) {
                 troubled[tenth as usize] = true;
@@ -99,20 +99,17 @@ fn much_of_a_standard_run_is_calm() {
         }
         calm.push(troubled.iter().filter(|t| !**t).count() as u64);
     }
-    let least = *calm.iter().min().unwrap();
+    let min = *calm.iter().min().unwrap();
     let median = median(calm);
     assert!(
         median >= 200,
         "median: {median} of 600 intervals are fault-free"
     );
-    assert!(
-        least >= 60,
-        "minimum: {least} of 600 intervals are fault-free"
-    );
+    assert!(min >= 60, "minimum: {min} of 600 intervals are fault-free");
 }
 
 #[test]
-fn what_is_drawn_is_valid_in_order_and_named_once_whatever_the_ensemble() {
+fn generated_faults_are_valid_sorted_and_uniquely_labeled() {
     for profile in ["calm", "standard", "swarm", "any"] {
         for voters in 1..=7 {
             for (observers, clients) in [(0, 3), (2, 0), (1, 5)] {
@@ -123,7 +120,7 @@ fn what_is_drawn_is_valid_in_order_and_named_once_whatever_the_ensemble() {
                     let moments: Vec<u64> = plan
                         .faults
                         .iter()
-                        .map(|f| moment(f, &plan.faults))
+                        .map(|f| start_time(f, &plan.faults))
                         .collect();
                     assert!(moments.is_sorted());
                     assert!(
@@ -151,7 +148,7 @@ fn what_is_drawn_is_valid_in_order_and_named_once_whatever_the_ensemble() {
 }
 
 #[test]
-fn a_seed_means_the_same_faults_every_time_and_each_seed_others() {
+fn faults_are_deterministic_and_vary_by_seed() {
     assert_eq!(standard(5), standard(5));
     assert_ne!(standard(5), standard(6));
 }
@@ -182,7 +179,7 @@ fn a_run_ten_times_as_long_has_ten_times_the_faults() {
 }
 
 #[test]
-fn swarm_is_stronger_and_strikes_at_events() {
+fn swarm_is_stronger_and_fires_on_events() {
     let plan = plan(5, 0, 5, Vec::new());
     let count = |profile, of: fn(&Fault) -> bool| -> usize {
         (1..=100)
@@ -205,7 +202,7 @@ fn swarm_is_stronger_and_strikes_at_events() {
 }
 
 #[test]
-fn every_kind_has_a_name_of_its_own() {
+fn kind_names_are_unique() {
     let names: BTreeSet<&str> = FAULT_KINDS.iter().map(|(name, _)| *name).collect();
     assert_eq!(names.len(), FAULT_KINDS.len());
     assert!(FAULT_KINDS.iter().all(|(_, about)| about.ends_with('.')));

@@ -2,7 +2,7 @@
 //! moves while its request is in flight, a session sends a heartbeat while it is being expired, or
 //! a deposed leader still serves.
 
-use super::{Draw, crash_of};
+use super::{Generator, crash_of};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
@@ -14,22 +14,22 @@ fn note(note: &str) -> EventPattern {
 }
 
 /// Returns a trigger for the `nth` matching event after this fault's first step.
-fn behind(d: &Draw<'_>, at: u64, event: EventPattern, nth: u32) -> Trigger {
+fn after_first_step(g: &Generator<'_>, at: u64, event: EventPattern, nth: u32) -> Trigger {
     Trigger::On {
         event,
         nth,
         not_before: Time(at),
-        after: Some(d.label.clone()),
+        after: Some(g.label.clone()),
     }
 }
 
 /// Stalls a learner's forwarded requests on their way to the leader. Their clients move to another
 /// server and complete newer requests before the old ones arrive.
-pub(super) fn move_amid_request(d: &mut Draw<'_>) {
-    if d.servers() < 2 || d.plan.clients == 0 {
+pub(super) fn move_during_request(g: &mut Generator<'_>) {
+    if g.servers() < 2 || g.plan.clients == 0 {
         return;
     }
-    let at = d.moment();
+    let at = g.start_time();
     let event = EventPattern::Send {
         message: "REQUEST".into(),
         from: None,
@@ -37,23 +37,23 @@ pub(super) fn move_amid_request(d: &mut Draw<'_>) {
     };
     let trigger = Trigger::On {
         event,
-        nth: 1 + d.stream.below(20) as u32,
+        nth: 1 + g.stream.below(20) as u32,
         not_before: Time(at),
         after: None,
     };
-    let limit = u64::from(d.plan.ensemble.sync_limit) * 1_000;
-    let lasts = d.length(500, limit * 3 / 4);
+    let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
+    let lasts = g.duration(500, limit * 3 / 4);
     let stall = Action::Stall {
         between: Target::Sender,
         and: Target::Receiver,
     };
-    let label = d.label.clone();
-    d.push(at, label.clone(), trigger, stall, Some(lasts));
-    let delay_us = d.length(5, 300);
-    let to = d.stream.per_mille(600).then_some(Target::Leader);
+    let label = g.label.clone();
+    g.push(at, label.clone(), trigger, stall, Some(lasts));
+    let delay_us = g.duration(5, 300);
+    let to = g.stream.per_mille(600).then_some(Target::Leader);
     let trigger = Trigger::After { label, delay_us };
     let clients = Vec::new();
-    d.then(
+    g.then(
         at + delay_us,
         "move",
         trigger,
@@ -64,67 +64,67 @@ pub(super) fn move_amid_request(d: &mut Draw<'_>) {
 
 /// Silences a client until its session is declared expired, and lets it return before the expiry
 /// commits. Slow disks or blocked acknowledgments delay the commit.
-pub(super) fn back_amid_expiry(d: &mut Draw<'_>) {
-    if d.plan.clients == 0 {
+pub(super) fn reconnect_during_expiry(g: &mut Generator<'_>) {
+    if g.plan.clients == 0 {
         return;
     }
-    let one = 1 + d.stream.below(u64::from(d.plan.clients)) as u32;
-    let clients = match d.stream.per_mille(500) {
-        true => (1..=d.plan.clients).collect(),
+    let one = 1 + g.stream.below(u64::from(g.plan.clients)) as u32;
+    let clients = match g.stream.per_mille(500) {
+        true => (1..=g.plan.clients).collect(),
         false => vec![one],
     };
     // The timeout runs from the last heartbeat, which may be well before the fault.
-    let session = u64::from(d.plan.session_timeout_ms) * 1_000;
-    let silent = session * 5 / 6 + d.length(0, 4_000);
-    let silence = match d.stream.per_mille(750) {
+    let session = u64::from(g.plan.session_timeout_ms) * 1_000;
+    let silent = session * 5 / 6 + g.duration(0, 4_000);
+    let silence = match g.stream.per_mille(750) {
         true => Action::ClientPause { clients },
         false => Action::ClientCut { clients },
     };
-    let at = d.strike(silence, Some(silent));
-    let trigger = behind(d, at, note("session-expiring"), 1);
-    let (least, lasts) = (d.length(500, 2_000), d.length(2_000, 5_000));
-    let slow = match d.stream.per_mille(700) || d.servers() < 2 {
+    let at = g.inject(silence, Some(silent));
+    let trigger = after_first_step(g, at, note("session-expiring"), 1);
+    let (min, lasts) = (g.duration(500, 2_000), g.duration(2_000, 5_000));
+    let slow = match g.stream.per_mille(700) || g.servers() < 2 {
         true => Action::SlowDisk {
             target: Target::All,
-            extra_us: (least, least + 2 * d.tick_us()),
+            extra_us: (min, min + 2 * g.tick_us()),
         },
         false => Action::OneWay {
             from: Target::All,
             to: Target::Sender,
         },
     };
-    d.then(at, "slow", trigger, slow, Some(lasts));
+    g.then(at, "slow", trigger, slow, Some(lasts));
 }
 
 /// Isolates a leader whose clock is slow. After the others elect a new leader, clients that have
 /// seen newer state move to the old one.
-pub(super) fn news_for_deposed(d: &mut Draw<'_>) {
-    if d.servers() < 3 || d.plan.clients == 0 {
+pub(super) fn move_to_deposed_leader(g: &mut Generator<'_>) {
+    if g.servers() < 3 || g.plan.clients == 0 {
         return;
     }
     let drift = Action::ClockDrift {
         target: Target::Leader,
-        ppm: -(d.stream.range((150_000, 450_000)) as i32),
+        ppm: -(g.stream.range((150_000, 450_000)) as i32),
     };
-    let cut = d.beyond_sync_limit() * 2;
-    let at = d.strike(drift, Some(cut + d.tick_us()));
-    let delay_us = d.length(50, 500);
+    let cut = g.beyond_sync_limit() * 2;
+    let at = g.inject(drift, Some(cut + g.tick_us()));
+    let delay_us = g.duration(50, 500);
     let trigger = Trigger::After {
-        label: d.label.clone(),
+        label: g.label.clone(),
         delay_us,
     };
     let groups = vec![vec![Target::Leader], vec![Target::Rest]];
     let action = Action::Partition { groups };
-    d.then(at + delay_us, "cut", trigger, action, Some(cut));
+    g.then(at + delay_us, "cut", trigger, action, Some(cut));
     let event = EventPattern::Send {
         message: "PING".into(),
         from: Some(Target::Deposed),
         to: None,
     };
-    let nth = 1 + d.stream.below(8) as u32;
-    let trigger = behind(d, at, event, nth);
+    let nth = 1 + g.stream.below(8) as u32;
+    let trigger = after_first_step(g, at, event, nth);
     let (clients, to) = (Vec::new(), Some(Target::Sender));
-    d.then(
+    g.then(
         at,
         "news",
         trigger,
@@ -135,11 +135,11 @@ pub(super) fn news_for_deposed(d: &mut Draw<'_>) {
 
 /// Resets a learner's link after it has loaded the leader's snapshot but before the snapshot is
 /// durable. The learner restarts once it is up to date.
-pub(super) fn cut_behind_snapshot(d: &mut Draw<'_>) {
-    if d.servers() < 2 {
+pub(super) fn cut_after_snapshot(g: &mut Generator<'_>) {
+    if g.servers() < 2 {
         return;
     }
-    let at = d.moment();
+    let at = g.start_time();
     let event = EventPattern::Disk {
         op: "append".into(),
         file: Some("snapshot.".into()),
@@ -147,7 +147,7 @@ pub(super) fn cut_behind_snapshot(d: &mut Draw<'_>) {
     };
     let trigger = Trigger::On {
         event,
-        nth: 1 + d.stream.below(3) as u32,
+        nth: 1 + g.stream.below(3) as u32,
         not_before: Time(at),
         after: None,
     };
@@ -156,23 +156,23 @@ pub(super) fn cut_behind_snapshot(d: &mut Draw<'_>) {
         and: Target::All,
         half_open: false,
     };
-    let label = d.label.clone();
-    d.push(at, label, trigger, reset, None);
-    let trigger = behind(d, at, note("learner-up-to-date"), 1);
+    let label = g.label.clone();
+    g.push(at, label, trigger, reset, None);
+    let trigger = after_first_step(g, at, note("learner-up-to-date"), 1);
     let crash = crash_of(Target::Receiver, 0, Unsynced::Drawn);
-    let down = d.briefly();
-    d.then(at, "down", trigger, crash, Some(down));
+    let down = g.short_duration();
+    g.then(at, "down", trigger, crash, Some(down));
 }
 
 /// Crashes all followers at a proposal, so that only the leader logs it. They restart and elect the
 /// same leader, which crashes during synchronization, possibly with a follower that it has already
 /// synchronized. The remaining servers continue without the proposal.
-pub(super) fn tail_of_one(d: &mut Draw<'_>) {
-    let voters = d.plan.ensemble.voters;
+pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
+    let voters = g.plan.ensemble.voters;
     if voters < 3 {
         return;
     }
-    let at = d.moment();
+    let at = g.start_time();
     let sent = |message: &str| EventPattern::Send {
         message: message.into(),
         from: None,
@@ -180,15 +180,15 @@ pub(super) fn tail_of_one(d: &mut Draw<'_>) {
     };
     let trigger = Trigger::On {
         event: sent("PROPOSAL"),
-        nth: 1 + d.stream.below(20) as u32,
+        nth: 1 + g.stream.below(20) as u32,
         not_before: Time(at),
         after: None,
     };
     let followers = Target::Several((1..voters).map(Target::Follower).collect());
-    let (label, down) = (d.label.clone(), d.length(300, 4_000));
+    let (label, down) = (g.label.clone(), g.duration(300, 4_000));
     let crash = crash_of(followers, 0, Unsynced::Lost);
-    d.push(at, label, trigger, crash, Some(down));
-    let (message, target) = match d.stream.below(4) {
+    g.push(at, label, trigger, crash, Some(down));
+    let (message, target) = match g.stream.below(4) {
         0 => ("DIFF", Target::Sender),
         1 => ("NEWLEADER", Target::Sender),
         2 => ("ACKNEWLEADER", Target::Receiver),
@@ -197,20 +197,20 @@ pub(super) fn tail_of_one(d: &mut Draw<'_>) {
             ("ACKNEWLEADER", Target::Several(both))
         }
     };
-    let trigger = behind(d, at, sent(message), 1);
-    let after_effects = d.stream.below(2) as u32;
+    let trigger = after_first_step(g, at, sent(message), 1);
+    let after_effects = g.stream.below(2) as u32;
     let crash = crash_of(target, after_effects, Unsynced::Drawn);
-    let down = d.length(3_000, 9_000);
-    d.then(at, "amid", trigger, crash, Some(down));
+    let down = g.duration(3_000, 9_000);
+    g.then(at, "amid", trigger, crash, Some(down));
 }
 
 /// Crashes a prospective leader after it has sent its epoch to only some learners. The next leader
 /// may choose the same epoch, which some have already accepted. A learner also gets a slow disk.
-pub(super) fn epoch_half_told(d: &mut Draw<'_>) {
-    if d.plan.ensemble.voters < 3 {
+pub(super) fn partly_announced_epoch(g: &mut Generator<'_>) {
+    if g.plan.ensemble.voters < 3 {
         return;
     }
-    let at = d.moment();
+    let at = g.start_time();
     let event = EventPattern::Send {
         message: "LEADERINFO".into(),
         from: None,
@@ -222,17 +222,17 @@ pub(super) fn epoch_half_told(d: &mut Draw<'_>) {
         not_before: Time(at),
         after: None,
     };
-    let after_effects = 1 + d.stream.below(2) as u32;
-    let label = d.label.clone();
+    let after_effects = 1 + g.stream.below(2) as u32;
+    let label = g.label.clone();
     let crash = crash_of(Target::Sender, after_effects, Unsynced::Drawn);
-    let down = d.length(2_000, 8_000);
-    d.push(at, label, trigger, crash, Some(down));
-    let nth = 1 + d.stream.below(3) as u32;
-    let trigger = behind(d, at, event, nth);
-    let (least, lasts) = (d.length(100, 500), d.length(1_000, 3_000));
+    let down = g.duration(2_000, 8_000);
+    g.push(at, label, trigger, crash, Some(down));
+    let nth = 1 + g.stream.below(3) as u32;
+    let trigger = after_first_step(g, at, event, nth);
+    let (min, lasts) = (g.duration(100, 500), g.duration(1_000, 3_000));
     let slow = Action::SlowDisk {
         target: Target::Receiver,
-        extra_us: (least, least + d.tick_us()),
+        extra_us: (min, min + g.tick_us()),
     };
-    d.then(at, "slow", trigger, slow, Some(lasts));
+    g.then(at, "slow", trigger, slow, Some(lasts));
 }

@@ -2,16 +2,16 @@
 //! then on, and the simulator keeps only the state that it needs to run. The recorded prefix is
 //! replayed and checked separately.
 
-use super::{World, new_checks};
+use super::{Simulator, new_checks};
 use crate::environment::client_process::{ClientProcess, ExternalClient};
 use crate::environment::external::RecordedInputs;
 use zabsim_types::{ProgramId, SessionId};
 
-impl World {
+impl Simulator {
     /// Returns the inputs recorded so far and stops recording.
-    pub(crate) fn leave_record(&mut self) -> RecordedInputs {
+    pub(crate) fn stop_recording(&mut self) -> RecordedInputs {
         let now = self.now;
-        let recorded = self.outside().take_record(now);
+        let recorded = self.external_mut().take_record(now);
         self.is_recorded = false;
         self.checks = new_checks(&self.plan);
         self.recorder = None;
@@ -32,7 +32,7 @@ impl World {
         records.faults.clear();
         records.refused.clear();
         self.log.forget();
-        self.outside().forget_inputs();
+        self.external_mut().forget_inputs();
     }
 
     /// Returns the slot of a client whose session has ended, for reuse. Returns `None` while
@@ -41,29 +41,29 @@ impl World {
         if self.is_recorded {
             return None;
         }
-        let hampered: Vec<bool> = (0..self.clients.len())
+        let disrupted: Vec<bool> = (0..self.clients.len())
             .map(|client| self.is_hampered(client))
             .collect();
-        let (log, outside) = (&mut self.log, self.external.as_mut()?);
-        let is_over = |(place, client): &(usize, &mut ClientProcess)| {
+        let (log, external) = (&mut self.log, self.external.as_mut()?);
+        let is_over = |(index, client): &(usize, &mut ClientProcess)| {
             let known = client.external.as_ref();
             let session = known.map_or(SessionId::NONE, |known| known.session);
             client.link.is_none()
                 && known.is_some_and(|known| known.program == program)
-                && !hampered[*place]
+                && !disrupted[*index]
                 && session != SessionId::NONE
                 && !log.is_open(session)
-                && outside
+                && external
                     .connections
                     .values()
-                    .all(|open| open.client != *place)
+                    .all(|open| open.client != *index)
         };
-        let (place, client) = self.clients.iter_mut().enumerate().find(is_over)?;
+        let (index, client) = self.clients.iter_mut().enumerate().find(is_over)?;
         let former = client
             .external
             .replace(Box::new(ExternalClient::new(program)));
         client.open_calls.clear();
-        outside.by_session.remove(&former?.session);
-        Some(place)
+        external.by_session.remove(&former?.session);
+        Some(index)
     }
 }

@@ -9,9 +9,10 @@
 //! affects another. Enabling only some kinds per seed finds more bugs than enabling all (Groce et
 //! al., "Swarm Testing", ISSTA 2012). Durations scale with the tick.
 
-mod combined;
+mod clients;
 mod events;
 mod hosts;
+mod multi_step;
 mod programs;
 mod races;
 mod templates;
@@ -49,7 +50,7 @@ pub const PROFILES: &[(&str, &str)] = &[
 /// The intensity of a profile. Lengths are ranges in ticks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct FaultRates {
-    calm_ticks: (u64, u64),
+    gap_ticks: (u64, u64),
     burst_ticks: (u64, u64),
     /// Scales each kind's probability of being enabled for a seed, in percent. `burst_percent`
     /// scales its probability of firing in a burst.
@@ -60,7 +61,7 @@ struct FaultRates {
 }
 
 const STANDARD: FaultRates = FaultRates {
-    calm_ticks: (7, 14),
+    gap_ticks: (7, 14),
     burst_ticks: (5, 10),
     seed_percent: 100,
     burst_percent: 75,
@@ -68,7 +69,7 @@ const STANDARD: FaultRates = FaultRates {
 };
 
 const SWARM: FaultRates = FaultRates {
-    calm_ticks: (5, 10),
+    gap_ticks: (5, 10),
     burst_ticks: (8, 16),
     seed_percent: 100,
     burst_percent: 200,
@@ -78,11 +79,11 @@ const SWARM: FaultRates = FaultRates {
 /// Samples the rates of the `any` profile. Faults may be rare but simultaneous, frequent and
 /// overlapping, mostly event-triggered, or absent. Each mix finds bugs that the others miss.
 fn any_rates(seed: u64) -> FaultRates {
-    let mut stream = Stream::new(seed, streams::NEMESIS_WEATHER, 0);
-    let calm = stream.range((2, 12));
+    let mut stream = Stream::new(seed, streams::NEMESIS_RATES, 0);
+    let gap = stream.range((2, 12));
     let burst = stream.range((3, 18));
     FaultRates {
-        calm_ticks: (calm, calm * 2),
+        gap_ticks: (gap, gap * 2),
         burst_ticks: (burst, burst * 2),
         seed_percent: *stream.pick(&[20, 50, 80, 100, 110]),
         burst_percent: *stream.pick(&[30, 100, 150, 200, 300]),
@@ -101,7 +102,7 @@ pub fn draw_faults(seed: u64, profile: &str, plan: &Plan) -> Vec<Fault> {
     } else {
         KINDS
     };
-    draw(seed, profile, plan, &[], kinds)
+    generate(seed, profile, plan, &[], kinds)
 }
 
 /// Generates all faults for the hosts of `programs`: those of [`draw_program_faults`], and those of
@@ -131,7 +132,7 @@ pub fn draw_host_faults(
         (supervised, 1, hosts::DISK_ERRORS),
     ] {
         if names.len() >= min_hosts {
-            faults.extend(draw(seed, profile, plan, &names, kinds));
+            faults.extend(generate(seed, profile, plan, &names, kinds));
         }
     }
     faults
@@ -150,11 +151,11 @@ pub fn draw_program_faults(
 ) -> Vec<Fault> {
     match programs {
         [] => Vec::new(),
-        _ => draw(seed, profile, plan, programs, programs::KINDS),
+        _ => generate(seed, profile, plan, programs, programs::KINDS),
     }
 }
 
-fn draw(
+fn generate(
     seed: u64,
     profile: &str,
     plan: &Plan,
@@ -174,7 +175,7 @@ fn draw(
     let mut faults = Vec::new();
     for template in kinds {
         let clients = (plan, programs);
-        draw_kind(seed, template, &rates, clients, &bursts, &mut faults);
+        generate_kind(seed, template, &rates, clients, &bursts, &mut faults);
     }
     faults.compact_sort_by_key(|(at, _)| *at);
     faults.into_iter().map(|(_, fault)| fault).collect()
@@ -191,7 +192,7 @@ struct FaultBurst {
 /// Generates the bursts. The last one ends within the safety phase, so that its effects are
 /// observed before the final heal.
 fn bursts(seed: u64, rates: &FaultRates, plan: &Plan) -> Vec<FaultBurst> {
-    let mut stream = Stream::new(seed, streams::NEMESIS_STORMS, 0);
+    let mut stream = Stream::new(seed, streams::NEMESIS_BURSTS, 0);
     let tick = u64::from(plan.ensemble.tick_ms) * 1_000;
     assert!(
         plan.safety_us <= RANDOM_FAULT_TICKS_MAX * tick,
@@ -200,7 +201,7 @@ fn bursts(seed: u64, rates: &FaultRates, plan: &Plan) -> Vec<FaultBurst> {
     let mut bursts = Vec::new();
     let mut now = 0;
     for number in 1.. {
-        let from = now + stream.range(rates.calm_ticks) * tick;
+        let from = now + stream.range(rates.gap_ticks) * tick;
         let to = from + stream.range(rates.burst_ticks) * tick;
         if to > plan.safety_us {
             break;
@@ -211,7 +212,7 @@ fn bursts(seed: u64, rates: &FaultRates, plan: &Plan) -> Vec<FaultBurst> {
     bursts
 }
 
-fn draw_kind(
+fn generate_kind(
     seed: u64,
     template: &Template,
     rates: &FaultRates,
@@ -238,7 +239,7 @@ fn draw_kind(
         if !stream.per_mille(template.in_burst_per_mille * boost / 100) {
             continue;
         }
-        let mut draw = Draw {
+        let mut generate = Generator {
             stream,
             plan,
             programs,
@@ -246,12 +247,12 @@ fn draw_kind(
             label: format!("{RANDOM_PREFIX}{}-{}", template.name, burst.number),
             out: &mut *out,
         };
-        (template.draw)(&mut draw);
+        (template.generate)(&mut generate);
     }
 }
 
 /// The context for generating one fault of one kind in one burst.
-struct Draw<'a> {
+struct Generator<'a> {
     stream: Stream,
     plan: &'a Plan,
     /// The names of the unmodified programs. Empty unless program faults are being generated.
@@ -261,7 +262,7 @@ struct Draw<'a> {
     out: &'a mut Vec<(u64, Fault)>,
 }
 
-impl Draw<'_> {
+impl Generator<'_> {
     fn tick_us(&self) -> u64 {
         u64::from(self.plan.ensemble.tick_ms) * 1_000
     }
@@ -271,7 +272,7 @@ impl Draw<'_> {
     }
 
     /// Samples a duration in microseconds from a range given in thousandths of a tick.
-    fn length(&mut self, least_permille: u64, most_permille: u64) -> u64 {
+    fn duration(&mut self, least_permille: u64, most_permille: u64) -> u64 {
         let tick = self.tick_us();
         self.stream
             .range((tick * least_permille / 1_000, tick * most_permille / 1_000))
@@ -279,27 +280,27 @@ impl Draw<'_> {
     }
 
     /// Samples a duration that is too short to trigger a timeout.
-    fn briefly(&mut self) -> u64 {
-        self.length(200, 2_000)
+    fn short_duration(&mut self) -> u64 {
+        self.duration(200, 2_000)
     }
 
     /// Samples a duration longer than syncLimit.
     fn beyond_sync_limit(&mut self) -> u64 {
         let limit = u64::from(self.plan.ensemble.sync_limit) * 1_000;
-        self.length(limit + 500, limit + 3_000)
+        self.duration(limit + 500, limit + 3_000)
     }
 
     /// Samples either a brief duration or one longer than syncLimit.
-    fn some_time(&mut self) -> u64 {
+    fn any_duration(&mut self) -> u64 {
         if self.stream.per_mille(400) {
-            self.briefly()
+            self.short_duration()
         } else {
             self.beyond_sync_limit()
         }
     }
 
     /// Samples a time in the first two thirds of the burst.
-    fn moment(&mut self) -> u64 {
+    fn start_time(&mut self) -> u64 {
         let length = self.burst.to - self.burst.from;
         self.burst.from + self.stream.below(length * 2 / 3 + 1)
     }
@@ -329,13 +330,13 @@ impl Draw<'_> {
         }
     }
 
-    fn strike(&mut self, action: Action, lasts_us: Option<u64>) -> u64 {
-        let at = self.moment();
-        self.strike_at(at, action, lasts_us);
+    fn inject(&mut self, action: Action, lasts_us: Option<u64>) -> u64 {
+        let at = self.start_time();
+        self.inject_at(at, action, lasts_us);
         at
     }
 
-    fn strike_at(&mut self, at: u64, action: Action, lasts_us: Option<u64>) {
+    fn inject_at(&mut self, at: u64, action: Action, lasts_us: Option<u64>) {
         let label = self.label.clone();
         self.push(at, label, Trigger::At(Time(at)), action, lasts_us);
     }
@@ -380,6 +381,6 @@ fn crash_of(target: Target, after_effects: u32, unsynced: Unsynced) -> Action {
 }
 
 /// Picks one random client, or returns `None` if the plan has no clients.
-fn one_client(d: &mut Draw<'_>) -> Option<Vec<u32>> {
-    (d.plan.clients > 0).then(|| vec![1 + d.stream.below(u64::from(d.plan.clients)) as u32])
+fn one_client(g: &mut Generator<'_>) -> Option<Vec<u32>> {
+    (g.plan.clients > 0).then(|| vec![1 + g.stream.below(u64::from(g.plan.clients)) as u32])
 }

@@ -1,13 +1,13 @@
 //! Detects when a run is at rest, so that later events can be checked independently of earlier
 //! ones.
 
-use super::World;
+use super::Simulator;
 use zabsim_types::{HistoryKind, Time};
 
 /// How long a request may still reach a server after its connection broke, in microseconds.
-const UNDER_WAY_US: u64 = 1_000_000;
+const IN_FLIGHT_US: u64 = 1_000_000;
 
-impl World {
+impl Simulator {
     /// Whether there are no sessions, claims, in-flight requests or active faults, and all servers
     /// are at the same zxid.
     pub(crate) fn is_at_rest(&mut self) -> bool {
@@ -18,8 +18,8 @@ impl World {
         is_idle
             && self.is_calm()
             && self.log.all_open().is_empty()
-            && !self.claims.are_any()
-            && !self.has_lost_a_request_since(Time(self.now.0.saturating_sub(UNDER_WAY_US)))
+            && !self.claims.has_open()
+            && !self.has_lost_a_request_since(Time(self.now.0.saturating_sub(IN_FLIGHT_US)))
     }
 
     fn has_lost_a_request_since(&self, since: Time) -> bool {

@@ -1,8 +1,8 @@
 //! Passes events to the observers: the nemesis for fault triggers, and the step checks.
 
-use super::{World, sight};
+use super::{Simulator, ensemble_view};
 use crate::environment::network::Node;
-use crate::environment::wall;
+use crate::environment::real_time;
 use crate::faults::damage_budget::Damage;
 use crate::faults::{
     EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
@@ -11,7 +11,7 @@ use zabsim_invariants::{AtClients, Checks, Files, Observed, Restless};
 use zabsim_server::{ConnId, Effect, Input, Stage};
 use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Time};
 
-impl World {
+impl Simulator {
     // Fault triggers.
 
     /// Fires the faults that wait for an input that a server is about to receive.
@@ -72,7 +72,7 @@ impl World {
         client: usize,
         kind: fn(u32) -> EventKind<'static>,
     ) {
-        if self.nemesis.interested()
+        if self.nemesis.has_event_triggers()
             && let Some(server) = self.clients[client].attached_to()
         {
             let kind = kind(client as u32 + 1);
@@ -83,23 +83,23 @@ impl World {
     #[inline]
     pub(super) fn triggered(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
         if self.nemesis.waits_for(&kind, self.now) {
-            self.show_nemesis(server, peer, kind);
+            self.notify_nemesis(server, peer, kind);
         }
     }
 
     #[inline(never)]
-    fn show_nemesis(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
+    fn notify_nemesis(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
         let event = ProtocolEvent {
             at: self.now,
             server: self.servers[server].id,
             peer,
             kind,
         };
-        let sight = sight!(self);
-        let faults = self.nemesis.observe(&event, &sight);
+        let ensemble_view = ensemble_view!(self);
+        let faults = self.nemesis.observe(&event, &ensemble_view);
         let ends = event.ends();
         for fault in faults {
-            self.strike(fault, ends);
+            self.fire_fault(fault, ends);
         }
     }
 
@@ -115,7 +115,7 @@ impl World {
         let id = self.servers[server].id;
         self.observations += 1;
         if self.observations.is_multiple_of(SAMPLE) {
-            let start = wall::now();
+            let start = real_time::now();
             self.checks.observe(self.now, id, observed);
             self.sampled_ns += (start.elapsed().as_nanos() as u64).min(SAMPLE_NS_MAX);
         } else {
@@ -135,7 +135,7 @@ impl World {
             Effect::Zab(zab::Effect::Note(note)) => {
                 self.observed(server, &Observed::Zab(note));
                 if matches!(note, zab::Note::SnapshotTaken { .. }) {
-                    self.look_at_disk(server, Checks::at_snapshot);
+                    self.check_disk(server, Checks::at_snapshot);
                 }
             }
             Effect::Zab(zab::Effect::Fatal { reason }) => {
@@ -155,7 +155,7 @@ impl World {
                     self.observed(server, &Observed::Restless(Restless::LeavesRole, quiet));
                 }
                 self.observed(server, &Observed::Role(role));
-                self.look_at_disk(server, Checks::at_role_change);
+                self.check_disk(server, Checks::at_role_change);
             }
             Effect::Schedule(Stage::Apply) => {
                 self.checks.awaits_turn(self.servers[server].id, true)
@@ -233,7 +233,7 @@ impl World {
     }
 
     /// Reports that a client dropped its connection because of an invalid frame.
-    pub(super) fn check_given_up(&mut self, client: usize, link: u32, why: &str) {
+    pub(super) fn check_dropped_connection(&mut self, client: usize, link: u32, why: &str) {
         let server = self.net.other_end(link, self.client_node(client)) as usize;
         let client = self.clients[client].id;
         self.observed(server, &Observed::Client(&AtClients::GivenUp(client, why)));
@@ -256,17 +256,17 @@ impl World {
 
     /// Checks the files that a restart would read after a crash.
     pub(super) fn check_disk_after_crash(&mut self, server: usize) {
-        self.look_at_disk(server, Checks::at_crash);
+        self.check_disk(server, Checks::at_crash);
     }
 
     /// Shows the checks the files that a restart would read.
-    fn look_at_disk(&mut self, server: usize, look: fn(&mut Checks, Time, ServerId, &Files)) {
+    fn check_disk(&mut self, server: usize, check: fn(&mut Checks, Time, ServerId, &Files)) {
         if !self.is_recorded || self.has_real_servers() {
             return;
         }
-        let start = wall::now();
+        let start = real_time::now();
         let process = &mut self.servers[server];
-        look(
+        check(
             &mut self.checks,
             self.now,
             process.id,
@@ -277,7 +277,7 @@ impl World {
     }
 
     /// Reports that a server's durable data is about to be destroyed.
-    pub(super) fn checks_damaged(&mut self, server: usize, harm: Damage) {
+    pub(super) fn notify_checks_of_damage(&mut self, server: usize, harm: Damage) {
         self.servers[server].damaged = true;
         self.observed(server, &Observed::Damaged(harm));
     }
@@ -285,13 +285,13 @@ impl World {
     /// Clears a server's damaged flag after a leader has synchronized it. The leader's note may
     /// refer to an incarnation before the damage, so the disk must also be marked as fit to vote
     /// and have no flipped bit.
-    pub(super) fn brought_up_to_date(&mut self, server: usize) {
+    pub(super) fn mark_resynchronized(&mut self, server: usize) {
         let process = &mut self.servers[server];
         let marked = process
             .disk
             .durable()
             .contains_key(&zab::FileName::Initialized);
-        if process.damaged && marked && !process.disk.is_rotten() {
+        if process.damaged && marked && !process.disk.is_corrupt() {
             process.damaged = false;
             self.observed(server, &Observed::Resynchronized);
         }

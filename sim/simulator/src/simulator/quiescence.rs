@@ -2,14 +2,14 @@
 //! its role or close a connection. In an *idle* one, a request without a response will never get
 //! one.
 
-use super::World;
+use super::Simulator;
 use crate::environment::event_queue::Event;
 use crate::environment::network::Node;
 use crate::environment::server_process::ServerProcess;
 use zab::{PeerState, StepDownReason};
 use zabsim_types::{ServerId, Time};
 
-impl World {
+impl Simulator {
     /// Records a disturbance that may have consequences: the start or end of a fault, a crash,
     /// start or pause, or a change of role or configuration.
     pub(super) fn disturbed(&mut self) {
@@ -29,9 +29,9 @@ impl World {
     /// time that servers need to notice one (syncLimit plus a few ticks).
     pub(super) fn is_quiet(&self) -> bool {
         let ensemble = &self.plan.ensemble;
-        let notices_us =
-            u64::from(ensemble.sync_limit + NOTICES_TICKS) * u64::from(ensemble.tick_ms) * 1_000;
-        let quiet_from: Time = self.disturbed_at.plus(notices_us);
+        let detection_us =
+            u64::from(ensemble.sync_limit + DETECTION_TICKS) * u64::from(ensemble.tick_ms) * 1_000;
+        let quiet_from: Time = self.disturbed_at.plus(detection_us);
         self.now > quiet_from
             && !self.is_fault_active()
             && self.servers.iter().all(|server| server.serves())
@@ -45,9 +45,7 @@ impl World {
             server.serves()
                 && server.paused == 0
                 && server.inbox.is_empty()
-                && self
-                    .net
-                    .is_still_between_servers(Node::from(server.id.0 - 1))
+                && self.net.are_zab_links_idle(Node::from(server.id.0 - 1))
         };
         let leads = |server: &&ServerProcess| server.role.state == PeerState::Leading;
         let votes = |id: &ServerId| {
@@ -64,4 +62,4 @@ impl World {
 
 /// Ticks added to syncLimit: one for the periodic check, one for in-flight messages, and one of
 /// slack.
-const NOTICES_TICKS: u32 = 3;
+const DETECTION_TICKS: u32 = 3;

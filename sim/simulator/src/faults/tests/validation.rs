@@ -1,20 +1,20 @@
 use super::*;
 
-fn complaint(faults: Vec<Fault>) -> String {
+fn error_of(faults: Vec<Fault>) -> String {
     validate(&plan(3, 1, 2, faults)).expect_err("it is not valid")
 }
 
 /// A scenario parser needs the entry and part in order to point at the error's location.
 #[test]
-fn the_part_that_is_to_blame_is_named() {
+fn an_error_identifies_the_invalid_part() {
     let blamed = |plan: &Plan| validate_entries(plan).expect_err("it is not valid").entry;
     let fine = || fault("fine", at_ms(1), Action::Mark);
     let second = |second: Fault| blamed(&plan(3, 1, 2, vec![fine(), second]));
-    let nobody = || pause(Target::Server(ServerId(9)));
+    let pause_unknown = || pause(Target::Server(ServerId(9)));
     let of_second = |part| Some(PlanEntry::Fault(1, part));
 
     assert_eq!(
-        second(fault("f", at_ms(1), nobody())),
+        second(fault("f", at_ms(1), pause_unknown())),
         of_second(Part::Action)
     );
     let late = fault("f", Trigger::At(Time(u64::MAX)), Action::Mark);
@@ -62,13 +62,13 @@ fn pause(target: Target) -> Action {
 #[track_caller]
 fn refused(action: Action, why: &str) {
     assert_eq!(
-        complaint(vec![fault("f", at_ms(1), action)]),
+        error_of(vec![fault("f", at_ms(1), action)]),
         format!("fault `f`: {why}")
     );
 }
 
 #[test]
-fn servers_that_do_not_exist() {
+fn unknown_servers_are_rejected() {
     refused(
         pause(Target::Server(ServerId(9))),
         "s9 does not exist; the servers are s1 to s4",
@@ -100,7 +100,7 @@ fn servers_that_do_not_exist() {
 }
 
 #[test]
-fn targets_that_lean_on_what_is_not_there() {
+fn targets_without_their_context_are_rejected() {
     refused(
         pause(Target::Sender),
         "`sender` is valid only in the action of a fault that an event triggers",
@@ -110,13 +110,13 @@ fn targets_that_lean_on_what_is_not_there() {
         "`rest` is valid only as a group of a partition or as one end of a link",
     );
     let reply = on(EventPattern::Reply { client: None }, 1);
-    let why = complaint(vec![fault("f", reply, pause(Target::Receiver))]);
+    let why = error_of(vec![fault("f", reply, pause(Target::Receiver))]);
     assert!(
         why.contains("`receiver` is valid only in the action of a fault that a message triggers"),
         "{why}"
     );
     let from_sender = on(send("PROPOSAL", Some(Target::Sender), None), 1);
-    let why = complaint(vec![fault("f", from_sender, Action::Mark)]);
+    let why = error_of(vec![fault("f", from_sender, Action::Mark)]);
     assert!(why.contains("is valid only in the action"), "{why}");
     let fine = on(send("PROPOSAL", None, None), 1);
     let fine = fault("f", fine, pause(Target::Receiver));
@@ -124,8 +124,8 @@ fn targets_that_lean_on_what_is_not_there() {
 }
 
 #[test]
-fn names_that_nobody_uses() {
-    let why = complaint(vec![fault(
+fn unknown_names_are_rejected() {
+    let why = error_of(vec![fault(
         "f",
         on(send("NEWLEADR", None, None), 1),
         Action::Mark,
@@ -139,7 +139,7 @@ fn names_that_nobody_uses() {
     );
     let disk = |op: &str, file: &str| {
         let (op, file) = (op.into(), Some(file.into()));
-        complaint(vec![fault(
+        error_of(vec![fault(
             "f",
             on(EventPattern::Disk { op, file, at: None }, 1),
             Action::Mark,
@@ -155,7 +155,7 @@ fn names_that_nobody_uses() {
          hint: use one of acceptedEpoch, currentEpoch, configuration, initialized, log., snapshot."
     );
     let (note, at) = ("Established".into(), None);
-    let why = complaint(vec![fault(
+    let why = error_of(vec![fault(
         "f",
         on(EventPattern::Note { note, at }, 1),
         Action::Mark,
@@ -179,7 +179,7 @@ fn names_that_nobody_uses() {
 }
 
 #[test]
-fn groups_and_ranges_without_anything() {
+fn empty_groups_and_ranges_are_rejected() {
     let partition = |groups| Action::Partition { groups };
     let (leader, rest) = (|| vec![Target::Leader], || vec![Target::Rest]);
     refused(
@@ -214,7 +214,7 @@ fn groups_and_ranges_without_anything() {
 }
 
 #[test]
-fn clients_labels_times_and_counts() {
+fn invalid_clients_labels_times_and_counts_are_rejected() {
     let cut = |clients| Action::ClientCut { clients };
     refused(
         cut(vec![1, 3]),
@@ -230,47 +230,47 @@ fn clients_labels_times_and_counts() {
         fault("f", at_ms(1), Action::Mark),
         fault("f", at_ms(2), Action::Mark),
     ];
-    assert_eq!(complaint(twice), "two faults have the label `f`");
+    assert_eq!(error_of(twice), "two faults have the label `f`");
     let after = |label: &str| Trigger::After {
         label: label.into(),
         delay_us: 1,
     };
     assert_eq!(
-        complaint(vec![fault("f", after("g"), Action::Mark)]),
+        error_of(vec![fault("f", after("g"), Action::Mark)]),
         "fault `f`: no fault has the label `g`\nhint: the labels are f"
     );
     let circle = vec![
         fault("f", after("g"), Action::Mark),
         fault("g", after("f"), Action::Mark),
     ];
-    assert_eq!(complaint(circle), "fault `f` waits for itself");
+    assert_eq!(error_of(circle), "fault `f` waits for itself");
     assert_eq!(
-        complaint(vec![fault("f", at_ms(60_001), Action::Mark)]),
+        error_of(vec![fault("f", at_ms(60_001), Action::Mark)]),
         "fault `f`: it is scheduled at 60.001s, but fault injection ends at 60.000s\n\
          hint: schedule it earlier, or increase `duration`"
     );
     let never = on(send("PING", None, None), 0);
     assert_eq!(
-        complaint(vec![fault("f", never, Action::Mark)]),
+        error_of(vec![fault("f", never, Action::Mark)]),
         "fault `f`: `nth` must be at least 1"
     );
     let mut reset = fault("f", at_ms(1), Action::Mark);
     reset.lasts_us = Some(5);
     assert_eq!(
-        complaint(vec![reset]),
+        error_of(vec![reset]),
         "fault `f`: `mark` is instantaneous and cannot have a duration\nhint: remove `for`"
     );
 }
 
 #[test]
-fn ensembles_that_cannot_be() {
-    let complaint = |change: fn(&mut Plan)| {
+fn invalid_ensembles_are_rejected() {
+    let error_of = |change: fn(&mut Plan)| {
         let mut plan = plan(3, 1, 2, Vec::new());
         assert_eq!(validate(&plan), Ok(()));
         change(&mut plan);
         validate(&plan).expect_err("it is not valid")
     };
-    let no_voters = complaint(|p| p.ensemble.voters = 0);
+    let no_voters = error_of(|p| p.ensemble.voters = 0);
     assert_eq!(
         no_voters,
         "an ensemble needs at least one voter, but 0 of 1 servers vote"
@@ -280,17 +280,17 @@ fn ensembles_that_cannot_be() {
         target_arch = "x86_64",
         target_env = "gnu"
     )) {
-        let lone_voter = complaint(|p| {
+        let lone_voter = error_of(|p| {
             let release = crate::plan::ServerProgram::ZooKeeper("3.9.5".into());
             p.ensemble.foreign = Some(crate::plan::ForeignServer::new(release));
             p.ensemble.voters = 1;
         });
         assert!(lone_voter.contains("a single voter"), "{lone_voter}");
     }
-    let hundred = complaint(|p| p.ensemble.voters = 99);
+    let hundred = error_of(|p| p.ensemble.voters = 99);
     assert_eq!(hundred, "the ensemble has 100 servers, and the limit is 21");
     assert_eq!(
-        complaint(|p| p.ensemble.tick_ms = 0),
+        error_of(|p| p.ensemble.tick_ms = 0),
         "`tick` must be greater than zero"
     );
     let groups = |groups: &[&[u8]]| -> Vec<Vec<ServerId>> {
@@ -315,14 +315,14 @@ fn ensembles_that_cannot_be() {
         grouped.ensemble.groups = given;
         assert_eq!(validate(&grouped), Err(why.into()));
     }
-    let weight = complaint(|p| p.ensemble.weights = [(ServerId(4), 2)].into());
+    let weight = error_of(|p| p.ensemble.weights = [(ServerId(4), 2)].into());
     assert_eq!(weight, "s4 has a weight, but the voters are s1 to s3");
-    let nothing = complaint(|p| p.ensemble.weights = [1, 2, 3].map(|s| (ServerId(s), 0)).into());
+    let nothing = error_of(|p| p.ensemble.weights = [1, 2, 3].map(|s| (ServerId(s), 0)).into());
     assert_eq!(
         nothing,
         "all voters have weight 0, so no quorum is possible"
     );
-    let fast = complaint(|p| p.climate.client_link_us = (10, 20));
+    let fast = error_of(|p| p.climate.client_link_us = (10, 20));
     assert_eq!(
         fast,
         "the client link latency starts at 10 µs, but the minimum is 1,000 µs"

@@ -1,0 +1,66 @@
+//! Generators for the random faults of simulated clients.
+
+use super::{Generator, one_client};
+use crate::plan::{Action, Target};
+
+pub(super) fn client_crash(g: &mut Generator<'_>) {
+    if let Some(clients) = one_client(g) {
+        let lasts = g.duration(500, 6_000);
+        g.inject(Action::ClientCrash { clients }, Some(lasts));
+    }
+}
+
+/// Samples a duration after which a client's session has expired without its knowledge.
+pub(super) fn beyond_session_timeout(g: &mut Generator<'_>) -> u64 {
+    let session = u64::from(g.plan.session_timeout_ms) * 1_000;
+    session + g.duration(1_000, 4_000)
+}
+
+/// Samples a duration close to the session timeout, so that the next request races with the expiry.
+pub(super) fn near_session_timeout(g: &mut Generator<'_>) -> u64 {
+    let session = u64::from(g.plan.session_timeout_ms) * 1_000;
+    (session + g.duration(0, 2_500)).saturating_sub(g.tick_us() * 3 / 2)
+}
+
+pub(super) fn client_pause(g: &mut Generator<'_>) {
+    if let Some(clients) = one_client(g) {
+        let lasts = match g.stream.below(4) {
+            0 => g.short_duration(),
+            1 => near_session_timeout(g),
+            _ => beyond_session_timeout(g),
+        };
+        g.inject(Action::ClientPause { clients }, Some(lasts));
+    }
+}
+
+pub(super) fn client_move(g: &mut Generator<'_>) {
+    if let Some(clients) = one_client(g) {
+        let to = g.stream.per_mille(500).then_some(Target::Random(1));
+        g.inject(Action::ClientMove { clients, to }, None);
+    }
+}
+
+pub(super) fn reconnect_storm(g: &mut Generator<'_>) {
+    if g.plan.clients > 0 {
+        let to = g.stream.per_mille(300).then_some(Target::Random(1));
+        let clients = Vec::new();
+        g.inject(Action::ClientMove { clients, to }, None);
+    }
+}
+
+pub(super) fn client_cut(g: &mut Generator<'_>) {
+    let Some(one) = one_client(g) else { return };
+    let (clients, lasts) = match g.stream.below(5) {
+        0 => (Vec::new(), g.short_duration()),
+        1 => (one, g.short_duration()),
+        2 => (one, near_session_timeout(g)),
+        _ => (one, beyond_session_timeout(g)),
+    };
+    g.inject(Action::ClientCut { clients }, Some(lasts));
+}
+
+pub(super) fn client_duplicate(g: &mut Generator<'_>) {
+    if let Some(clients) = one_client(g) {
+        g.inject(Action::ClientDuplicate { clients }, None);
+    }
+}

@@ -1,0 +1,76 @@
+//! Templates for random faults of unmodified programs. Each has its own random streams, so adding a
+//! program to a scenario changes no other fault.
+
+use super::Generator;
+use super::clients::{beyond_session_timeout, near_session_timeout};
+use super::templates::{Template, timed};
+use crate::plan::{Action, ProgramFault};
+
+/// All program fault templates. Faults that expire a session without the program's knowledge are
+/// frequent, because programs must handle that case.
+pub(super) const KINDS: &[Template] = &[
+    timed("program-crash", 600, 400, crash),
+    timed("program-pause", 700, 450, |g| {
+        lasting(g, ProgramFault::Pause)
+    }),
+    timed("program-cut", 700, 450, |g| lasting(g, ProgramFault::Cut)),
+    timed("program-reset", 600, 450, |g| {
+        instantaneous(g, ProgramFault::Reset)
+    }),
+    timed("program-delay", 450, 250, delay),
+    timed("program-stall", 450, 300, |g| {
+        lasting(g, ProgramFault::Stall)
+    }),
+    timed("program-clock-jump", 400, 200, clock_jump),
+    timed("program-expire", 350, 200, |g| {
+        instantaneous(g, ProgramFault::Expire)
+    }),
+];
+
+/// Adds a fault for one random program, or occasionally for all of them.
+fn inject(g: &mut Generator<'_>, fault: ProgramFault, lasts_us: Option<u64>) {
+    let programs = match g.stream.per_mille(120) {
+        true => g.programs.to_vec(),
+        false => vec![g.stream.pick(g.programs).clone()],
+    };
+    g.inject(Action::Program { programs, fault }, lasts_us);
+}
+
+fn instantaneous(g: &mut Generator<'_>, fault: ProgramFault) {
+    inject(g, fault, None);
+}
+
+/// Adds a fault that is shorter than, close to, or longer than the session timeout. The program's
+/// timeout is unknown, so this covers both the scenario's and the longest that servers grant.
+fn lasting(g: &mut Generator<'_>, fault: ProgramFault) {
+    let lasts = match g.stream.below(5) {
+        0 => g.short_duration(),
+        1 => near_session_timeout(g),
+        2 | 3 => beyond_session_timeout(g),
+        _ => g.duration(20_500, 24_000),
+    };
+    inject(g, fault, Some(lasts));
+}
+
+fn crash(g: &mut Generator<'_>) {
+    // Usually restart before the session expires, while the old ephemeral nodes still exist.
+    let lasts = match g.stream.below(3) {
+        0 => beyond_session_timeout(g),
+        _ => g.duration(200, 4_000),
+    };
+    inject(g, ProgramFault::Crash, Some(lasts));
+}
+
+fn delay(g: &mut Generator<'_>) {
+    let max = g.duration(100, 2_000);
+    let extra_us = (max / 10, max);
+    let lasts = g.duration(2_000, 12_000);
+    inject(g, ProgramFault::Delay { extra_us }, Some(lasts));
+}
+
+/// Moves a program's wall clock ahead by a second, an hour or a day.
+fn clock_jump(g: &mut Generator<'_>) {
+    let by_us = *g.stream.pick(&[1_000_000, 3_600_000_000, 86_400_000_000]);
+    let lasts = g.duration(1_000, 12_000);
+    inject(g, ProgramFault::ClockJump { by_us }, Some(lasts));
+}

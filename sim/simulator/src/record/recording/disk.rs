@@ -1,0 +1,87 @@
+//! Records the servers' disk operations, from submission to completion.
+
+use super::Recorder;
+use crate::faults::disk_event;
+use zabsim_types::Time;
+use zabsim_types::recording::{DiskWork, Lane, StepInput};
+
+impl Recorder {
+    pub(super) fn disk_issued(&mut self, at: Time, lane: Lane, op: &zab::DiskOp) {
+        use zab::DiskOp;
+        let (kind, file) = disk_event(op);
+        let mut name = file.map(ToString::to_string).unwrap_or_default();
+        let ticket = match op {
+            DiskOp::Append { file, bytes } => {
+                let (count, len) = self.appended.entry((lane, *file)).or_default();
+                *count += 1;
+                *len += bytes.len();
+                return;
+            }
+            DiskOp::Sync { file, ticket } => {
+                if let Some((count, len)) = self.appended.remove(&(lane, *file)) {
+                    let appends = if count == 1 { "append" } else { "appends" };
+                    name = format!("{name}: {count} {appends}, {len} bytes");
+                }
+                *ticket
+            }
+            DiskOp::Replace { ticket, .. }
+            | DiskOp::Rename { ticket, .. }
+            | DiskOp::Truncate { ticket, .. }
+            | DiskOp::Delete { ticket, .. }
+            | DiskOp::List { ticket }
+            | DiskOp::Read { ticket, .. } => *ticket,
+        };
+        let (Lane::Server(server), Some(&asked)) = (lane, self.current.get(&lane)) else {
+            return;
+        };
+        self.disk.insert((lane, ticket), self.window.disk.end());
+        self.window.disk.push(DiskWork {
+            server,
+            kind: kind.into(),
+            file: name,
+            asked,
+            since: at,
+            until: None,
+            failed: false,
+        });
+    }
+
+    /// Records a disk completion. A failure has no ticket, so it is attributed to the first
+    /// operation on its file, or to the first overall if it names no file.
+    pub(super) fn disk_completed(
+        &mut self,
+        at: Time,
+        lane: Lane,
+        ticket: Option<zab::Ticket>,
+        file: Option<zab::FileName>,
+    ) {
+        let file = file.map(|file| file.to_string()).unwrap_or_default();
+        let disk = &self.window.disk;
+        let place = match ticket {
+            Some(ticket) => self.disk.remove(&(lane, ticket)),
+            None => self
+                .disk
+                .iter()
+                .filter(|((of, _), _)| *of == lane)
+                .map(|(_, place)| *place)
+                .find(|place| {
+                    disk.get(*place)
+                        .is_some_and(|work| work.file.starts_with(&file))
+                }),
+        };
+        let Some(place) = place else {
+            let what = format!("disk error: {file}");
+            return self.link(at, lane, what, None);
+        };
+        let Some(work) = self.window.disk.get_mut(place) else {
+            let what = "completes a disk operation from before the recorded window";
+            return self.step(at, lane, StepInput::Process(what.into()), None);
+        };
+        work.until = Some(at);
+        work.failed = ticket.is_none();
+        let cause = work.asked;
+        self.step(at, lane, StepInput::Disk(place), Some(cause));
+    }
+
+    // Processes.
+}

@@ -1,0 +1,164 @@
+//! Configures the history checks for a run, and applies them to its history or to a segment of it.
+
+use super::{lost_ensembles, violation_of};
+use crate::plan::Plan;
+use crate::simulator::{Ending, Finding, Simulator};
+use zabsim_model::checks::Pieces;
+use zabsim_model::{CommittedLog, Options, Settings, Staleness, znode};
+use zabsim_types::diagnosis;
+use zabsim_types::run::CheckReport;
+use zabsim_types::{Id, Time};
+
+/// Returns the maximum staleness of a response in the absence of faults, in microseconds.
+///
+/// A server serves for at most syncLimit ticks after it last heard from its leader. A leader serves
+/// one tick longer, because it checks its quorum once per tick. The bound adds network, disk and
+/// stage latencies, two ticks of slack, and clock drift.
+fn staleness_bound_us(plan: &Plan) -> u64 {
+    let tick_us = u64::from(plan.ensemble.tick_ms) * 1_000;
+    let environment = &plan.climate;
+    let latencies = [
+        environment.link_us,
+        environment.client_link_us,
+        environment.fsync_us,
+        environment.read_us,
+        environment.stage_us,
+    ];
+    let latency_us: u64 = latencies.iter().map(|(_, max)| max).sum();
+    let bound_us = (u64::from(plan.ensemble.sync_limit) + 3) * tick_us + 4 * latency_us;
+    bound_us + bound_us * u64::from(environment.clock_drift_ppm_max) / 1_000_000
+}
+
+/// Converts the servers' settings to those of the reference model.
+fn model_settings(plan: &Plan) -> Settings {
+    let zabsim_server::Rules {
+        extended_types,
+        enforce_quota,
+        first_configuration,
+        super_digest,
+        guard_delete_container,
+        frame_bytes_max,
+        first_sequence,
+        first_version,
+        unused_container_ms,
+        connections_max: _,
+        outstanding_max: _,
+    } = plan.ensemble.rules.clone();
+    // Real servers cannot be configured with initial sequence and version numbers.
+    let (first_sequence, first_version) = match plan.ensemble.foreign {
+        Some(_) => (0, 1),
+        None => (first_sequence, first_version),
+    };
+    // A real ensemble publishes its members even if reconfiguration is disabled.
+    let is_real_ensemble = plan.ensemble.foreign.is_some() && plan.ensemble.servers() > 1;
+    let fixed_members = is_real_ensemble.then(|| plan.first_members().into());
+    Settings {
+        extended_types,
+        enforce_quota,
+        reconfig_enabled: first_configuration.is_some(),
+        first_configuration: first_configuration.or(fixed_members),
+        super_digest,
+        guard_delete_container,
+        max_frame: frame_bytes_max,
+        first_sequence,
+        first_version,
+        unused_container_ms,
+        local_sessions: plan.ensemble.local_sessions,
+        upgrade_local_sessions: plan.ensemble.upgrade_local_sessions,
+    }
+}
+
+/// Returns the facts about the run that the history checks need.
+pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
+    let ensemble = &simulator.plan.ensemble;
+    let mut options = Options {
+        // A real leader completes its own client's sync from its applied tree, which can lag behind
+        // a follower's. Built-in and standalone servers get no such exemption.
+        leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
+        // With opaque servers, zabsim cannot tell when everything has been delivered.
+        quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { quiet: true },
+        staleness: Some(Staleness {
+            bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
+            unrest: simulator.records.fault_periods.spans(simulator.now),
+        }),
+        settings: model_settings(&simulator.plan),
+        identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
+        unaware: simulator.unaware(),
+        own_writes_first: simulator.plan.ensemble.foreign.is_none(),
+        events_name_changes: simulator.plan.ensemble.foreign.is_none()
+            || znode::name_changes(&simulator.records.history),
+        ..Options::default()
+    };
+    for (client, address) in simulator.client_addresses() {
+        options.set_client_address(client, address);
+    }
+    options
+}
+
+/// Checks the history of a run in progress from `since` onward. Also returns whether a
+/// self-contained segment of the history ends here.
+pub(crate) fn check_segment(
+    simulator: &mut Simulator,
+    pieces: &mut Pieces,
+    since: Time,
+) -> (Vec<zabsim_model::checks::Report>, bool) {
+    // Requests may still be in flight, so this must not count as a quiet end.
+    let options = check_options(simulator, &Ending::Violated);
+    if !simulator.log.lost.is_empty() {
+        let (history, log) = (&simulator.records.history, &simulator.log);
+        let all =
+            lost_ensembles::check(history, &log.lost, log.committed_so_far(), &options, since);
+        return (all.into_iter().map(|item| item.report).collect(), false);
+    }
+    let ends = simulator.is_at_rest();
+    let (history, log) = (&simulator.records.history, simulator.log.committed_so_far());
+    pieces.check(history, log, &options, since, ends)
+}
+
+/// Checks the history against the committed log and the reference model.
+pub(super) fn check_history(
+    simulator: &mut Simulator,
+    options: &Options,
+    checks: &mut Vec<CheckReport>,
+    log: &mut Option<CommittedLog>,
+    about: &mut Vec<u32>,
+) -> Option<Finding> {
+    let lost = std::mem::take(&mut simulator.log.lost);
+    let witness = match std::mem::take(&mut simulator.log).into_witness() {
+        Ok(witness) => witness,
+        Err(why) => {
+            let found = diagnosis!(
+                "unreadable-transaction",
+                "cannot decode a committed transaction: {why}"
+            );
+            return Some(violation_of(
+                "committed-log",
+                simulator.now.as_ms(),
+                found.with_error(why),
+            ));
+        }
+    };
+    let witness = log.insert(witness);
+    let all = match lost.is_empty() {
+        true => {
+            zabsim_model::checks::diagnose_all(&simulator.records.history, Some(witness), options)
+        }
+        false => lost_ensembles::check(
+            &simulator.records.history,
+            &lost,
+            witness,
+            options,
+            Time::ZERO,
+        ),
+    };
+    let violated = all
+        .iter()
+        .filter_map(|item| Some((item, item.report.violation.as_ref()?)));
+    let first = violated.min_by_key(|(_, violation)| violation.at_ms);
+    let found = first.map(|(first, violation)| {
+        about.clone_from(&first.report.about);
+        (violation.clone(), first.cause.clone().unwrap_or_default())
+    });
+    checks.extend(all.into_iter().map(|item| CheckReport::from(item.report)));
+    found
+}

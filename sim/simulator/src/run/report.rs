@@ -1,0 +1,242 @@
+//! Decides the verdict of a finished run and builds its report.
+
+use super::history_checks::{check_history, check_options};
+use super::log_search::SearchOutcome;
+use super::{RunOutcome, Trace, log_search, lost_ensembles, violation_of};
+use crate::environment::panics;
+use crate::environment::real_time;
+use crate::record::claims;
+use crate::record::client_timeline;
+use crate::record::coverage::history_marks;
+use crate::record::violation_writes;
+use crate::simulator::{Ending, Simulator};
+use std::panic::AssertUnwindSafe;
+use std::time::{Duration, Instant};
+use zabsim_types::Time;
+use zabsim_types::cause::Cause;
+use zabsim_types::diagnosis;
+use zabsim_types::recording::ProgramLane;
+use zabsim_types::run::{
+    CheckReport, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Topic, Verdict,
+};
+use zabsim_types::timeline::TimelineEvent;
+
+/// Performs the end-of-run checks and builds the report.
+pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instant) -> RunOutcome {
+    let server_logs = simulator.take_server_logs();
+    let checks_started = real_time::now();
+    let options = check_options(&simulator, &ending);
+    // After a panic the servers' state is unreliable, but the checks' earlier results remain valid.
+    // If recording was off, the checks have seen nothing.
+    let (mut ending, mut violation, mut checks) = (ending, None, Vec::new());
+    let (mut history_time, mut log, mut about) = (Duration::ZERO, None, Vec::new());
+    let limit = simulator.history_limit_violation();
+    let mut undecided = limit.map(|limit| (limit, Cause::new("history-limit")));
+    if matches!(ending, Ending::Panicked(_)) || !simulator.is_recorded {
+        checks = simulator.checks.reports();
+    } else {
+        let check_result = panics::caught(AssertUnwindSafe(|| {
+            simulator.check_at_end();
+            violation = simulator.checks.violation().zip(simulator.checks.cause());
+            checks = simulator.checks.reports();
+            lost_ensembles::add_invariant_counts(&simulator.log.lost, &mut checks);
+            simulator.release_servers();
+            // Requests on raw connections are not in the history, so the committed log would
+            // contain unexplained transactions.
+            let history_started = real_time::now();
+            let found = match simulator.raw_connections.is_empty() {
+                true if simulator.plan.ensemble.is_opaque() => {
+                    let mut found = None;
+                    match log_search::search(&simulator, &options, &mut checks) {
+                        SearchOutcome::Explained(witness) => log = Some(witness),
+                        SearchOutcome::Violated(proven) => found = Some(proven),
+                        SearchOutcome::Undecided(candidate) => undecided = Some(candidate),
+                    }
+                    found
+                }
+                true => check_history(&mut simulator, &options, &mut checks, &mut log, &mut about),
+                false => None,
+            };
+            history_time = history_started.elapsed();
+            violation = violation.take().or(found);
+            // Prefer a violation that a client observed.
+            if let Some((report, lost)) = simulator.observed_durability() {
+                checks.retain(|check| check.examined > 0);
+                checks.push(report);
+                let lost = lost.map(|lost| (lost, Cause::new("leader-lacks-committed")));
+                violation = violation.take().or(lost);
+            }
+        }));
+        if let Err(message) = check_result {
+            ending = Ending::Panicked(
+                diagnosis!("check-panicked", "a check panicked: {message}").with_error(&message),
+            );
+        }
+    }
+    let checks_time = checks_started.elapsed() + Duration::from_nanos(simulator.checks_ns());
+    checks.push(liveness_report(&simulator, &ending));
+    let at_ms = simulator.now.as_ms();
+    let (verdict, found) = match (violation, ending) {
+        (_, Ending::Panicked(why)) => (Verdict::Crashed, Some(violation_of("panic", at_ms, why))),
+        (Some(violation), _) => (Verdict::Fail, Some(violation)),
+        (None, Ending::Stuck(why)) => (Verdict::Stuck, Some(violation_of("liveness", at_ms, why))),
+        (None, Ending::Finished { .. } | Ending::LivenessWaived(_)) => {
+            match simulator
+                .failed_program()
+                .or_else(|| simulator.unmet_program())
+            {
+                Some((verdict, violation)) => (verdict, Some(violation)),
+                None if undecided.is_some() => (Verdict::Undecided, undecided),
+                None => (Verdict::Pass, None),
+            }
+        }
+        (None, Ending::Violated) => unreachable!("the run was stopped by a violation"),
+    };
+    let (violation, cause) = found.unzip();
+    let untriggered = simulator.untriggered();
+    let (events, virtual_ms) = (simulator.trace.events(), simulator.now.as_ms());
+    let mut records = std::mem::take(&mut simulator.records);
+    records.reached.extend(history_marks(&records.history));
+    let dead = simulator.clients.iter().filter(|client| !client.alive);
+    let dead = dead.map(|client| client.id).collect();
+    let mut timeline = std::mem::take(&mut records.timeline);
+    let programs = simulator.program_lanes();
+    if let (Verdict::Fail, Some(violation)) = (verdict, &violation) {
+        // The violation records only its millisecond, and must follow everything in it.
+        let at = Time::from_ms(violation.at_ms).plus(999);
+        let event = TimelineEvent::Violated {
+            check: violation.check.clone(),
+        };
+        timeline.push(TimelineEntry::new(
+            at,
+            String::new(),
+            Topic::Violation,
+            &event,
+        ));
+        timeline.extend(violation_writes::lines(
+            &records.history,
+            violation,
+            |client| {
+                let of = |program: &&ProgramLane| program.clients.contains(&client);
+                let program = programs.iter().find(of);
+                program.map_or_else(|| format!("c{}", client.0), |program| program.name.clone())
+            },
+        ));
+    }
+    timeline.extend(claims::lines(&records.history, &options.unaware));
+    let timeline = client_timeline::merge(timeline, &records.history, &dead, &programs);
+    // A program counts once, however many sessions it opens over its restarts.
+    let reconnects = programs
+        .iter()
+        .map(|item| item.clients.len().saturating_sub(1));
+    let distinct_clients = simulator.clients.len() - reconnects.sum::<usize>();
+    let recording = simulator.recorder.take().map(|recorder| {
+        let lanes = (
+            simulator.servers.len() as u8,
+            simulator.clients.len() as u32,
+        );
+        let violation = violation.clone();
+        let mut recording =
+            recorder.finish(simulator.now, lanes, &records.history, violation, &about);
+        recording.programs = programs;
+        recording
+    });
+    let inputs = simulator
+        .external
+        .take()
+        .map(|external| external.recorded());
+    // External clients and a test's clients are not in the plan.
+    let clients = match inputs.is_some() || simulator.has_test_driver() {
+        true => distinct_clients as u32,
+        false => simulator.plan.clients,
+    };
+    let (plan, seed) = (simulator.plan.clone(), simulator.seed);
+    let (hash, lines) = simulator.finish();
+    let wall = started.elapsed();
+    let seed = format!("{seed:#018x}");
+    let mut report = RunReport {
+        schema: RUN_SCHEMA,
+        version: env!("CARGO_PKG_VERSION").to_string(),
+        reproduce: format!("cargo run --release -- run {} --seed {seed}", plan.name),
+        scenario: plan.name,
+        about: plan.about,
+        seed,
+        planted: bug_ids(plan.bugs),
+        consulted: bug_ids(zab::reached_bugs()),
+        as_expected: verdict == Verdict::Pass,
+        unmet: Vec::new(),
+        verdict,
+        trace_hash: format!("{hash:016x}"),
+        events,
+        virtual_ms,
+        wall_ms: wall.as_nanos() as f64 / 1e6,
+        checks_share: (checks_time.as_secs_f64() / wall.as_secs_f64()).min(1.0),
+        history_share: (history_time.as_secs_f64() / wall.as_secs_f64()).min(1.0),
+        servers: plan.ensemble.servers(),
+        clients,
+        client_ops: records.ops,
+        elections: records.elections,
+        faults: records.faults,
+        refused: records.refused,
+        untriggered,
+        reached: records
+            .reached
+            .into_iter()
+            .map(|(mark, count)| Reached {
+                mark: mark.to_string(),
+                count,
+            })
+            .collect(),
+        timeline,
+        checks,
+        violation,
+        inputs: inputs.as_ref().map(|inputs| inputs.inputs.len() as u64),
+        scenario_toml: String::new(),
+    };
+    if let Some(cause) = cause {
+        report.set_cause(cause);
+    }
+    RunOutcome {
+        report,
+        history: records.history,
+        options,
+        log,
+        trace: lines.map(|lines| Trace { lines }),
+        picture: recording,
+        inputs,
+        server_logs,
+    }
+}
+
+/// Returns the IDs of the bugs in catalog order.
+fn bug_ids(bugs: zab::InjectedBugs) -> Vec<String> {
+    bugs.iter().map(|bug| bug.to_string()).collect()
+}
+
+/// Reports the liveness phase as a check of the leader and every surviving client.
+fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
+    let clients = simulator
+        .clients
+        .iter()
+        .filter(|client| client.alive)
+        .count() as u64;
+    let (ok, examined, detail) = match ending {
+        Ending::Finished { quiet: true } => (true, clients + 1, "all clients finished".to_string()),
+        Ending::Finished { quiet: false } => {
+            let detail =
+                "every client received a response; some programs are still running".to_string();
+            (true, clients + 1, detail)
+        }
+        Ending::Stuck(why) => (false, clients + 1, why.message.clone()),
+        Ending::LivenessWaived(reason) => (true, 0, format!("not checked: {reason}")),
+        Ending::Violated | Ending::Panicked(_) => {
+            (true, 0, "not checked: the run ended early".to_string())
+        }
+    };
+    CheckReport {
+        name: "liveness".to_string(),
+        ok,
+        examined,
+        detail,
+    }
+}

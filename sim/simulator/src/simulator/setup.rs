@@ -1,0 +1,120 @@
+//! Builds the initial servers and step checks from a plan.
+
+use crate::environment::clock::Clock;
+use crate::environment::disk::Disk;
+use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
+use crate::plan::random::Stream;
+use crate::plan::streams;
+use crate::plan::{Plan, quorum_config};
+use std::collections::{BTreeSet, VecDeque};
+use zab::QuorumConfig;
+use zabsim_invariants::{Checks, Facts};
+use zabsim_types::ServerId;
+
+/// Creates the step checks in their initial state.
+pub(super) fn new_checks(plan: &Plan) -> Checks {
+    let quorum = quorum_config(plan);
+    Checks::new(Facts {
+        joiners: non_members(&quorum, plan.ensemble.servers() as u8).collect(),
+        first_configuration: plan.ensemble.rules.first_configuration.clone(),
+        accepted: zab::Epoch(plan.ensemble.first_epoch - 1),
+        injected: plan.bugs,
+        outstanding_max: plan.ensemble.rules.outstanding_max,
+        tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
+        quorum,
+    })
+}
+
+/// Iterates over the servers with IDs up to `servers` that are not members of `quorum`.
+pub(super) fn non_members(quorum: &QuorumConfig, servers: u8) -> impl Iterator<Item = ServerId> {
+    let member = |id: &u8| quorum.members().any(|member| member.0 == *id);
+    let others: Vec<u8> = (1..=servers).filter(|id| !member(id)).collect();
+    others.into_iter().map(ServerId)
+}
+
+/// The maximum backoff for resending election notifications, in ticks. `FastLeaderElection` starts
+/// at 200 ms and stops at 60 s, which is 30 of ZooKeeper's usual 2 s ticks.
+pub(crate) const NOTIFY_TICKS_MAX: u64 = 30;
+
+/// Creates a server that has not started yet. A server outside `quorum` gets a blank disk.
+pub(super) fn new_server(
+    plan: &Plan,
+    seed: u64,
+    id: ServerId,
+    quorum: &QuorumConfig,
+    software: &dyn Software,
+) -> ServerProcess {
+    let ensemble = &plan.ensemble;
+    let index = u64::from(id.0);
+    let tick_us = u64::from(ensemble.tick_ms) * 1_000;
+    let snap_count = u64::from(ensemble.snap_count.max(2));
+    let snap_count =
+        Stream::new(seed, streams::SNAP_COUNT, index).range((snap_count / 2 + 1, snap_count));
+    let config = zabsim_server::Config {
+        zab: zab::Config {
+            id: zab::PeerId(id.0),
+            quorum: quorum.clone(),
+            tick_us,
+            init_limit: ensemble.init_limit,
+            sync_limit: ensemble.sync_limit,
+            finalize_wait_us: 200_000,
+            notify_us: (200_000, NOTIFY_TICKS_MAX * tick_us),
+            commit_log_count: ensemble.commit_log_count as usize,
+            disk_diff_bytes_max: ensemble.disk_diff_bytes_max,
+            snap_count: snap_count as u32,
+            counter_max: ensemble.counter_max,
+            snap_retain: ensemble.snap_retain as usize,
+            bugs: plan.bugs,
+        },
+        session_timeout_ms: (ensemble.tick_ms * 2, ensemble.tick_ms * 20),
+        apply_batch: 100,
+        snapshot_chunk_nodes: ensemble.snapshot_chunk_nodes as usize,
+        password_salt: Stream::new(seed, streams::PASSWORDS, 0).next_u64(),
+        sweep_interval_ms: ensemble.sweep_interval_ms,
+        rules: ensemble.rules.clone(),
+        local_sessions: ensemble.local_sessions,
+        upgrade_local_sessions: ensemble.upgrade_local_sessions,
+        read_only_mode: ensemble.read_only_mode,
+    };
+    let mut clock_stream = Stream::new(seed, streams::CLOCK, index);
+    let offset_us = clock_stream.range((0, plan.climate.clock_offset_us_max));
+    let drift = u64::from(plan.climate.clock_drift_ppm_max);
+    let ppm = clock_stream.range((0, 2 * drift)) as i64 - drift as i64;
+    ServerProcess {
+        id,
+        config,
+        machine: None,
+        incarnation: 0,
+        clock: Clock::new(CLOCK_START_US + offset_us, ppm as i32),
+        disk: Disk::new(
+            match quorum.members().any(|member| member.0 == id.0) {
+                true => software.files(zab::Epoch(ensemble.first_epoch - 1)),
+                false => Vec::new(),
+            },
+            Stream::new(seed, streams::DISK, index),
+        ),
+        timers: Default::default(),
+        stages: STAGES.map(|(_, name)| StageSlot {
+            stream: Stream::new(seed, name, index),
+            delays: Vec::new(),
+        }),
+        paused: 0,
+        suspended: VecDeque::new(),
+        inbox: VecDeque::new(),
+        crash: None,
+        role: NO_ROLE,
+        established: None,
+        synchronizing: BTreeSet::new(),
+        fatal: None,
+        damaged: false,
+        stays_broken: false,
+        applied: zabsim_types::Zxid::ZERO,
+        failed_starts: 0,
+        start_at: None,
+        restart_stream: Stream::new(seed, streams::RESTART, index),
+    }
+}
+
+/// The servers' clock reading at the start of a run, in microseconds. It is nonzero to expose code
+/// that treats zero as "never".
+pub(super) const CLOCK_START_US: u64 = 1_000_000_000;
