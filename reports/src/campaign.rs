@@ -34,8 +34,8 @@ pub fn render_campaign(summary: &Summary) -> String {
         summary.runs as f64 / seconds,
         span(summary.virtual_ms)
     );
-    if let Some(why) = &summary.cut_short {
-        line!(out, "Incomplete: {why}");
+    if let Some(reason) = &summary.cut_short {
+        line!(out, "Incomplete: {reason}");
     }
     let verdicts = summary.verdicts.iter();
     let verdicts: Vec<String> = verdicts
@@ -45,13 +45,13 @@ pub fn render_campaign(summary: &Summary) -> String {
         line!(out, "Verdicts   {}", verdicts.join(", "));
     }
     for scenario in &summary.scenarios {
-        let planted = match scenario.planted.join(", ") {
+        let injected = match scenario.planted.join(", ") {
             none if none.is_empty() => none,
             ids => format!(" with {ids} injected"),
         };
         line!(
             out,
-            "Scenario   {}{planted}: {} runs, seeds {} to {}",
+            "Scenario   {}{injected}: {} runs, seeds {} to {}",
             scenario.name,
             grouped(scenario.runs),
             seed(&scenario.first),
@@ -182,18 +182,18 @@ pub fn junit(summary: &Summary) -> Result<String, String> {
     for scenario in &summary.scenarios {
         let mut suite = TestSuite::new(shown(&scenario.name));
         let failures = summary.failures.iter();
-        let mine: Vec<&Failure> = failures
+        let scenario_failures: Vec<&Failure> = failures
             .filter(|failure| {
                 let mut runs = failure.seeds.iter();
                 runs.any(|run| run.scenario == scenario.name)
             })
             .collect();
-        if mine.is_empty() {
+        if scenario_failures.is_empty() {
             let name = format!("{} runs", scenario.runs);
             suite.add_test_case(TestCase::new(name, TestCaseStatus::success()));
         }
-        for failure in mine {
-            suite.add_test_case(failed(failure));
+        for failure in scenario_failures {
+            suite.add_test_case(failed_test_case(failure));
         }
         report.add_test_suite(suite);
     }
@@ -204,7 +204,7 @@ pub fn junit(summary: &Summary) -> Result<String, String> {
     Ok(text.replacen(" skipped=\"0\"", "", 1))
 }
 
-fn failed(failure: &Failure) -> TestCase {
+fn failed_test_case(failure: &Failure) -> TestCase {
     let kind = match failure.verdict.as_str() {
         "fail" | "stuck" | "diverged" => NonSuccessKind::Failure,
         _ => NonSuccessKind::Error,
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn junit_has_the_failure_in_its_scenario_and_escapes_what_xml_reads() {
+    fn junit_groups_failures_by_scenario_and_escapes_xml() {
         insta::assert_snapshot!(junit(&summary()).expect("serializable"));
     }
 

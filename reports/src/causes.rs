@@ -18,7 +18,7 @@ pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<
     let events: Vec<_> = before.map(|entry| (entry, entry.event())).collect();
     let is_stuck = report.verdict == Verdict::Stuck;
     let has_two_holders = HOLDER_CHECKS.contains(&violation.check.as_str());
-    deleted_anothers_lock(&events)
+    deleted_other_clients_lock(&events)
         .or_else(|| crashed_while_holding(&events, violation).filter(|_| is_stuck))
         .or_else(|| noticed_expiry_late(&events, violation).filter(|_| has_two_holders))
 }
@@ -40,7 +40,7 @@ fn expires_session_of(event: &TimelineEvent, client: &str) -> bool {
 }
 
 /// A client released a lock by deleting a znode that belonged to the next holder.
-fn deleted_anothers_lock(events: &Events<'_>) -> Option<String> {
+fn deleted_other_clients_lock(events: &Events<'_>) -> Option<String> {
     let (deletion, path, owner) = events.iter().rev().find_map(|(entry, event)| match event {
         TimelineEvent::DeletedHoldersNode { path, owner } => Some((entry, path, owner)),
         _ => None,

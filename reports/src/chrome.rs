@@ -226,10 +226,10 @@ impl Tracks {
             let downs = recording
                 .lives
                 .iter()
-                .filter(|life| life.lane == lane && life.state == Liveness::Down);
+                .filter(|liveness| liveness.lane == lane && liveness.state == Liveness::Down);
             let changes = recording.roles.iter().filter(|role| role.server == id);
             let mut ends: Vec<Time> = downs
-                .map(|life| life.at)
+                .map(|liveness| liveness.at)
                 .chain(changes.clone().map(|role| role.at))
                 .collect();
             ends.sort_unstable();
@@ -360,22 +360,24 @@ fn next(moments: &[Time], at: Time, end: Time) -> Time {
 
 /// Returns the periods in which a process was paused or down.
 fn outages(recording: &Recording, lane: Lane) -> Vec<Slice> {
-    let lives: Vec<_> = recording
+    let liveness_spans: Vec<_> = recording
         .lives
         .iter()
-        .filter(|life| life.lane == lane)
+        .filter(|liveness| liveness.lane == lane)
         .collect();
     let mut slices = Vec::new();
-    for (at, life) in lives.iter().enumerate() {
-        let name = match life.state {
+    for (at, liveness) in liveness_spans.iter().enumerate() {
+        let name = match liveness.state {
             Liveness::Up => continue,
             Liveness::Paused => "paused",
             Liveness::Down => "down",
         };
         slices.push(Slice {
             name: name.to_string(),
-            since: life.at,
-            until: lives.get(at + 1).map_or(recording.end, |next| next.at),
+            since: liveness.at,
+            until: liveness_spans
+                .get(at + 1)
+                .map_or(recording.end, |next| next.at),
             args: BTreeMap::new(),
         });
     }

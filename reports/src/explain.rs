@@ -4,9 +4,9 @@
 use crate::causes::{HOLDER_CHECKS, likely_cause};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
-use crate::text::{PROGRAM, missed};
+use crate::text::{PROGRAM, unexercised_parts};
 use crate::violation::{cause, failed_process, is_self_explanatory, sentence, timed_out, waits};
-use crate::{terms, visible};
+use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
 use zabsim_types::recording::{Evidence, Lane, Operation, Recording};
@@ -29,7 +29,7 @@ pub fn explain(
     writes: &[String],
 ) -> String {
     let mut out = String::new();
-    about(report, &mut out);
+    describe_scenario(report, &mut out);
     match &report.violation {
         Some(violation) if violation.check == PROGRAM => {
             let after = Time::from_ms(violation.at_ms);
@@ -54,7 +54,7 @@ pub fn explain(
         None if report.as_expected => {
             out.push_str("All checks passed, and the run met the expectations of its scenario.\n");
             list_faults(recording, &mut out);
-            leaders(report, recording, &mut out);
+            list_leaders(report, recording, &mut out);
         }
         None => {
             let unmet = visible(&report.unmet.join("; "));
@@ -65,13 +65,13 @@ pub fn explain(
                 ),
             );
             list_faults(recording, &mut out);
-            leaders(report, recording, &mut out);
+            list_leaders(report, recording, &mut out);
         }
     }
     if let Some(zxid) = first_zxid(&out) {
         push_line(&mut out, &zxid);
     }
-    let missed = missed(report);
+    let missed = unexercised_parts(report);
     if !missed.is_empty() {
         push_line(&mut out, "");
     }
@@ -94,7 +94,7 @@ fn first_zxid(text: &str) -> Option<String> {
 }
 
 /// Appends the scenario's description, and notes if it is expected to fail.
-fn about(report: &RunReport, out: &mut String) {
+fn describe_scenario(report: &RunReport, out: &mut String) {
     let expected = match report.verdict {
         _ if !report.as_expected => None,
         Verdict::Fail => Some("fail"),
@@ -138,8 +138,8 @@ fn list_faults(recording: &Recording, out: &mut String) {
 }
 
 /// Lists each leader and why its term ended.
-fn leaders(report: &RunReport, recording: &Recording, out: &mut String) {
-    let terms = terms::describe(report, recording);
+fn list_leaders(report: &RunReport, recording: &Recording, out: &mut String) {
+    let terms = leader_terms::describe(report, recording);
     if !terms.is_empty() {
         push_line(out, "\nLeaders:");
     }
@@ -209,20 +209,20 @@ fn describe_context(
     push_line(out, "");
     if recording.roles.is_empty() {
         // A run that could not be reproduced has no recorded roles, so use its stored timeline.
-        before(report, at, out);
+        list_preceding_events(report, at, out);
     } else {
         let mut cursor = StateCursor::first(recording);
         cursor.advance_to(at);
-        push_line(out, &ensemble(&cursor));
+        push_line(out, &describe_ensemble(&cursor));
     }
     if let Some(cut) = cut_links(recording, at) {
         push_line(out, &cut);
     }
-    faults(recording, at, out);
+    describe_faults(recording, at, out);
     // Evidence, if there is any, already includes the holders and writes.
     if recording.evidence.is_empty() {
         if report.verdict != Verdict::Stuck {
-            holders(recording, violation, at, out);
+            list_holders(recording, violation, at, out);
         }
         let writes = recording.writes_named(&violation.message);
         if !writes.is_empty() {
@@ -250,16 +250,16 @@ fn describe_context(
                 ),
             );
         }
-        let why = recording.contradiction.as_ref();
-        let why = why.filter(|_| !is_self_explanatory(report));
-        if let Some(why) = why.filter(|why| **why != violation.message) {
-            push_line(out, &format!("Reason: {}.", visible(&simplify(why))));
+        let reason = recording.contradiction.as_ref();
+        let reason = reason.filter(|_| !is_self_explanatory(report));
+        if let Some(reason) = reason.filter(|reason| **reason != violation.message) {
+            push_line(out, &format!("Reason: {}.", visible(&simplify(reason))));
         }
     }
 }
 
 /// Appends the last timeline entries up to `at`, except for those that other sections cover.
-fn before(report: &RunReport, at: Time, out: &mut String) {
+fn list_preceding_events(report: &RunReport, at: Time, out: &mut String) {
     let lines = report.timeline.iter();
     let lines = lines.filter(|line| {
         let is_shown_elsewhere =
@@ -276,7 +276,7 @@ fn before(report: &RunReport, at: Time, out: &mut String) {
 }
 
 /// Describes the leader and the states of the other servers.
-fn ensemble(cursor: &StateCursor<'_>) -> String {
+fn describe_ensemble(cursor: &StateCursor<'_>) -> String {
     let named = |wanted: &dyn Fn(&ServerStatus<'_>) -> bool| -> Vec<String> {
         let servers = cursor.servers.iter();
         servers
@@ -337,7 +337,7 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
     (!text.is_empty()).then(|| format!("Links cut: {}.", text.join(", ")))
 }
 
-fn faults(recording: &Recording, at: Time, out: &mut String) {
+fn describe_faults(recording: &Recording, at: Time, out: &mut String) {
     let before: Vec<_> = recording
         .faults
         .iter()
@@ -360,7 +360,7 @@ fn faults(recording: &Recording, at: Time, out: &mut String) {
 }
 
 /// Lists the clients that assumed they held a resource named in the violation.
-fn holders(recording: &Recording, violation: &Violation, at: Time, out: &mut String) {
+fn list_holders(recording: &Recording, violation: &Violation, at: Time, out: &mut String) {
     let holds = recording.holds.iter().filter(|hold| {
         hold.since <= at
             && hold.until.is_none_or(|until| at <= until)

@@ -3,8 +3,8 @@
 //! Each server is a horizontal lane, and time runs from left to right. The time axis is nonlinear,
 //! so that close events have room for their labels and long waits stay compact.
 
+use crate::leader_terms::{Term, terms};
 use crate::server_status::StateCursor;
-use crate::terms::{Term, terms};
 use crate::visible;
 use maud::{Markup, PreEscaped, html};
 use std::collections::BTreeMap;
@@ -235,25 +235,28 @@ impl<'a> Diagram<'a> {
     /// Returns the x coordinate of each event time.
     fn positions(&self) -> BTreeMap<Time, f64> {
         let shown = |at: &Time| (self.from..=self.until).contains(at);
-        let lives = self.recording.lives.iter();
-        let lives = lives.filter(|life| self.lanes.contains(&life.lane));
+        let liveness_spans = self.recording.lives.iter();
+        let liveness_spans = liveness_spans.filter(|liveness| self.lanes.contains(&liveness.lane));
         let roles = self.recording.roles.iter().map(|role| role.at);
         let arrow = self.messages.iter();
         let arrow = arrow.flat_map(|arrow| [arrow.sent, arrow.received]);
-        let mut times: Vec<Time> = (lives.map(|life| life.at).chain(roles).filter(shown))
-            .chain(arrow)
-            .chain([self.from, self.until])
-            .collect();
+        let mut times: Vec<Time> = (liveness_spans
+            .map(|liveness| liveness.at)
+            .chain(roles)
+            .filter(shown))
+        .chain(arrow)
+        .chain([self.from, self.until])
+        .collect();
         times.sort_unstable();
         times.dedup();
         // Gaps grow logarithmically with the time between events.
         let gap = |since: Time, until: Time| 1.0 + (1.0 + until.since(since) as f64 / 50.0).ln();
         let gaps = times.windows(2).map(|pair| gap(pair[0], pair[1]));
         let all: f64 = gaps.clone().sum::<f64>().max(1.0);
-        let room = WIDTH - LEFT - RIGHT - 40.0;
+        let available_width = WIDTH - LEFT - RIGHT - 40.0;
         let mut x = LEFT + 12.0;
         let mut positions = BTreeMap::new();
-        let gaps = gaps.map(|gap| gap / all * room).chain([0.0]);
+        let gaps = gaps.map(|gap| gap / all * available_width).chain([0.0]);
         for (at, gap) in times.iter().zip(gaps) {
             positions.insert(*at, x);
             x += gap;
@@ -286,7 +289,7 @@ impl<'a> Diagram<'a> {
                 rect.sheet x="0" y="0" width=(WIDTH) height=(height) rx="6" {}
                 (self.times(&positions, height))
                 @for (lane, render_lane) in self.lanes.iter().zip(&lanes) {
-                    text.name x="12" y=(n(self.middle(*lane) + 4.0)) { (lane) }
+                    text.name x="12" y=(coordinate(self.middle(*lane) + 4.0)) { (lane) }
                     (render_lane)
                 }
                 @for arrow in &arrows { (arrow) }
@@ -308,8 +311,8 @@ impl<'a> Diagram<'a> {
         });
         html! {
             @for (at, x) in shown {
-                line.tick x1=(n(x)) x2=(n(x)) y1="22" y2=(n(height - 6.0)) {}
-                text.time x=(n(x)) y="15" { (at) }
+                line.tick x1=(coordinate(x)) x2=(coordinate(x)) y1="22" y2=(coordinate(height - 6.0)) {}
+                text.time x=(coordinate(x)) y="15" { (at) }
             }
         }
     }
@@ -323,7 +326,7 @@ impl<'a> Diagram<'a> {
     ) -> Markup {
         let (y, end) = (self.middle(lane), WIDTH - RIGHT);
         let Lane::Server(server) = lane else {
-            return html! { line.client x1=(n(LEFT)) x2=(n(end)) y1=(n(y)) y2=(n(y)) {} };
+            return html! { line.client x1=(coordinate(LEFT)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {} };
         };
         let mut cursor = StateCursor::first(self.recording);
         let mut parts: Vec<(String, u32, f64)> = Vec::new();
@@ -367,12 +370,12 @@ impl<'a> Diagram<'a> {
                 labels.push((from + 8.0 + wide / 2.0, y + below, wide / 2.0));
             }
             diagram.push(html! {
-                line class=(word) x1=(n(from)) x2=(n(end)) y1=(n(y)) y2=(n(y)) {}
+                line class=(word) x1=(coordinate(from)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {}
                 @if word == "down" && index > 0 {
-                    path.death d=(format!("M{0} {1}l10 10m0 -10l-10 10", n(x - 5.0), n(y - 5.0))) {}
+                    path.death d=(format!("M{0} {1}l10 10m0 -10l-10 10", coordinate(x - 5.0), coordinate(y - 5.0))) {}
                 }
                 @if fits {
-                    text class=(format!("does {word}-word")) x=(n(from + 8.0)) y=(n(y + below)) { (caption) }
+                    text class=(format!("does {word}-word")) x=(coordinate(from + 8.0)) y=(coordinate(y + below)) { (caption) }
                 }
             });
         }
@@ -404,17 +407,17 @@ impl<'a> Diagram<'a> {
         let label = shares.into_iter().min_by_key(covered).unwrap_or(at(0.5));
         labels.push(label);
         let (angle, head) = ((y2 - y1).atan2(x2 - x1), 8.0);
-        let wing = |side: f64| {
+        let arrowhead_corner = |side: f64| {
             let turned = angle + side;
             format!(
                 "L{} {}",
-                n(x2 - head * turned.cos()),
-                n(y2 - head * turned.sin())
+                coordinate(x2 - head * turned.cos()),
+                coordinate(y2 - head * turned.sin())
             )
         };
         html! {
-            path.said d=(format!("M{0} {1}L{2} {3}{4}M{2} {3}{5}", n(x1), n(y1), n(x2), n(y2), wing(0.4), wing(-0.4))) {}
-            text.label x=(n(label.0)) y=(n(label.1)) { (visible(&name)) }
+            path.said d=(format!("M{0} {1}L{2} {3}{4}M{2} {3}{5}", coordinate(x1), coordinate(y1), coordinate(x2), coordinate(y2), arrowhead_corner(0.4), arrowhead_corner(-0.4))) {}
+            text.label x=(coordinate(label.0)) y=(coordinate(label.1)) { (visible(&name)) }
         }
     }
 }
@@ -437,7 +440,7 @@ fn name(message: &Message) -> String {
 }
 
 /// Formats an SVG coordinate with at most one decimal.
-fn n(number: f64) -> String {
+fn coordinate(number: f64) -> String {
     format!("{:.1}", number).trim_end_matches(".0").to_string()
 }
 

@@ -98,11 +98,11 @@ fn earlier_run(file: &Path) -> Option<EarlierRun> {
     run.get("schema")?.as_u64()?;
     let text = |key: &str| run.get(key)?.as_str().map(String::from);
     let inputs = run.get("inputs").and_then(serde_json::Value::as_u64);
-    let brings_programs = text("scenario_toml").is_some_and(|toml| toml.contains("[[program]]"));
+    let has_programs = text("scenario_toml").is_some_and(|toml| toml.contains("[[program]]"));
     Some(EarlierRun {
         scenario: text("scenario")?,
         seed: text("seed")?,
-        has_clients: inputs.is_some_and(|inputs| inputs > 0) && !brings_programs,
+        has_clients: inputs.is_some_and(|inputs| inputs > 0) && !has_programs,
     })
 }
 
@@ -130,7 +130,7 @@ fn save_bounded(
     more: &[MoreFile<'_>],
     run_bytes_max: u64,
 ) -> Result<Vec<PathBuf>, SaveError> {
-    let created = missing(dir);
+    let created = missing_directories(dir);
     let mut parts = StagedFiles::default();
     let saved = fs::create_dir_all(dir)
         .map_err(|source| SaveError {
@@ -155,7 +155,7 @@ fn save_bounded(
 }
 
 /// The directory and those above it that do not exist yet, the deepest first.
-fn missing(dir: &Path) -> Vec<PathBuf> {
+fn missing_directories(dir: &Path) -> Vec<PathBuf> {
     let ancestors = dir.ancestors().take_while(|path| !path.exists());
     ancestors
         .filter(|path| !path.as_os_str().is_empty())
@@ -263,9 +263,9 @@ fn write_all(
         out.write_all(b"\n")?;
         let bytes = out.stream_position()?;
         if bytes > run_bytes_max {
-            let why =
+            let reason =
                 format!("the report has {bytes} bytes, which exceeds the limit of {run_bytes_max}");
-            return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, reason));
         }
         Ok(())
     })?;

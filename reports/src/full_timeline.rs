@@ -73,12 +73,17 @@ fn columns(entry: &TimelineEntry, cursor: &StateCursor<'_>, recording: &Recordin
                 None => (recording.programs.iter().find(is_it))
                     .map_or_else(Vec::new, |program| program.clients.clone()),
             };
-            let place = clients
+            let location = clients
                 .iter()
                 .rev()
                 .find_map(|client| connected(&recording.connections, *client, entry.at));
-            let place = place.map(|connection| format!("at {}", connection.server));
-            [place.unwrap_or_default(), nothing(), nothing(), nothing()]
+            let location = location.map(|connection| format!("at {}", connection.server));
+            [
+                location.unwrap_or_default(),
+                nothing(),
+                nothing(),
+                nothing(),
+            ]
         }
     };
     [

@@ -27,8 +27,9 @@ mod explain;
 mod failover;
 mod files;
 mod full_timeline;
-mod head;
 mod history;
+mod html_head;
+mod leader_terms;
 mod numbers;
 mod page;
 mod reproduce;
@@ -37,7 +38,6 @@ mod shiviz;
 mod simplify;
 mod sqlite;
 mod stored;
-mod terms;
 #[cfg(test)]
 mod test_recordings;
 mod text;

@@ -2,12 +2,12 @@
 
 /// Formats a count and pluralizes the first word of `what`, as in `3 changes of role`.
 pub(crate) fn counted(number: u64, what: &str) -> String {
-    let (thing, rest) = match what.find(' ') {
+    let (noun, rest) = match what.find(' ') {
         Some(at) => what.split_at(at),
         None => (what, ""),
     };
     let s = if number == 1 { "" } else { "s" };
-    format!("{} {thing}{s}{rest}", grouped(number))
+    format!("{} {noun}{s}{rest}", grouped(number))
 }
 
 /// Adds thousands separators, as in `1,234,567`.

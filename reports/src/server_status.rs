@@ -44,9 +44,11 @@ impl<'a> StateCursor<'a> {
             self.servers.entry(change.server).or_default().role = Some(change);
             self.roles = rest;
         }
-        while let Some((life, rest)) = self.lives.split_first().filter(|(next, _)| next.at <= at) {
-            if let Lane::Server(id) = life.lane {
-                self.servers.entry(id).or_default().life = Some(life);
+        while let Some((liveness, rest)) =
+            self.lives.split_first().filter(|(next, _)| next.at <= at)
+        {
+            if let Lane::Server(id) = liveness.lane {
+                self.servers.entry(id).or_default().life = Some(liveness);
             }
             self.lives = rest;
         }
@@ -62,7 +64,7 @@ impl ServerStatus<'_> {
     /// Returns the name of the state. A leader is `elected` until a quorum acknowledges it, and a
     /// learner is `joining` until it is synchronized.
     pub(crate) fn state_name(&self) -> &str {
-        match (self.life.map(|life| life.state), self.role) {
+        match (self.life.map(|liveness| liveness.state), self.role) {
             (Some(Liveness::Down), _) => "down",
             (Some(Liveness::Paused), _) => "paused",
             (_, None) => "starting",

@@ -51,8 +51,8 @@ pub fn shiviz(recording: &Recording) -> String {
             && let Some(known) = step_clocks.get(&sent)
         {
             for (lane, time) in known {
-                let ours = clock.entry(*lane).or_default();
-                *ours = (*ours).max(*time);
+                let counter = clock.entry(*lane).or_default();
+                *counter = (*counter).max(*time);
             }
         }
         *clock.entry(event.lane).or_default() += 1;
@@ -91,13 +91,17 @@ fn events(recording: &Recording) -> Vec<Event> {
         );
         local(role.at, Lane::Server(role.server), what)
     }));
-    for life in recording.lives.iter().filter(|life| is_server(life.lane)) {
-        let what = match life.state {
+    for liveness in recording
+        .lives
+        .iter()
+        .filter(|liveness| is_server(liveness.lane))
+    {
+        let what = match liveness.state {
             Liveness::Up => "runs",
             Liveness::Paused => "is paused",
             Liveness::Down => "is down",
         };
-        events.push(local(life.at, life.lane, what.to_string()));
+        events.push(local(liveness.at, liveness.lane, what.to_string()));
     }
     for fault in &recording.faults {
         let lanes = fault.lanes.iter().filter(|lane| is_server(**lane));

@@ -17,13 +17,13 @@ pub(crate) fn format_operation(text: &str) -> String {
     }
     if let Some((verb, rest)) = text.split_once(", ")
         && is_word(verb)
-        && let Some((how, object)) = rest.split_once(", ")
+        && let Some((mode, object)) = rest.split_once(", ")
         && let Some((what, path)) = object.split_once('"')
         && let Some(path) = path.strip_suffix('"')
     {
         // Earlier releases included the holder limit of an exclusive lock.
-        let how = how.trim_end_matches(" and as one of 1 at most");
-        return format!("{verb} {what}{path}, {how}");
+        let mode = mode.trim_end_matches(" and as one of 1 at most");
+        return format!("{verb} {what}{path}, {mode}");
     }
     text.to_string()
 }

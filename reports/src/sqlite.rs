@@ -175,7 +175,7 @@ impl Tables<'_> {
                 operation.until.map(|at| at.0 as i64),
                 outcome,
                 operation.answer,
-                operation.zxid.map(number),
+                operation.zxid.map(signed_zxid),
             ])?;
         }
         Ok(())
@@ -193,9 +193,9 @@ impl Tables<'_> {
             insert.execute(params![
                 run.0,
                 &*znode.path,
-                number(*created),
-                number(*modified),
-                znode.deleted.map(number),
+                signed_zxid(*created),
+                signed_zxid(*modified),
+                znode.deleted.map(signed_zxid),
                 znode.values.len() as i64 - 1,
                 znode.owner.map(|session| session.to_string()),
                 data.as_deref(),
@@ -281,7 +281,7 @@ fn kind_of(operation: &Operation) -> Option<String> {
 }
 
 /// Converts a zxid to a signed integer, so that [`Zxid::NO_STATE`] is −1 as on the wire.
-fn number(zxid: Zxid) -> i64 {
+fn signed_zxid(zxid: Zxid) -> i64 {
     zxid.0 as i64
 }
 
@@ -309,7 +309,7 @@ impl EventRow {
                     detail: message.text.clone(),
                     peer: Some(message.from.to_string()),
                     sent_us: Some(message.sent_at.0 as i64),
-                    zxid: message.zxid.map(number),
+                    zxid: message.zxid.map(signed_zxid),
                     ..row("message", &message.kind)
                 },
                 None => row("message", ""),

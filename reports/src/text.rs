@@ -43,7 +43,7 @@ fn render_with(report: &RunReport, detail: Detail<'_>, hints: bool) -> String {
     timeline(report, detail, hints, &mut out);
     if matches!(detail, Detail::Full(_)) {
         if !report.reached.is_empty() {
-            reached(report, &mut out);
+            list_coverage(report, &mut out);
         }
         checks(report, &mut out);
     }
@@ -83,7 +83,7 @@ fn timeline(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut Strin
     line!(out);
 }
 
-fn reached(report: &RunReport, out: &mut String) {
+fn list_coverage(report: &RunReport, out: &mut String) {
     line!(out, "Coverage marks");
     let width = report
         .reached
@@ -145,7 +145,7 @@ pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out:
 }
 
 fn summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
-    line!(out, "Checked    {}", checked(report, hints));
+    line!(out, "Checked    {}", check_summary(report, hints));
     for refused in skipped_faults(report) {
         line!(out, "Skipped    {refused}");
     }
@@ -179,7 +179,7 @@ fn summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String
 }
 
 /// Summarizes the client operations and the number of checks that examined anything.
-fn checked(report: &RunReport, hints: bool) -> String {
+fn check_summary(report: &RunReport, hints: bool) -> String {
     let ops = report.client_ops;
     let breakdown: Vec<String> = [(ops.failed, "failed"), (ops.unknown, "without a response")]
         .into_iter()
@@ -293,7 +293,7 @@ fn last_output(report: &RunReport) -> Vec<&TimelineEntry> {
 const UNTESTED: &str = "that part of the scenario was not tested";
 
 /// Describes the untriggered faults, skipped faults and other unexercised parts of the scenario.
-pub(crate) fn missed(report: &RunReport) -> Vec<String> {
+pub(crate) fn unexercised_parts(report: &RunReport) -> Vec<String> {
     let labels = report.untriggered.join(", ");
     let missed = (!labels.is_empty()).then(|| format!("Never triggered: {labels}; {UNTESTED}."));
     let refused = skipped_faults(report).into_iter();

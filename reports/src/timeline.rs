@@ -77,7 +77,7 @@ struct Item<'a> {
     /// Text that replaces the event's own.
     text: Option<String>,
     /// Whether it is one of several new sessions that follow the same expiry.
-    is_comeback: bool,
+    is_reconnect: bool,
 }
 
 /// Summarizes the timeline up to the violation.
@@ -93,7 +93,7 @@ pub(crate) fn brief(report: &RunReport) -> Brief {
     let fenced_writes = hide_frequent_fenced_writes(&mut items);
     hide_quick_elections(&mut items);
     rank_connection_losses(&mut items);
-    promote_comebacks(&mut items);
+    promote_reconnects(&mut items);
     mention_skipped_epochs(&mut items);
     // If some holds relate to the violation, the others are only noise.
     let has_related = violation.is_some_and(|found| promote_related(&mut items, &found.message));
@@ -131,7 +131,7 @@ fn ranked(entries: &[TimelineEntry]) -> Vec<Item<'_>> {
             event,
             rank: (entry.topic != Topic::Recovery).then_some(rank),
             text: is_fault_end.then(|| fault_in_words(entry, &entries[..index])),
-            is_comeback: false,
+            is_reconnect: false,
         }
     };
     (0..entries.len()).map(item).collect()
@@ -204,9 +204,9 @@ fn rank_connection_losses(items: &mut [Item<'_>]) {
 }
 
 /// Promotes the new sessions that several clients open together after their sessions expired.
-fn promote_comebacks(items: &mut [Item<'_>]) {
+fn promote_reconnects(items: &mut [Item<'_>]) {
     let mut expired = BTreeSet::new();
-    let mut comebacks = Vec::new();
+    let mut reconnects = Vec::new();
     for item in items {
         let entry = item.entry;
         let is_new = matches!(
@@ -216,12 +216,12 @@ fn promote_comebacks(items: &mut [Item<'_>]) {
         if entry.topic == Topic::Expiry {
             expired.insert(&entry.who);
         } else if is_new && expired.remove(&entry.who) {
-            comebacks.push(item);
+            reconnects.push(item);
         }
     }
-    let groups = comebacks.chunk_by_mut(|a, b| b.entry.at.since(a.entry.at) <= MERGE_WINDOW_US);
+    let groups = reconnects.chunk_by_mut(|a, b| b.entry.at.since(a.entry.at) <= MERGE_WINDOW_US);
     for item in groups.filter(|group| group.len() > 1).flatten() {
-        (item.rank, item.is_comeback) = (Some(rank(Topic::Expiry)), true);
+        (item.rank, item.is_reconnect) = (Some(rank(Topic::Expiry)), true);
     }
 }
 

@@ -97,7 +97,7 @@ mod tests {
 
     /// A run of several seeds prints one line per seed.
     #[test]
-    fn a_run_is_stuck_in_one_line() {
+    fn a_stuck_run_is_summarized_in_one_line() {
         let mut report = crate::text::tests::report();
         report.verdict = Verdict::Stuck;
         let violation = report.violation.as_mut().expect("a violation");

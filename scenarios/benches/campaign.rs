@@ -16,17 +16,17 @@ fn main() {
         return;
     }
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let (alone, _) = runs_per_second(1);
-    let (together, kib) = runs_per_second(cores);
+    let (serial_rate, _) = runs_per_second(1);
+    let (parallel_rate, kib) = runs_per_second(cores);
     println!("campaign of `standard`, {DURATION} each");
-    println!("  1 worker             {alone:.1} runs/s");
+    println!("  1 worker             {serial_rate:.1} runs/s");
     println!(
-        "  {cores} workers            {together:.1} runs/s, {:.1} per core",
-        together / cores as f64
+        "  {cores} workers            {parallel_rate:.1} runs/s, {:.1} per core",
+        parallel_rate / cores as f64
     );
     println!(
         "  speedup              {:.2} times one worker",
-        together / alone
+        parallel_rate / serial_rate
     );
     println!(
         "  peak memory          {} MiB, all processes together",
@@ -36,8 +36,8 @@ fn main() {
 
 /// Runs a campaign with `jobs` workers. Returns its runs per second and its peak memory in KiB.
 fn runs_per_second(jobs: usize) -> (f64, u64) {
-    let home = tempfile::tempdir().expect("a directory");
-    let out = home.path().join("campaign");
+    let temp_dir = tempfile::tempdir().expect("a directory");
+    let out = temp_dir.path().join("campaign");
     let jobs = jobs.to_string();
     let mut child = Command::new(PROGRAM)
         .args([

@@ -28,7 +28,7 @@ fn main() {
     // Under `cargo test --benches`, only verify that the runs work.
     if std::env::args().any(|argument| argument == "--bench") {
         print_throughput();
-        print_growth("virtual time", LENGTHS.map(lasting));
+        print_growth("virtual time", LENGTHS.map(with_duration));
         print_growth("operations", CLIENTS.map(with_clients));
         print_shrinking();
         print_memory();
@@ -47,7 +47,7 @@ fn standard() -> Scenario {
 }
 
 /// Returns a label and `standard` with this duration.
-fn lasting(seconds: u64) -> (String, Scenario) {
+fn with_duration(seconds: u64) -> (String, Scenario) {
     let mut scenario = standard();
     scenario.plan.safety_us = seconds * 1_000_000;
     (format!("{seconds} s"), scenario)
@@ -69,7 +69,7 @@ fn passes(scenario: &Scenario, seed: u64) -> RunReport {
 fn time_runs(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("standard");
     for seconds in LENGTHS {
-        let (name, scenario) = lasting(seconds);
+        let (name, scenario) = with_duration(seconds);
         group.throughput(Throughput::Elements(passes(&scenario, 1).events));
         group.bench_with_input(
             BenchmarkId::from_parameter(name),

@@ -24,11 +24,11 @@ fn assert_exit(home: &Path, code: i32, arguments: &str) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-fn assert_rejected(home: &Path, arguments: &str, why: &str) {
+fn assert_rejected(home: &Path, arguments: &str, reason: &str) {
     let output = bugs(home, arguments);
     assert_eq!(output.status.code(), Some(2), "{arguments}: {output:?}");
     let printed_text = String::from_utf8_lossy(&output.stderr);
-    assert!(printed_text.contains(why), "{arguments}: {printed_text}");
+    assert!(printed_text.contains(reason), "{arguments}: {printed_text}");
 }
 
 fn home() -> (tempfile::TempDir, PathBuf) {

@@ -245,12 +245,12 @@ fn a_window_is_a_slice_of_the_full_recording() {
                     .cause
                     .and_then(|cause| cause.checked_sub(offset as u32))
             );
-            if let (StepInput::Message(ours), StepInput::Message(theirs)) =
+            if let (StepInput::Message(left), StepInput::Message(right)) =
                 (&step.input, &original.input)
             {
-                let message = &part.messages[*ours as usize];
+                let message = &part.messages[*left as usize];
                 assert_eq!(message.received, Some(index as u32));
-                assert_eq!(message.text, full.messages[*theirs as usize].text);
+                assert_eq!(message.text, full.messages[*right as usize].text);
             }
         }
     }

@@ -32,9 +32,9 @@ const BUG: &str = "fear#34";
 
 /// Two consecutive campaigns, the second of which fails, and a separately saved failing run.
 static CAMPAIGNS: LazyLock<Campaigns> = LazyLock::new(|| {
-    let home = tempfile::tempdir().expect("a directory");
-    fs::write(home.path().join("small.toml"), SCENARIO).expect("writes");
-    let campaigns = Campaigns { home };
+    let temp_dir = tempfile::tempdir().expect("a directory");
+    fs::write(temp_dir.path().join("small.toml"), SCENARIO).expect("writes");
+    let campaigns = Campaigns { temp_dir };
     campaigns.assert_exit(0, "campaign small.toml --seeds 1..6 --out nights/9");
     let second =
         format!("campaign small.toml --seeds 1..4 --bug {BUG} --no-shrink --out nights/10");
@@ -45,19 +45,19 @@ static CAMPAIGNS: LazyLock<Campaigns> = LazyLock::new(|| {
 });
 
 struct Campaigns {
-    home: tempfile::TempDir,
+    temp_dir: tempfile::TempDir,
 }
 
 impl Campaigns {
     fn path(&self, name: &str) -> PathBuf {
-        self.home.path().join(name)
+        self.temp_dir.path().join(name)
     }
 
     /// Runs `zabsim` with these arguments in the directory and asserts its exit code.
     fn assert_exit(&self, code: i32, arguments: &str) -> Output {
         let mut command = Command::new(PROGRAM);
         command
-            .current_dir(self.home.path())
+            .current_dir(self.temp_dir.path())
             .args(arguments.split_whitespace())
             .stdin(Stdio::null());
         let output = command.output().expect("the program starts");
@@ -155,7 +155,7 @@ fn a_chrome_trace_follows_its_format() {
             .as_u64()
             .unwrap_or_else(|| panic!("{key}: {event}"))
     };
-    let place = |event: &Value| (number(event, "pid"), number(event, "tid"));
+    let track_of = |event: &Value| (number(event, "pid"), number(event, "tid"));
     let mut slices: BTreeMap<(u64, u64), Vec<(u64, u64)>> = BTreeMap::new();
     let mut named = BTreeSet::new();
     let mut arrows: BTreeMap<u64, Vec<&Value>> = BTreeMap::new();
@@ -165,7 +165,7 @@ fn a_chrome_trace_follows_its_format() {
             "X" => {
                 let (from, length) = (number(event, "ts"), number(event, "dur"));
                 slices
-                    .entry(place(event))
+                    .entry(track_of(event))
                     .or_default()
                     .push((from, from + length));
             }
@@ -178,7 +178,7 @@ fn a_chrome_trace_follows_its_format() {
                 };
                 assert!(!event["args"][key].is_null(), "{event}");
                 if name == "thread_name" {
-                    named.insert(place(event));
+                    named.insert(track_of(event));
                 }
             }
             "i" => assert!(["g", "p", "t"].contains(&event["s"].as_str().expect("a scope"))),
@@ -211,7 +211,7 @@ fn a_chrome_trace_follows_its_format() {
         );
         for end in [start, finish] {
             let at = number(end, "ts");
-            let around = slices[&place(end)]
+            let around = slices[&track_of(end)]
                 .iter()
                 .any(|(from, to)| (*from..*to).contains(&at));
             assert!(around, "no slice around {end}");
@@ -262,8 +262,8 @@ fn a_shiviz_log_has_valid_vector_clocks() {
             let is_newer = expected.get(other).is_none_or(|known| known < time);
             merges += usize::from(is_newer);
             for (lane, time) in known[other.as_str()][*time - 1] {
-                let ours = expected.entry(lane.clone()).or_default();
-                *ours = (*ours).max(*time);
+                let counter = expected.entry(lane.clone()).or_default();
+                *counter = (*counter).max(*time);
             }
         }
         expected.insert(host.to_string(), clock[*host]);
@@ -280,7 +280,7 @@ fn invalid_report_input_is_rejected_and_leaves_no_file() {
     let torn = read(&campaigns.path("run/run.json"));
     fs::create_dir_all(campaigns.path("torn")).expect("the directory is created");
     fs::write(campaigns.path("torn/run.json"), &torn[..torn.len() / 2]).expect("writes");
-    for (arguments, why) in [
+    for (arguments, reason) in [
         ("report empty", "neither a saved run"),
         ("report nowhere", "nowhere"),
         ("report torn --format chrome", "truncated"),
@@ -294,7 +294,7 @@ fn invalid_report_input_is_rejected_and_leaves_no_file() {
     ] {
         let output = campaigns.assert_exit(2, arguments);
         let printed_text = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(printed_text.contains(why), "{arguments}: {printed_text}");
+        assert!(printed_text.contains(reason), "{arguments}: {printed_text}");
     }
     assert_eq!(read(&campaigns.path("notes.html")), "mine");
     for (dir, files) in [("empty", 0), ("torn", 1)] {

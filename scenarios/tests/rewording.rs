@@ -15,18 +15,18 @@ use zabsim_types::run::{RunReport, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// Everything that is derived from a report's timeline.
-fn views(report: &RunReport, picture: &Recording) -> [String; 6] {
+fn views(report: &RunReport, recording: &Recording) -> [String; 6] {
     let page = RunPage {
         report,
-        picture,
+        picture: recording,
         promise: None,
         writes: &[],
         minimal: None,
     };
     [
         render(report, Detail::Short),
-        render(report, Detail::Full(picture)),
-        explain(report, picture, None, &[]),
+        render(report, Detail::Full(recording)),
+        explain(report, recording, None, &[]),
         run_page(&page).expect("a page"),
         format!("{:?}", Fingerprint::of(report)),
         format!("{:?}", zabsim_simulator::picture_of_saved(report, &[])),
@@ -48,8 +48,8 @@ fn rewording_the_timeline_changes_no_report() {
             },
         );
         // The steps do not depend on the timeline, and make the page slow to compress.
-        let mut picture = finished.picture.expect("recorded");
-        (picture.steps, picture.messages) = (Vec::new(), Vec::new());
+        let mut recording = finished.picture.expect("recorded");
+        (recording.steps, recording.messages) = (Vec::new(), Vec::new());
         let mut json = serde_json::to_value(&finished.report).expect("JSON");
         for entry in json["timeline"].as_array_mut().expect("a list") {
             let kind = entry["event"]["type"]
@@ -63,7 +63,7 @@ fn rewording_the_timeline_changes_no_report() {
         let reworded: RunReport = serde_json::from_value(json).expect("a report");
         assert_ne!(reworded.timeline, finished.report.timeline);
         assert!(
-            views(&reworded, &picture) == views(&finished.report, &picture),
+            views(&reworded, &recording) == views(&finished.report, &recording),
             "{name}"
         );
     }
@@ -116,12 +116,12 @@ const REWORDED: &str = "REWORDED";
 /// Runs a scenario that fails with `code`, rewords its messages, and asserts that its reports
 /// differ only where they quote a message. Returns the reworded short report.
 fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
-    let how = How {
+    let options = How {
         draw: true,
         ..How::default()
     };
-    let finished = run_as(scenario, code, 1, how);
-    let (report, picture) = (finished.report, finished.picture.expect("recorded"));
+    let finished = run_as(scenario, code, 1, options);
+    let (report, recording) = (finished.report, finished.picture.expect("recorded"));
     assert_eq!(report.cause().expect("a cause").code, code);
 
     let mut json = serde_json::to_value(&report).expect("JSON");
@@ -142,8 +142,8 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
     let texts = |report: &RunReport| {
         [
             render(report, Detail::Short),
-            render(report, Detail::Full(&picture)),
-            explain(report, &picture, None, &[]),
+            render(report, Detail::Full(&recording)),
+            explain(report, &recording, None, &[]),
             reason(report),
         ]
     };

@@ -10,6 +10,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use tempfile::TempDir;
+use zabsim_programs::find_command;
 
 /// The executable names to search for. The headless shell is first because it is the lightest.
 const NAMES: [&str; 5] = [
@@ -40,16 +41,17 @@ impl Browser {
     /// `ZABSIM_BROWSER` names one that does not work.
     pub fn start(test: &str) -> Option<Browser> {
         let named = std::env::var_os(BROWSER_VARIABLE).map(PathBuf::from);
-        let Some(program) = named.or_else(|| NAMES.iter().find_map(|name| on_path(name))) else {
+        let Some(program) = named.or_else(|| NAMES.iter().find_map(|name| find_on_path(name)))
+        else {
             // Write directly to stderr, because the test harness hides the output of passing tests.
             let notice = format!("{test}: NOT RUN, there is no chromium on the PATH\n");
             let _ = std::io::stderr().write_all(notice.as_bytes());
             return None;
         };
-        Some(Browser::of(&program))
+        Some(Browser::launch(&program))
     }
 
-    fn of(program: &Path) -> Browser {
+    fn launch(program: &Path) -> Browser {
         let profile = tempfile::tempdir().expect("a directory for the browser's profile");
         // Chromium uses descriptors 3 and 4, and only a shell can set those up without `unsafe`.
         let mut command = Command::new("sh");
@@ -252,10 +254,9 @@ fn text(value: &Value) -> String {
     value.as_str().map(String::from).expect("a string")
 }
 
-fn on_path(name: &str) -> Option<PathBuf> {
+fn find_on_path(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
-    let mut places = std::env::split_paths(&path).map(|dir| dir.join(name));
-    places.find(|place| place.is_file())
+    find_command(name, &path.to_string_lossy(), Path::new(".")).ok()
 }
 
 #[cfg(unix)]

@@ -63,7 +63,7 @@ pub(super) fn histogram(spread: &Spread, unit: Unit) -> Markup {
         .windows(2)
         .map(|pair| spread.0.range(pair[0]..pair[1]).map(|(_, n)| n).sum())
         .collect();
-    let most = counts.iter().copied().max().unwrap_or(1).max(1) as f64;
+    let max_count = counts.iter().copied().max().unwrap_or(1).max(1) as f64;
     let wide = WIDTH / counts.len() as f64;
     let median = spread.percentile(50).unwrap_or(0);
     let middle = edges.partition_point(|edge| *edge <= median) as f64 - 0.5;
@@ -72,17 +72,17 @@ pub(super) fn histogram(spread: &Spread, unit: Unit) -> Markup {
     html! {
         svg viewBox=(format!("0 -16 {WIDTH} {}", HEIGHT + 36.0)) role="img" aria-label=(describe(spread, unit)) {
             @for (at, (count, pair)) in counts.iter().zip(edges.windows(2)).enumerate() {
-                @let high = (*count as f64 / most * HEIGHT).max(if *count > 0 { 1.5 } else { 0.0 });
-                rect.bar x=(number(at as f64 * wide + 1.0)) y=(number(HEIGHT - high)) width=(number((wide - 2.0).max(1.0)))
-                    height=(number(high)) rx="1.5" {
+                @let high = (*count as f64 / max_count * HEIGHT).max(if *count > 0 { 1.5 } else { 0.0 });
+                rect.bar x=(coordinate(at as f64 * wide + 1.0)) y=(coordinate(HEIGHT - high)) width=(coordinate((wide - 2.0).max(1.0)))
+                    height=(coordinate(high)) rx="1.5" {
                     title { (unit.format(pair[0])) " to " (unit.format(pair[1])) ": " (grouped(*count)) }
                 }
             }
             line.axis x1="0" x2=(WIDTH) y1=(HEIGHT + 0.5) y2=(HEIGHT + 0.5) {}
-            line.middle x1=(number(middle * wide)) x2=(number(middle * wide)) y1="0" y2=(HEIGHT) {}
-            text x=(number((middle * wide).clamp(45.0, WIDTH - 45.0))) y="-5" text-anchor="middle" { "median " (unit.format(median)) }
+            line.middle x1=(coordinate(middle * wide)) x2=(coordinate(middle * wide)) y1="0" y2=(HEIGHT) {}
+            text x=(coordinate((middle * wide).clamp(45.0, WIDTH - 45.0))) y="-5" text-anchor="middle" { "median " (unit.format(median)) }
             @for (at, edge) in edges.iter().enumerate().step_by(every) {
-                text x=(number(at as f64 * wide)) y=(HEIGHT + 15.0) text-anchor="middle" { (unit.format(*edge)) }
+                text x=(coordinate(at as f64 * wide)) y=(HEIGHT + 15.0) text-anchor="middle" { (unit.format(*edge)) }
             }
         }
     }
@@ -128,7 +128,7 @@ impl Scale {
         html! {
             svg viewBox=(format!("0 0 {ROW} 14")) aria-hidden="true" {
                 @for ms in marks.filter(|ms| *ms <= self.longest_ms) {
-                    text x=(number(self.position(ms).min(ROW - 24.0))) y="11" text-anchor=(if ms == 1 { "start" } else { "middle" }) {
+                    text x=(coordinate(self.position(ms).min(ROW - 24.0))) y="11" text-anchor=(if ms == 1 { "start" } else { "middle" }) {
                         (Unit::Ms.format(ms))
                     }
                 }
@@ -138,7 +138,7 @@ impl Scale {
 
     /// Renders the median and the band from the 10th to the 90th percentile.
     pub(super) fn percentile_band(self, spread: &Spread) -> Markup {
-        let at = |percent| number(self.position(spread.percentile(percent).unwrap_or(0)));
+        let at = |percent| coordinate(self.position(spread.percentile(percent).unwrap_or(0)));
         html! {
             svg viewBox=(format!("0 0 {ROW} 16")) role="img" aria-label=(describe(spread, Unit::Ms)) {
                 title { (describe(spread, Unit::Ms)) }
@@ -154,16 +154,16 @@ impl Scale {
 pub(super) fn trend(values: &[Option<f64>]) -> Markup {
     let (width, height) = (110.0, 28.0);
     let known = values.iter().flatten();
-    let most = known.clone().copied().fold(f64::MIN, f64::max);
+    let max_count = known.clone().copied().fold(f64::MIN, f64::max);
     let least = known.copied().fold(f64::MAX, f64::min);
     let position = |(at, value): (usize, &Option<f64>)| {
         let x = 4.0 + at as f64 / (values.len() - 1).max(1) as f64 * (width - 8.0);
-        let share = ((*value)? - least) / (most - least).max(f64::EPSILON);
-        let y = match most > least {
+        let share = ((*value)? - least) / (max_count - least).max(f64::EPSILON);
+        let y = match max_count > least {
             true => height - 4.0 - share * (height - 8.0),
             false => height / 2.0,
         };
-        Some((number(x), number(y)))
+        Some((coordinate(x), coordinate(y)))
     };
     let positions: Vec<_> = values.iter().enumerate().filter_map(position).collect();
     let line: Vec<String> = positions.iter().map(|(x, y)| format!("{x},{y}")).collect();
@@ -176,7 +176,7 @@ pub(super) fn trend(values: &[Option<f64>]) -> Markup {
 }
 
 /// Formats an SVG coordinate with one decimal.
-fn number(value: f64) -> String {
+fn coordinate(value: f64) -> String {
     format!("{value:.1}")
 }
 
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_histogram_counts_what_the_spread_counts() {
+    fn a_histogram_counts_every_sample() {
         let mut spread = Spread::default();
         [120, 130, 180, 2_000].iter().for_each(|ms| spread.add(*ms));
         let svg = histogram(&spread, Unit::Ms).into_string();

@@ -2,7 +2,7 @@
 
 use super::charts::{Scale, Unit, histogram, trend};
 use super::{grouped, span};
-use crate::head::head;
+use crate::html_head::head;
 use crate::reproduce::{seed, typed};
 use crate::violation::format_message;
 use crate::visible;
@@ -94,8 +94,8 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
                 }
             }
             p.soft.theirs { "Commit " code { (visible(&summary.commit)) } }
-            @if let Some(why) = &summary.cut_short {
-                p.notice.theirs { "Incomplete: " (visible(why)) }
+            @if let Some(reason) = &summary.cut_short {
+                p.notice.theirs { "Incomplete: " (visible(reason)) }
             }
             dl.facts { @for (what, value) in facts { div { dt { (what) } dd { (value) } } } }
             (verdicts(summary))
@@ -316,7 +316,7 @@ fn history(page: &CampaignPage<'_>) -> Markup {
                 }
                 tbody { @for (at, (name, summary)) in all.iter().enumerate().rev() {
                     tr.here[at + 1 == all.len()] {
-                        td.theirs { (visible(name)) @if let Some(planted) = injected_bugs(summary) { small.soft { " with " (visible(&planted)) } } }
+                        td.theirs { (visible(name)) @if let Some(injected) = injected_bugs(summary) { small.soft { " with " (visible(&injected)) } } }
                         @for (_, of, format) in METRICS { td.number { (of(summary).map_or("–".to_string(), format)) } }
                     }
                 } }

@@ -1,7 +1,7 @@
 //! The HTML report of a checked history, as a single file without scripts or network requests. It
 //! shows each client's operations as bars, and highlights and explains the conflicting ones.
 
-use crate::head::head;
+use crate::html_head::head;
 use crate::visible;
 use maud::{DOCTYPE, Markup, html};
 use std::collections::BTreeSet;
@@ -82,7 +82,7 @@ pub fn history_page(page: &HistoryPage<'_>) -> String {
                             ul.steps { @for step in page.steps { li.theirs { (visible(step)) } } }
                         }
                     }
-                    (marked(page.bars))
+                    (conflict_list(page.bars))
                     (diagrams(page))
                     @for remark in page.remarks { p.theirs { (visible(remark)) } }
                     p.understood.soft.theirs { (visible(page.understood.trim_end())) }
@@ -94,7 +94,7 @@ pub fn history_page(page: &HistoryPage<'_>) -> String {
 }
 
 /// Lists the conflicting operations, numbered as in the diagram.
-fn marked(bars: &[Bar]) -> Markup {
+fn conflict_list(bars: &[Bar]) -> Markup {
     html! {
         @if bars.iter().any(|bar| bar.is_marked) {
             ol.marked {
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_contradiction_is_numbered_and_nothing_is_markup() {
+    fn a_contradiction_is_numbered_and_escaped() {
         let mut bars = [
             bar("process 0", "write 1", 1, Some(2), true),
             bar("process 2", "write <b>9</b>\u{1b}[31m", 3, None, false),

@@ -29,13 +29,13 @@ pub(super) fn of(recording: &Recording) -> Value {
         .map(|role| encode_role(role, &mut encoder))
         .collect();
     let lane = |lane| encoder.lane(lane);
-    let lives = recording.lives.iter().map(|life| {
-        let state = match life.state {
+    let liveness_spans = recording.lives.iter().map(|liveness| {
+        let state = match liveness.state {
             Liveness::Up => 0,
             Liveness::Paused => 1,
             Liveness::Down => 2,
         };
-        json!([life.at, lane(life.lane), state])
+        json!([liveness.at, lane(liveness.lane), state])
     });
     let faults = recording.faults.iter().map(|fault| {
         let lanes: Vec<u32> = fault.lanes.iter().map(|of| lane(*of)).collect();
@@ -92,7 +92,7 @@ pub(super) fn of(recording: &Recording) -> Value {
         "operations": operations,
         "states": states(&recording.states, numbering),
         "roles": roles,
-        "lives": lives.collect::<Vec<_>>(),
+        "lives": liveness_spans.collect::<Vec<_>>(),
         "faults": faults.collect::<Vec<_>>(),
         "cuts": cuts.collect::<Vec<_>>(),
         "holds": holds.collect::<Vec<_>>(),
@@ -183,12 +183,12 @@ impl Deltas {
 }
 
 /// Returns a duration in microseconds, or −1 if it has no end.
-fn took(since: Time, until: Option<Time>) -> i64 {
+fn duration_us(since: Time, until: Option<Time>) -> i64 {
     until.map_or(-1, |until| until.since(since) as i64)
 }
 
 /// Encodes `step` as one plus its distance before `from`, or as 0 if it is `None`.
-fn back(from: usize, step: Option<u32>) -> i64 {
+fn step_offset(from: usize, step: Option<u32>) -> i64 {
     step.map_or(0, |step| from as i64 - i64::from(step) + 1)
 }
 
@@ -210,7 +210,7 @@ fn steps(steps: &[Step], encoder: &mut Encoder) -> Value {
         };
         kinds.push(kind);
         about.push(what);
-        causes.push(back(index, step.cause));
+        causes.push(step_offset(index, step.cause));
     }
     json!({ "at": at.list, "lane": lanes, "kind": kinds, "about": about, "cause": causes })
 }
@@ -223,7 +223,7 @@ fn messages(messages: &[Message], encoder: &mut Encoder) -> Value {
     for message in messages {
         at.push_time(message.sent_at);
         sent.push(message.sent.map_or(-1, i64::from));
-        took_us.push(took(message.sent_at, message.received_at));
+        took_us.push(duration_us(message.sent_at, message.received_at));
         let since = message.sent.unwrap_or(0);
         received.push(
             message
@@ -247,20 +247,20 @@ fn messages(messages: &[Message], encoder: &mut Encoder) -> Value {
 }
 
 fn disk(disk: &[DiskWork], encoder: &mut Encoder) -> Value {
-    let (mut at, mut asked) = (Deltas::default(), Deltas::default());
+    let (mut at, mut requested) = (Deltas::default(), Deltas::default());
     let (mut servers, mut kinds, mut files) = (Vec::new(), Vec::new(), Vec::new());
     let (mut took_us, mut failed) = (Vec::new(), Vec::new());
     for work in disk {
         at.push_time(work.since);
-        asked.push(i64::from(work.asked));
+        requested.push(i64::from(work.asked));
         servers.push(work.server.0);
         kinds.push(encoder.intern(&work.kind));
         files.push(encoder.intern(&work.file));
-        took_us.push(took(work.since, work.until));
+        took_us.push(duration_us(work.since, work.until));
         failed.push(u8::from(work.failed));
     }
     json!({
-        "at": at.list, "asked": asked.list, "server": servers, "kind": kinds, "file": files, "took": took_us,
+        "at": at.list, "asked": requested.list, "server": servers, "kind": kinds, "file": files, "took": took_us,
         "failed": failed,
     })
 }
@@ -270,11 +270,11 @@ fn operations(operations: &[Operation], encoder: &mut Encoder) -> Value {
     let (mut clients, mut took_us, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
     let (mut texts, mut responses) = (Vec::new(), Vec::new());
     let (mut paths, mut sessions, mut updates) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut asked, mut ended) = (Vec::new(), Vec::new());
+    let (mut requested, mut ended) = (Vec::new(), Vec::new());
     for operation in operations {
         at.push_time(operation.since);
         clients.push(encoder.lane(Lane::Client(operation.client)));
-        took_us.push(took(operation.since, operation.until));
+        took_us.push(duration_us(operation.since, operation.until));
         outcomes.push(match operation.outcome {
             OperationOutcome::Ok => 0,
             OperationOutcome::Failed => 1,
@@ -291,12 +291,12 @@ fn operations(operations: &[Operation], encoder: &mut Encoder) -> Value {
                 .zxid
                 .map_or(0, |zxid| encoder.numbering.number(zxid)),
         );
-        asked.push(operation.asked.map_or(-1, i64::from));
+        requested.push(operation.asked.map_or(-1, i64::from));
         ended.push(operation.ended.map_or(-1, i64::from));
     }
     json!({
         "at": at.list, "client": clients, "took": took_us, "outcome": outcomes, "text": texts, "answer": responses,
-        "path": paths, "session": sessions, "update": updates, "zxid": zxids.list, "asked": asked, "ended": ended,
+        "path": paths, "session": sessions, "update": updates, "zxid": zxids.list, "asked": requested, "ended": ended,
     })
 }
 

@@ -11,7 +11,7 @@ pub use excerpt::trim_recording;
 
 use crate::causes::likely_cause;
 use crate::reproduce::{seed, typed};
-use crate::text::missed;
+use crate::text::unexercised_parts;
 use crate::timeline::{Brief, brief};
 use crate::violation::{cause, is_self_explanatory, sentence, timed_out, waits};
 use base64::Engine;
@@ -71,7 +71,7 @@ pub fn partial_run_page(
         "minimal": page.minimal,
     });
     // `json!` would copy these large values.
-    data["run"] = head(page.report, window);
+    data["run"] = report_metadata(page.report, window);
     data["run"]["notice"] = json!(notice);
     data["picture"] = columns::of(page.picture);
     let mut compressed = ZlibEncoder::new(Vec::new(), Compression::best());
@@ -121,7 +121,7 @@ fn hash(text: &str) -> String {
 }
 
 /// Returns the parts of the report that the recording lacks.
-fn head(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
+fn report_metadata(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     let timeline = report.timeline.iter().filter(|line| {
         let is_frequent = matches!(
             line.topic,
@@ -136,9 +136,10 @@ fn head(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         remarks,
         hidden,
     } = brief(report);
-    let story = lines.iter();
-    let story = story.map(|line| json!([line.at, line.who, line.topic, line.what]));
-    let (about, planted) = about(report);
+    let timeline_lines = lines.iter();
+    let timeline_lines =
+        timeline_lines.map(|line| json!([line.at, line.who, line.topic, line.what]));
+    let (about, injected) = split_description(report);
     let checks = report.checks.iter();
     let checks =
         checks.map(|check| json!([check.name, check.ok, check.examined, check.display_detail()]));
@@ -161,10 +162,10 @@ fn head(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         "waits": waits,
         "course": report.violation.as_ref().and_then(|violation| likely_cause(report, violation)),
         "waiting": waiting.collect::<Vec<_>>(),
-        "missed": missed(report),
+        "missed": unexercised_parts(report),
         "scenario": report.scenario,
         "about": about,
-        "planted": planted,
+        "planted": injected,
         "seed": seed(&report.seed),
         "version": report.version,
         "verdict": report.verdict,
@@ -178,7 +179,7 @@ fn head(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         "reproduce": typed(&report.reproduce),
         "script": report.scenario_toml,
         "timeline": timeline.collect::<Vec<_>>(),
-        "story": story.collect::<Vec<_>>(),
+        "story": timeline_lines.collect::<Vec<_>>(),
         "remarks": remarks,
         "hidden": hidden,
         "checks": checks.collect::<Vec<_>>(),
@@ -186,7 +187,7 @@ fn head(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
 }
 
 /// Splits `report.about` into the scenario's description and the injected bugs appended to it.
-fn about(report: &RunReport) -> (&str, Vec<&str>) {
+fn split_description(report: &RunReport) -> (&str, Vec<&str>) {
     // The first release wrote "Planted".
     let begins = [" Injected: ", " Planted: "].into_iter().find_map(|word| {
         let first = report.planted.first()?;
@@ -195,11 +196,11 @@ fn about(report: &RunReport) -> (&str, Vec<&str>) {
     let Some((word, begin)) = begins else {
         return (&report.about, Vec::new());
     };
-    let (about, planted) = report.about.split_at(begin);
-    let planted = planted.split(word).skip(1);
+    let (about, injected) = report.about.split_at(begin);
+    let injected = injected.split(word).skip(1);
     (
         about,
-        planted.map(|bug| bug.trim_end_matches('.')).collect(),
+        injected.map(|bug| bug.trim_end_matches('.')).collect(),
     )
 }
 
@@ -211,13 +212,16 @@ mod tests {
     #[test]
     fn injected_bugs_are_split_from_the_description() {
         let mut report = report();
-        assert_eq!(about(&report), ("The leader dies.", vec![]));
+        assert_eq!(split_description(&report), ("The leader dies.", vec![]));
         report.about += " Planted: fear#3, one. Planted: fear#34, setData accepts any version.";
         report.planted = vec!["fear#3".to_string(), "fear#34".to_string()];
-        let planted = vec!["fear#3, one", "fear#34, setData accepts any version"];
-        assert_eq!(about(&report), ("The leader dies.", planted.clone()));
+        let injected = vec!["fear#3, one", "fear#34, setData accepts any version"];
+        assert_eq!(
+            split_description(&report),
+            ("The leader dies.", injected.clone())
+        );
         report.about = report.about.replace("Planted", "Injected");
-        assert_eq!(about(&report), ("The leader dies.", planted));
+        assert_eq!(split_description(&report), ("The leader dies.", injected));
     }
 
     #[test]

@@ -6,10 +6,10 @@ use zabsim_types::presentation::WaitingClient;
 
 /// Returns the lines that explain a stuck run. Omits the servers if all of them are serving.
 pub(crate) fn waits(message: &str) -> Vec<String> {
-    let (mut lines, servers) = parts(message);
+    let (mut lines, servers) = split_clauses(message);
     let mut output = Vec::new();
-    if let Some((client, why)) = own_node(message) {
-        output.extend(why);
+    if let Some((client, reason)) = own_node(message) {
+        output.extend(reason);
         lines.remove(0);
         // The client's other details add nothing to this explanation.
         if lines
@@ -84,7 +84,7 @@ pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
     let created = lost
         .split_once(" at ")
         .and_then(|(_, at)| at.split_once(','));
-    let why = match created {
+    let reason = match created {
         Some((at, _)) => format!(
             "it requested that node at {at} and lost the response, so it also created {own}"
         ),
@@ -92,22 +92,23 @@ pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
     };
     let waits =
         format!("c{client} has waited since {since} for its own node {before} to be deleted");
-    Some((format!("c{client}"), [waits, why]))
+    Some((format!("c{client}"), [waits, reason]))
 }
 
 /// Splits a message into its general and client clauses, and its server clauses. The latter are
 /// empty if all servers are serving.
-fn parts(message: &str) -> (Vec<String>, Vec<String>) {
+fn split_clauses(message: &str) -> (Vec<String>, Vec<String>) {
     let message = normalized(message);
-    let (what, servers) = stuck(&message);
+    let (what, servers) = split_at_servers(&message);
     let what = without_span(what);
     let mut lines: Vec<String> = Vec::new();
     for part in what.replacen(": it has ", ": \nit has ", 1).split('\n') {
         lines.extend(part.split("; ").map(|part| part.trim_end().to_string()));
     }
     // A test's message lists clients after servers, but the clients are more informative.
-    let (clients, servers): (Vec<&str>, Vec<&str>) =
-        servers.into_iter().partition(|who| client(who).is_some());
+    let (clients, servers): (Vec<&str>, Vec<&str>) = servers
+        .into_iter()
+        .partition(|who| split_client(who).is_some());
     lines.extend(clients.into_iter().map(String::from));
     let is_idle = |server: &&str| server.contains(" waits for nothing: it serves");
     let servers = match servers.iter().all(is_idle) {
@@ -120,10 +121,10 @@ fn parts(message: &str) -> (Vec<String>, Vec<String>) {
 /// Removes the duration from a "no leader" clause, because reports show it separately.
 fn without_span(what: &str) -> String {
     let spans = what.strip_prefix(NO_LEADER).and_then(|rest| {
-        let (span, why) = rest
+        let (span, reason) = rest
             .strip_prefix(", ")?
             .split_once(" after all faults ended, ")?;
-        (!span.contains(',')).then(|| format!("{NO_LEADER}, {why}"))
+        (!span.contains(',')).then(|| format!("{NO_LEADER}, {reason}"))
     });
     spans.unwrap_or_else(|| what.to_string())
 }
@@ -134,7 +135,7 @@ const NO_LEADER: &str = "no leader is established";
 const NOT_DONE: &str = " has not finished ";
 
 /// Splits a message at its first server clause.
-fn stuck(message: &str) -> (&str, Vec<&str>) {
+fn split_at_servers(message: &str) -> (&str, Vec<&str>) {
     let is_server = |text: &str| {
         let does = text.trim_start_matches(|c: char| c.is_ascii_digit());
         let known = [" waits for ", " is paused", " is down", " has stopped"];
@@ -178,12 +179,12 @@ const DISAGREE: &str = "the servers did not converge";
 
 /// Returns the waiting clients that `message` mentions.
 pub(crate) fn clients(message: &str) -> Vec<WaitingClient> {
-    let (mut lines, servers) = parts(message);
+    let (mut lines, servers) = split_clauses(message);
     lines.extend(servers);
     let mut found = Vec::new();
     let mut subject = None;
     for line in &lines {
-        let what = match client(line) {
+        let what = match split_client(line) {
             // The reason for the wait is on the next line.
             Some((who, rest)) if rest.starts_with(NOT_DONE) => {
                 subject = Some(who);
@@ -198,14 +199,14 @@ pub(crate) fn clients(message: &str) -> Vec<WaitingClient> {
         let what = what.filter(|what| what.starts_with("it has ") || what.starts_with("its "));
         if let (Some(who), Some(what)) = (subject.take(), what) {
             let text = what.trim_start_matches("it ").to_string();
-            found.push(WaitingClient::new(who.to_string(), since(what), text));
+            found.push(WaitingClient::new(who.to_string(), parse_since(what), text));
         }
     }
     found
 }
 
 /// Splits a leading client name, such as `c5`, from the rest of the line.
-fn client(line: &str) -> Option<(&str, &str)> {
+fn split_client(line: &str) -> Option<(&str, &str)> {
     let number = line.strip_prefix('c')?;
     let rest = number.trim_start_matches(|c: char| c.is_ascii_digit());
     let is_client = rest.len() < number.len() && rest.starts_with([' ', ':']);
@@ -213,7 +214,7 @@ fn client(line: &str) -> Option<(&str, &str)> {
 }
 
 /// Parses the time after the last `since` in `text`.
-fn since(text: &str) -> Option<Time> {
+fn parse_since(text: &str) -> Option<Time> {
     let (_, time) = text.rsplit_once(" since ")?;
     let time = time.split(',').next()?.strip_suffix('s')?;
     let (seconds, ms) = time.split_once('.')?;

@@ -9,32 +9,32 @@ pub(crate) fn summary(message: &str) -> Option<String> {
 
 /// Returns the client numbers, the resource and the limit in a `k-exclusion` message.
 fn holders_and_limit(message: &str) -> Option<(&str, &str, &str)> {
-    let (what, whose) = message.split_once("; clients ")?;
-    let (clients, _) = whose.split_once(", whose sessions all live at ")?;
-    let (what, most) = what.rsplit_once(" at once, and ")?;
+    let (what, client_list) = message.split_once("; clients ")?;
+    let (clients, _) = client_list.split_once(", whose sessions all live at ")?;
+    let (what, limit) = what.rsplit_once(" at once, and ")?;
     Some((
         clients,
         what.split_once(" hold ")?.1,
-        most.strip_suffix(" may")?,
+        limit.strip_suffix(" may")?,
     ))
 }
 
 /// Simplifies a `k-exclusion` message.
 fn too_many_holders(message: &str) -> Option<String> {
-    let (clients, object, most) = holders_and_limit(message)?;
+    let (clients, object, limit) = holders_and_limit(message)?;
     let names: Vec<String> = clients.split(", ").map(|id| format!("c{id}")).collect();
     let (last, others) = names.split_last()?;
     let sessions = match others {
         [_] => "both sessions are",
         _ => "all their sessions are",
     };
-    let most = match most {
+    let limit = match limit {
         "1" => String::new(),
-        most => format!(" (the limit is {most})"),
+        limit => format!(" (the limit is {limit})"),
     };
     let others = others.join(", ");
     Some(format!(
-        "{others} and {last} hold {object} concurrently{most}, and {sessions} alive"
+        "{others} and {last} hold {object} concurrently{limit}, and {sessions} alive"
     ))
 }
 
@@ -67,9 +67,9 @@ mod tests {
 
     #[test]
     fn too_many_holders_are_named() {
-        let simplified = |clients, most| {
+        let simplified = |clients, limit| {
             summary(&format!(
-                "2 hold /l at once, and {most} may; clients {clients}, whose sessions all live at ⟨1,68⟩"
+                "2 hold /l at once, and {limit} may; clients {clients}, whose sessions all live at ⟨1,68⟩"
             )).expect("a known form")
         };
         assert_eq!(

@@ -16,7 +16,7 @@ pub(super) struct Line {
     pub(super) events: Vec<TimelineEvent>,
     /// Text that replaces the event's own.
     text: Option<String>,
-    is_comeback: bool,
+    is_reconnect: bool,
 }
 
 impl Line {
@@ -28,7 +28,7 @@ impl Line {
             who: vec![item.entry.who.clone()],
             events: vec![item.event.clone()],
             text: item.text.clone().or_else(note),
-            is_comeback: item.is_comeback,
+            is_reconnect: item.is_reconnect,
         }
     }
 
@@ -50,7 +50,7 @@ impl Line {
         ) {
             (Some((_, ours)), Some((_, theirs))) => is_same_subject && ours == theirs,
             _ if is_same_subject || !self.can_merge() => false,
-            _ if self.is_comeback || new.is_comeback => self.is_comeback == new.is_comeback,
+            _ if self.is_reconnect || new.is_reconnect => self.is_reconnect == new.is_reconnect,
             _ => common_part(&self.events[0]) == common_part(&new.events[0]),
         }
     }
@@ -70,14 +70,14 @@ impl Line {
         let owners = self.events.iter().filter_map(expired_owner);
         let owners: Vec<String> = owners.map(|(owner, _)| owner.to_string()).collect();
         if !owners.is_empty() {
-            let (owners, names) = listed(&owners, report);
+            let (owners, names) = format_subjects(&owners, report);
             return first.expiry_of(&owners, true) + &in_brackets(names);
         }
-        let description = match self.is_comeback {
+        let description = match self.is_reconnect {
             true => "open new sessions".to_string(),
             false => first.headline(true) + &self.shared_details(),
         };
-        description + &in_brackets(listed(&self.who, report).1)
+        description + &in_brackets(format_subjects(&self.who, report).1)
     }
 
     /// Adds up in-flight requests. Other details are shown only if all events have the same.
@@ -101,14 +101,14 @@ impl Line {
         match self.topic {
             Topic::Fault | Topic::FaultOver | Topic::Refused => "fault".to_string(),
             Topic::Mark => "script".to_string(),
-            _ => listed(&self.who, report).0,
+            _ => format_subjects(&self.who, report).0,
         }
     }
 }
 
 /// Formats subjects for their column, as names, ranges or "all but" a few. If only a count fits,
 /// the second value has the names for display after the event.
-fn listed(who: &[String], report: &RunReport) -> (String, Option<String>) {
+fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String>) {
     let mut names: Vec<Name<'_>> = who.iter().map(|name| Name::of(name)).collect();
     names.sort_unstable();
     let all = names.iter().map(Name::to_string).collect::<Vec<_>>();
@@ -118,17 +118,17 @@ fn listed(who: &[String], report: &RunReport) -> (String, Option<String>) {
         return (all, None);
     }
     let are = |kind| (names.iter()).all(|name| name.kind == kind && name.number.is_some());
-    let (what, kind, most) = match (are("s"), are("c")) {
+    let (what, kind, total) = match (are("s"), are("c")) {
         (true, _) => ("servers", "s", report.servers),
         (_, true) => ("clients", "c", report.clients),
         _ => ("programs", "", 0),
     };
     let count = format!("{} {what}", names.len());
-    let numbers = (1..=most).map(Some);
+    let numbers = (1..=total).map(Some);
     let others = numbers.map(|number| Name { kind, number });
     let others: Vec<Name<'_>> = others.filter(|other| !names.contains(other)).collect();
     let mut candidates = vec![in_ranges(&names)];
-    if most > 0 {
+    if total > 0 {
         match others.is_empty() {
             true => return (format!("all {count}"), None),
             false => candidates.push(format!("all but {}", in_ranges(&others))),

@@ -192,11 +192,11 @@ fn skipped_epochs_are_mentioned() {
 #[test]
 fn a_disconnect_from_a_standalone_check_is_hidden() {
     let mut entries = Vec::new();
-    for (at, why) in [
+    for (at, reason) in [
         (1, ", as does whoever sends a check outside of a multi"),
         (3, ""),
     ] {
-        let lost = format!("loses its connection to s1{why}; 1 request unanswered");
+        let lost = format!("loses its connection to s1{reason}; 1 request unanswered");
         entries.push(entry(at, "c1", Topic::Connection, &lost));
         let again = "is connected again, to s2; after 1 ms";
         entries.push(entry(at + 1, "c1", Topic::Connection, again));
@@ -404,11 +404,11 @@ fn an_unlabeled_fault_shows_its_action() {
 /// Merging the crash of s1 with the earlier one of s3 would move it before s1's election.
 #[test]
 fn merging_preserves_each_subjects_order() {
-    let looks = "looks for a leader again: the link to the leader broke";
+    let looking = "looks for a leader again: the link to the leader broke";
     let timeline = [
         entry(10, "s3", Topic::Death, "dies"),
-        entry(10, "s1", Topic::Role, looks),
-        entry(10, "s2", Topic::Role, looks),
+        entry(10, "s1", Topic::Role, looking),
+        entry(10, "s2", Topic::Role, looking),
         entry(11, "s1", Topic::Death, "dies"),
         entry(12, "s2", Topic::Death, "dies"),
     ];

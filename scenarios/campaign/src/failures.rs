@@ -43,22 +43,22 @@ impl Campaign {
             if is_saved(&path) {
                 continue;
             }
-            let (place, generated) = self.scenario(&scenario)?;
+            let (index, generated) = self.scenario(&scenario)?;
             match abort_reason {
                 None => runs.push((
                     Item {
-                        scenario: place,
+                        scenario: index,
                         seed,
                     },
                     path,
                 )),
-                Some(why) => {
+                Some(reason) => {
                     let generated = self.draw(&generated, seed).to_toml();
-                    let why = shown(&format!("{why}\n"));
+                    let reason = shown(&format!("{reason}\n"));
                     let saved = fs::create_dir_all(&path)
                         .map_err(|error| format!("cannot create {}: {error}", path.display()))
                         .and_then(|()| replace(&path.join("scenario.toml"), &generated))
-                        .and_then(|()| replace(&path.join(WHY), &why));
+                        .and_then(|()| replace(&path.join(WHY), &reason));
                     remarks.extend(saved.err());
                 }
             }
@@ -66,7 +66,7 @@ impl Campaign {
         let until = stop.is_set().then(|| clock::now() + SHUTDOWN_SAVE_LIMIT);
         let errors = pool::save_all(config, &runs, until)?;
         for ((_, path), error) in runs.iter().zip(errors) {
-            remarks.extend(error.map(|why| format!("cannot save {}: {why}", path.display())));
+            remarks.extend(error.map(|reason| format!("cannot save {}: {reason}", path.display())));
         }
         Ok(remarks)
     }
@@ -92,11 +92,11 @@ impl Campaign {
         } in self.totals.to_save()
         {
             let file = ended.dir.join(&dir).join(MINIMAL);
-            let place = saved.clone().position(|saved| *saved == dir);
-            if let Some(place) = place
+            let index = saved.clone().position(|saved| *saved == dir);
+            if let Some(index) = index
                 && !shrink::is_final(&file)
             {
-                todo.push((place, scenario, seed, file));
+                todo.push((index, scenario, seed, file));
             }
         }
         todo.sort();
@@ -180,6 +180,6 @@ fn shrink_into(
             write_error.or_else(|| kept.put(&shrunk).err())
         }
         Err(_) if request.hands.is_over() => None,
-        Err(why) => Some(format!("{which}: {why}")),
+        Err(reason) => Some(format!("{which}: {reason}")),
     }
 }

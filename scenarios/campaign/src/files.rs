@@ -40,9 +40,9 @@ impl Directory {
     /// Creates the directory if necessary and locks it. Fails if another campaign holds the lock.
     pub fn open(path: &Path) -> Result<Directory, String> {
         let name = path.display();
-        let mut ours = [SUMMARY, TEXT, JUNIT].into_iter();
+        let mut campaign_files = [SUMMARY, TEXT, JUNIT].into_iter();
         if !path.join(JOURNAL).exists()
-            && let Some(file) = ours.find(|file| path.join(file).exists())
+            && let Some(file) = campaign_files.find(|file| path.join(file).exists())
         {
             return Err(format!(
                 "{name} contains a {file} that the campaign would overwrite\n\
@@ -181,7 +181,7 @@ const SUMMARY_BYTES_MAX: u64 = 64 << 20;
 
 /// Reads a campaign's `summary.json`.
 pub fn read_summary(file: &Path) -> Result<Summary, String> {
-    let wrong = |why: String| format!("{}: {why}", file.display());
+    let wrong = |reason: String| format!("{}: {reason}", file.display());
     let text = read_bounded(file, SUMMARY_BYTES_MAX, "summary").map_err(wrong)?;
     let value = json::document(&text)
         .map_err(|error| wrong(format!("invalid campaign summary: {error}")))?;

@@ -64,25 +64,25 @@ impl HeaderIndex {
         }
     }
 
-    /// Describes a run of one of its scenarios for a summary in the directory `home`.
-    pub(super) fn describe(&self, line: &RunLine, home: &Path) -> FailedRun {
+    /// Describes a run of one of its scenarios for a summary in the directory `campaign_dir`.
+    pub(super) fn describe(&self, line: &RunLine, campaign_dir: &Path) -> FailedRun {
         FailedRun {
             events: line.events,
             scenario: self.scenarios[line.scenario].clone(),
-            reproduce: self.reproduce(line, home).unwrap_or_default(),
+            reproduce: self.reproduce(line, campaign_dir).unwrap_or_default(),
             seed: seed_text(line.seed),
             commit: self.commit.clone(),
             of: self.identities[line.scenario].clone(),
         }
     }
 
-    /// Returns the command that reproduces a run of the campaign in `home`, or `None` if the header
-    /// lacks its scenario.
-    pub fn reproduce(&self, line: &RunLine, home: &Path) -> Option<String> {
+    /// Returns the command that reproduces a run of the campaign in `campaign_dir`, or `None` if
+    /// the header lacks its scenario.
+    pub fn reproduce(&self, line: &RunLine, campaign_dir: &Path) -> Option<String> {
         let scenario = self.scenarios.get(line.scenario)?;
         let is_whole = self.whole[line.scenario];
         let corpus = self.corpus.as_ref().filter(|_| is_whole);
-        let corpus = corpus.map(|hash| corpus_snapshot(home, hash));
+        let corpus = corpus.map(|hash| corpus_snapshot(campaign_dir, hash));
         Some(reproduce(
             scenario,
             &seed_text(line.seed),

@@ -114,7 +114,7 @@ impl Hunt {
             jobs: self.jobs,
             watchdog: self.watchdog,
             memory_mib: self.memory_mib,
-            plants: Vec::new(),
+            test_failures: Vec::new(),
         };
         let mut reported_at: Instant = clock::now();
         pool::run_all(&config, stop, next, seen, |_| {
@@ -151,8 +151,8 @@ impl State {
         if !CATCHES.contains(&line.verdict.as_str()) {
             return;
         }
-        let place = line.seed - hunt.from;
-        let (range, offset) = (place / hunt.seeds, place % hunt.seeds);
+        let index = line.seed - hunt.from;
+        let (range, offset) = (index / hunt.seeds, index % hunt.seeds);
         let catch = Catch {
             seed: line.seed,
             after: offset + 1,
@@ -215,7 +215,7 @@ mod tests {
 
     /// Simulates a hunt in which the seeds in `detecting` detect the bug and runs finish in reverse
     /// order. Returns the catches and the number of runs.
-    fn hunted(seeds: u64, workers: usize, detecting: &[u64]) -> (Vec<Catch>, u64) {
+    fn simulate_hunt(seeds: u64, workers: usize, detecting: &[u64]) -> (Vec<Catch>, u64) {
         let hunt = hunt(seeds);
         let mut state = State {
             next: 0,
@@ -245,7 +245,7 @@ mod tests {
         // and the second and eighth have none.
         let detecting = [4, 22, 23, 33, 49, 51, 69, 90];
         for workers in [1, 2, 3, 7, 40] {
-            let (catches, _) = hunted(10, workers, &detecting);
+            let (catches, _) = simulate_hunt(10, workers, &detecting);
             let found: Vec<_> = catches.iter().map(|c| (c.seed, c.after)).collect();
             assert_eq!(
                 found,
@@ -254,13 +254,13 @@ mod tests {
             );
         }
         // No run starts after the fifth catch.
-        let (_, runs) = hunted(10, 1, &detecting);
+        let (_, runs) = simulate_hunt(10, 1, &detecting);
         assert!(runs < 90 - 8, "{runs}");
     }
 
     #[test]
-    fn four_catches_do_not_end_a_hunt() {
-        let (catches, runs) = hunted(10, 1, &[1, 11, 21, 31]);
+    fn four_detections_do_not_end_a_hunt() {
+        let (catches, runs) = simulate_hunt(10, 1, &[1, 11, 21, 31]);
         assert_eq!(catches.len(), 4);
         assert_eq!(runs, 4 + 5 * 10);
     }
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hung_run_is_not_a_catch() {
+    fn a_hung_run_is_not_a_detection() {
         let hunt = hunt(10);
         let mut state = State {
             next: 0,

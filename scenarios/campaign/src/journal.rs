@@ -11,7 +11,7 @@
 //!
 //! A merged journal has several headers, each of which applies to the runs up to the next one.
 
-use super::measures::Measures;
+use super::run_metrics::Measures;
 use super::seeds::hex;
 use super::spec::CampaignSpec;
 use serde::{Deserialize, Serialize};
@@ -165,7 +165,7 @@ pub fn read(
         }
         number += 1;
         bytes += length as u64;
-        let wrong = |why: String| format!("{name}:{number}: {why}");
+        let wrong = |reason: String| format!("{name}:{number}: {reason}");
         let text = text.trim_ascii();
         if is_around(text) {
             continue;
@@ -183,25 +183,25 @@ pub fn read(
                     "missing header; skipping the runs up to the next one".to_string(),
                 ));
             }
-            Err(ParseError::UnsupportedSchema(why)) => return Err(wrong(why)),
-            Err(ParseError::Damaged(why)) if begins_with(text, b"\"charter\"") => {
+            Err(ParseError::UnsupportedSchema(reason)) => return Err(wrong(reason)),
+            Err(ParseError::Damaged(reason)) if begins_with(text, b"\"charter\"") => {
                 state = HeaderState::Lost;
-                damaged.push(wrong(format!("{why}; skipping the runs of this header")));
+                damaged.push(wrong(format!("{reason}; skipping the runs of this header")));
             }
             // A file that starts with neither a header nor a run is not a journal.
-            Err(ParseError::Damaged(why))
+            Err(ParseError::Damaged(reason))
                 if state == HeaderState::Nothing && !begins_with(text, b"\"run\"") =>
             {
-                return Err(wrong(why));
+                return Err(wrong(reason));
             }
-            Err(ParseError::Damaged(why)) => {
-                damaged.push(wrong(format!("{why}; skipping this run")));
+            Err(ParseError::Damaged(reason)) => {
+                damaged.push(wrong(format!("{reason}; skipping this run")));
             }
         }
     };
     match damaged.first() {
         // Without any valid header, no run can be interpreted.
-        Some(why) if !has_header => Err(why.clone()),
+        Some(reason) if !has_header => Err(reason.clone()),
         _ => Ok(Extent {
             bytes,
             torn,
@@ -211,10 +211,10 @@ pub fn read(
     }
 }
 
-/// Formats the error for journals without runs: `why`, followed by the skipped lines.
-pub fn without_runs(why: &str, skipped: &[String]) -> String {
+/// Formats the error for journals without runs: `reason`, followed by the skipped lines.
+pub fn without_runs(reason: &str, skipped: &[String]) -> String {
     let skipped = skipped.iter().map(|line| format!("\n  {line}"));
-    format!("{why}{}", skipped.collect::<String>())
+    format!("{reason}{}", skipped.collect::<String>())
 }
 
 /// Whether `text` starts a JSON object whose first key is `key`.
@@ -337,8 +337,8 @@ impl Journal {
         if let Err(error) = self.file.write_all(&text) {
             // If this fails too, a torn last line remains, which readers drop.
             let _ = self.file.set_len(self.bytes);
-            let why = why_unwritten(&error);
-            return Err(format!("cannot write {}: {why}", self.path.display()));
+            let reason = why_unwritten(&error);
+            return Err(format!("cannot write {}: {reason}", self.path.display()));
         }
         self.bytes += text.len() as u64;
         Ok(())

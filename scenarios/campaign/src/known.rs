@@ -38,7 +38,7 @@ impl Known {
                 true => campaign.join(SUMMARY),
                 false => campaign.clone(),
             };
-            let cannot = |why: String| format!("--after {}: {why}", file.display());
+            let cannot = |reason: String| format!("--after {}: {reason}", file.display());
             let text = read_bounded(&file, BYTES_MAX, "campaign summary").map_err(cannot)?;
             let earlier: Summary = serde_json::from_str(&text)
                 .map_err(|error| cannot(format!("invalid campaign summary: {error}")))?;
@@ -145,12 +145,12 @@ mod tests {
         let before = merge(&[found.to_path_buf()], None)
             .expect("a campaign")
             .summary;
-        let calm = Summary {
+        let passing = Summary {
             failures: Vec::new(),
             ..before.clone()
         };
         assert_eq!(new_after(&before), 0);
-        assert_eq!(new_after(&calm), before.failures.len());
+        assert_eq!(new_after(&passing), before.failures.len());
 
         // UTF-16 with a byte order mark, as Windows tools write it.
         let file = dir.path().join(SUMMARY);
@@ -161,9 +161,9 @@ mod tests {
         assert!(Known::read(&[file]).is_ok_and(|known| known.is_some()));
 
         assert!(Known::read(&[]).expect("nothing to read").is_none());
-        let nowhere = Known::read(&[dir.path().join("none")])
+        let missing = Known::read(&[dir.path().join("none")])
             .err()
             .expect("it is not there");
-        assert!(nowhere.starts_with("--after "), "{nowhere}");
+        assert!(missing.starts_with("--after "), "{missing}");
     }
 }

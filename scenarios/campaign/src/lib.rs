@@ -13,7 +13,7 @@
 //! | --- | --- |
 //! | `spec`, `seeds` | define the campaign and enumerate its runs |
 //! | `pool`, `worker_process`, `worker` | execute runs in supervised processes |
-//! | `journal`, `measures` | record each run |
+//! | `journal`, `run_metrics` | record each run |
 //! | `resume` | rebuild a campaign from its journal |
 //! | `header_index`, `totals`, `merge` | aggregate journal lines |
 //! | `failures`, `shrink_runs` | save and shrink the fastest run of each distinct failure |
@@ -29,11 +29,11 @@ mod header_index;
 mod hunt;
 mod journal;
 pub mod known;
-mod measures;
 mod merge;
 mod pool;
 mod progress;
 mod resume;
+mod run_metrics;
 mod seeds;
 mod shrink_runs;
 mod spec;
@@ -50,8 +50,8 @@ pub use header_index::HeaderIndex;
 pub use hunt::{Catch, Hunt, MAJORITY, RANGES};
 pub use journal::JOURNAL;
 pub use journal::{FailureLine, Line, RunLine, read as read_journal, without_runs};
-pub use measures::Measures;
 pub use merge::{Merged, merge};
+pub use run_metrics::Measures;
 pub use seeds::{Seeds, Shard};
 pub use shrink_runs::ShrinkRuns;
 pub use spec::{CampaignScenario, CampaignSpec, CorpusOf};
@@ -142,8 +142,8 @@ const DEFAULT_DURATION: Duration = Duration::from_secs(60);
 pub(crate) const DISCOVERIES: &str = "discoveries";
 
 /// Returns the directory with the snapshot of the corpus taken when the campaign started.
-pub(crate) fn corpus_snapshot(home: &Path, hash: &str) -> PathBuf {
-    home.join("corpus").join(hash)
+pub(crate) fn corpus_snapshot(campaign_dir: &Path, hash: &str) -> PathBuf {
+    campaign_dir.join("corpus").join(hash)
 }
 
 /// The file name of the shrunk scenario in the directory of a saved run.
@@ -151,28 +151,30 @@ pub const MINIMAL: &str = "minimal.toml";
 
 /// Runs a campaign until it is complete or a signal stops it, and writes its summary. Progress
 /// messages go to `log`.
-pub fn run(wanted: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
-    let dir = match &wanted.out {
+pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
+    let dir = match &options.out {
         // A CI job passes the same options when it is retried, so `--resume` with a shard and
         // scenarios may also start the campaign.
-        Some(path) if wanted.resume && (wanted.shard.is_none() || wanted.scenarios.is_none()) => {
+        Some(path)
+            if options.resume && (options.shard.is_none() || options.scenarios.is_none()) =>
+        {
             Directory::begun(path)?
         }
         Some(path) => Directory::open(path)?,
-        None => Directory::numbered(wanted.resume)?,
+        None => Directory::numbered(options.resume)?,
     };
-    let mut campaign = match Campaign::open(wanted, &dir) {
+    let mut campaign = match Campaign::open(options, &dir) {
         Ok((campaign, damaged)) => {
             for line in damaged {
                 let _ = writeln!(log, "warning: {line}");
             }
             campaign
         }
-        Err(why) => {
+        Err(reason) => {
             if !dir.journal().exists() {
                 dir.remove_if_new();
             }
-            return Err(why);
+            return Err(reason);
         }
     };
     let stop = Stop::on_signals()?;
@@ -180,18 +182,18 @@ pub fn run(wanted: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
     let config = WorkerConfig {
         subjects: campaign.spec.scenarios.clone(),
         corpus: corpus.map(|corpus| corpus.dir().to_path_buf()),
-        jobs: wanted.jobs,
-        watchdog: wanted.watchdog,
-        memory_mib: wanted.memory_mib,
-        plants: wanted.plants.clone(),
+        jobs: options.jobs,
+        watchdog: options.watchdog,
+        memory_mib: options.memory_mib,
+        test_failures: options.plants.clone(),
     };
-    let was_over = campaign.is_over(wanted);
-    if wanted.resume && was_over.is_none() {
+    let was_over = campaign.is_over(options);
+    if options.resume && was_over.is_none() {
         campaign.spec.check_programs()?;
-        campaign.take_back(&dir)?;
+        campaign.remove_corpus_additions(&dir)?;
     }
-    let broken = campaign.execute_runs(wanted, &config, &stop, log).err();
-    let cut_short = campaign.cut_short(wanted, &stop, broken.as_deref());
+    let broken = campaign.execute_runs(options, &config, &stop, log).err();
+    let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
     // Write the summary even after an error, so that the results so far are not lost.
     let mut ended = campaign.conclude(&dir, &config, &stop, cut_short);
     ended.broken = broken.or(ended.broken);
@@ -200,7 +202,7 @@ pub fn run(wanted: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
         ended.remarks.extend(campaign.add_to_corpus(&dir).err());
     }
     if !stop.is_set() && ended.broken.is_none() {
-        let time = wanted.shrink_for;
+        let time = options.shrink_for;
         ended.broken = campaign
             .shrink_failures(&mut ended, &config, &stop, time, log)
             .err();
@@ -224,36 +226,36 @@ struct Campaign {
 }
 
 impl Campaign {
-    fn open(wanted: &Wanted, dir: &Directory) -> Result<(Campaign, Vec<String>), String> {
+    fn open(options: &Wanted, dir: &Directory) -> Result<(Campaign, Vec<String>), String> {
         let path = dir.journal();
-        match (path.exists(), wanted.resume) {
+        match (path.exists(), options.resume) {
             (true, false) => Err(format!(
                 "{} already contains a campaign\n\
                  hint: continue it with --resume, or choose another directory with --out",
                 dir.path.display()
             )),
-            (true, true) => Campaign::resume(wanted, dir),
+            (true, true) => Campaign::resume(options, dir),
             // Even with `--resume` there may be no journal, if the process was killed before it
             // wrote one.
-            (false, _) => Campaign::begin(wanted, dir).map(|begun| (begun, Vec::new())),
+            (false, _) => Campaign::begin(options, dir).map(|begun| (begun, Vec::new())),
         }
     }
 
-    fn begin(wanted: &Wanted, dir: &Directory) -> Result<Campaign, String> {
+    fn begin(options: &Wanted, dir: &Directory) -> Result<Campaign, String> {
         let path = &dir.journal();
-        let scenarios = wanted.scenarios.clone().ok_or_else(|| {
+        let scenarios = options.scenarios.clone().ok_or_else(|| {
             format!(
                 "{}: the campaign was killed before it started\n\
                  hint: repeat the original command, including its scenarios",
                 path.display()
             )
         })?;
-        let seeds = wanted.seeds.unwrap_or(ALL_SEEDS);
+        let seeds = options.seeds.unwrap_or(ALL_SEEDS);
         let mut spec = CampaignSpec::new(
             scenarios,
             seeds,
-            wanted.shard.unwrap_or(Shard::WHOLE),
-            wanted.recheck_per_mille.unwrap_or(0),
+            options.shard.unwrap_or(Shard::WHOLE),
+            options.recheck_per_mille.unwrap_or(0),
         );
         if spec.items().count() == 0 {
             return Err(format!(
@@ -264,9 +266,9 @@ impl Campaign {
         }
         spec.check_programs()?;
         let endless = (seeds.last == u64::MAX).then_some(DEFAULT_DURATION);
-        let duration = wanted.duration.or(endless);
+        let duration = options.duration.or(endless);
         spec.for_ms = duration.map(|d| d.as_millis() as u64);
-        let corpus = match &wanted.corpus {
+        let corpus = match &options.corpus {
             Some(corpus) => {
                 let corpus = Corpus::read_or_begin(corpus)?;
                 corpus.may_grow()?;
@@ -300,16 +302,16 @@ impl Campaign {
         self.before_ms + self.started.elapsed().as_millis() as u64
     }
 
-    fn for_ms(&self, wanted: &Wanted) -> Option<u64> {
-        let requested_ms = wanted.duration.map(|d| d.as_millis() as u64);
+    fn for_ms(&self, options: &Wanted) -> Option<u64> {
+        let requested_ms = options.duration.map(|d| d.as_millis() as u64);
         requested_ms.or(self.spec.for_ms)
     }
 
     /// Returns a remark if a resumed campaign has nothing left to do.
-    fn is_over(&self, wanted: &Wanted) -> Option<String> {
+    fn is_over(&self, options: &Wanted) -> Option<String> {
         let is_complete = self.totals.runs() == self.items.count();
-        match self.for_ms(wanted) {
-            _ if !wanted.resume => None,
+        match self.for_ms(options) {
+            _ if !options.resume => None,
             _ if is_complete => Some(format!(
                 "the campaign has already finished all {} runs",
                 self.totals.runs()
@@ -324,15 +326,20 @@ impl Campaign {
     }
 
     /// Returns the reason why the campaign ended early, or `None` if it did not.
-    fn cut_short(&self, wanted: &Wanted, stop: &Stop, broken: Option<&str>) -> Option<String> {
+    fn early_end_reason(
+        &self,
+        options: &Wanted,
+        stop: &Stop,
+        broken: Option<&str>,
+    ) -> Option<String> {
         let is_complete = self.totals.runs() == self.items.count();
         let is_late = self
-            .for_ms(wanted)
+            .for_ms(options)
             .is_some_and(|all| self.elapsed_ms() >= all);
         match broken {
-            Some(why) => Some(why.to_string()),
+            Some(reason) => Some(reason.to_string()),
             None if stop.is_set() => Some("interrupted by a signal".to_string()),
-            None if wanted.fail_fast && self.totals.failures() > 0 && !is_complete && !is_late => {
+            None if options.fail_fast && self.totals.failures() > 0 && !is_complete && !is_late => {
                 Some("stopped at the first failure (--fail-fast)".to_string())
             }
             None => None,
@@ -341,12 +348,12 @@ impl Campaign {
 
     fn execute_runs(
         &mut self,
-        wanted: &Wanted,
+        options: &Wanted,
         config: &WorkerConfig,
         stop: &Stop,
         log: &mut dyn Write,
     ) -> Result<(), String> {
-        let for_ms = self.for_ms(wanted);
+        let for_ms = self.for_ms(options);
         let goal = Goal {
             runs: self.items.count(),
             for_ms,
@@ -355,7 +362,7 @@ impl Campaign {
         let mut progress = Progress::new(goal, before, log);
         let left = for_ms.map(|all| Duration::from_millis(all.saturating_sub(self.before_ms)));
         let enough = Stop::default();
-        if wanted.fail_fast && self.totals.failures() > 0 {
+        if options.fail_fast && self.totals.failures() > 0 {
             enough.set();
         }
         let mut pending = PendingRuns {
@@ -380,13 +387,13 @@ impl Campaign {
         };
         let mut synced_ms = 0;
         let seen = |line: &RunLine| {
-            if wanted.fail_fast && line.failure.is_some() {
+            if options.fail_fast && line.failure.is_some() {
                 enough.set();
             }
         };
         let result = pool::run_all(config, stop, next, seen, |line| {
             if let Some(line) = line {
-                self.take(line)?;
+                self.record_run(line)?;
             }
             let now_ms = self.elapsed_ms();
             if now_ms >= synced_ms + SYNC_EVERY_MS {
@@ -400,7 +407,7 @@ impl Campaign {
         result.and_then(|()| self.journal.sync())
     }
 
-    fn take(&mut self, mut line: RunLine) -> Result<(), String> {
+    fn record_run(&mut self, mut line: RunLine) -> Result<(), String> {
         line.at_ms = self.elapsed_ms();
         let line = Line::Run(line);
         self.journal.append(&line)?;
@@ -469,7 +476,7 @@ impl Campaign {
 
     /// Removes this campaign's earlier additions from the corpus. An extended campaign may find
     /// better entries, and must give the same result as an uninterrupted one.
-    fn take_back(&self, dir: &Directory) -> Result<(), String> {
+    fn remove_corpus_additions(&self, dir: &Directory) -> Result<(), String> {
         let discoveries = dir.path.join(DISCOVERIES);
         let Some(of) = &self.spec.corpus else {
             return Ok(());
@@ -484,8 +491,8 @@ impl Campaign {
     fn scenario(&self, name: &str) -> Result<(usize, Scenario), String> {
         let mut subjects = self.spec.scenarios.iter().enumerate();
         let found = subjects.find(|(_, subject)| subject.name == name);
-        let (place, subject) = found.ok_or("the run's scenario is not in the journal's header")?;
-        Ok((place, subject.scenario()?))
+        let (index, subject) = found.ok_or("the run's scenario is not in the journal's header")?;
+        Ok((index, subject.scenario()?))
     }
 }
 

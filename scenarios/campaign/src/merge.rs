@@ -57,10 +57,10 @@ pub fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
     let dir = Directory::open(out)?;
     match write(&journals, &resolved, &dir) {
         Ok(summary) => Ok(Merged { summary, remarks }),
-        Err(why) => {
+        Err(reason) => {
             let _ = fs::remove_file(unfinished(&dir));
             dir.remove_if_new();
-            Err(why)
+            Err(reason)
         }
     }
 }
@@ -68,9 +68,9 @@ pub fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
 fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<Summary, String> {
     let merger = Merger::read(journals, resolved, Some(unfinished(dir)))?;
     for ToSave { dir: saved, .. } in merger.totals.to_save() {
-        let homes = journals.iter().filter_map(|journal| journal.parent());
-        let there = homes
-            .map(|home| home.join(&saved))
+        let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
+        let there = campaign_dirs
+            .map(|campaign_dir| campaign_dir.join(&saved))
             .find(|dir| is_saved(dir));
         // An old journal saved the run under its old fingerprint.
         let renamed = || merger.saved.same_as(Path::new(&saved));
@@ -78,20 +78,20 @@ fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<S
             copy_files(from, &dir.path.join(&saved))?;
         }
     }
-    let homes = || journals.iter().filter_map(|journal| journal.parent());
-    for home in homes() {
-        for corpus in directories(&home.join("corpus")) {
+    let campaign_dirs = || journals.iter().filter_map(|journal| journal.parent());
+    for campaign_dir in campaign_dirs() {
+        for corpus in directories(&campaign_dir.join("corpus")) {
             let name = corpus.file_name().unwrap_or_default().to_string_lossy();
             copy_files(&corpus, &corpus_snapshot(&dir.path, &name))?;
         }
     }
     let discoveries = merger.totals.discoveries();
     let found: BTreeSet<u64> = discoveries.iter().map(|found| found.seed).collect();
-    for home in homes()
-        .map(|home| home.join(DISCOVERIES))
-        .filter(|home| home.is_dir())
+    for campaign_dir in campaign_dirs()
+        .map(|campaign_dir| campaign_dir.join(DISCOVERIES))
+        .filter(|campaign_dir| campaign_dir.is_dir())
     {
-        Corpus::read(&home)?.copy_some(&dir.path.join(DISCOVERIES), &found)?;
+        Corpus::read(&campaign_dir)?.copy_some(&dir.path.join(DISCOVERIES), &found)?;
     }
     let summary = merger.totals.summary(merger.wall_ms, &dir.path);
     write_summary(&dir.path, &summary)?;
@@ -187,8 +187,8 @@ impl Resolved {
             }
         }
         if runs == 0 {
-            let why = "the journals contain no runs to merge";
-            return Err(journal::without_runs(why, &remarks));
+            let reason = "the journals contain no runs to merge";
+            return Err(journal::without_runs(reason, &remarks));
         }
         let is_duplicate = |(of, seed): Key| again.get(&of).is_some_and(|seeds| seeds.has(seed));
         let (mut hashes, mut conflicting) = (BTreeMap::new(), BTreeSet::new());
@@ -213,7 +213,7 @@ impl Resolved {
             each(&mut |key, run| {
                 if conflicting.contains(&key) {
                     let winner = match resolved.remove(&key) {
-                        Some(other) => worse(other, run),
+                        Some(other) => worse_result(other, run),
                         None => run,
                     };
                     resolved.insert(key, winner);
@@ -246,19 +246,19 @@ fn without_times(run: &RunLine) -> u64 {
 
 /// Serializes the fields of a run line that depend only on the run itself.
 fn canonical_bytes(run: &RunLine) -> Vec<u8> {
-    let timeless = RunLine {
+    let untimed = RunLine {
         scenario: 0,
         wall_ms: 0,
         at_ms: 0,
         rechecked: false,
         ..run.clone()
     };
-    serde_json::to_vec(&timeless).expect("it was read from JSON")
+    serde_json::to_vec(&untimed).expect("it was read from JSON")
 }
 
 /// Combines two results of the same run into the worse one. Different trace hashes make the run
 /// `diverged`, whatever its verdicts. The operation is commutative and associative.
-fn worse(one: RunLine, other: RunLine) -> RunLine {
+fn worse_result(one: RunLine, other: RunLine) -> RunLine {
     let rechecked = one.rechecked || other.rechecked;
     let differ = one.hash != other.hash && !one.hash.is_empty() && !other.hash.is_empty();
     let order = |run: &RunLine| match differ {
@@ -271,8 +271,8 @@ fn worse(one: RunLine, other: RunLine) -> RunLine {
     };
     kept.rechecked = rechecked;
     if kept.hash.is_empty() {
-        // The worse result has no report because its worker died, so take the data from the other
-        // one.
+        // The worse result has no report because its worker crashed, so take the data from the
+        // other one.
         kept = RunLine {
             hash: gone.hash,
             events: gone.events,
@@ -298,11 +298,11 @@ fn worse(one: RunLine, other: RunLine) -> RunLine {
 /// Ranks a result by severity, where 0 is the most severe.
 fn severity(run: &RunLine) -> usize {
     let by_severity = ["diverged", "fail", "crashed", "stuck", "hung", "undecided"];
-    let place = by_severity
+    let index = by_severity
         .iter()
         .position(|verdict| *verdict == run.verdict);
-    match (place, &run.failure) {
-        (Some(place), Some(_)) => place,
+    match (index, &run.failure) {
+        (Some(index), Some(_)) => index,
         // An unexpected pass ranks after the other failures, and an expected result ranks last.
         (None, Some(_)) => by_severity.len(),
         (_, None) => by_severity.len() + 1,
@@ -336,10 +336,10 @@ impl<'a> Merger<'a> {
         resolved: &'a Resolved,
         path: Option<PathBuf>,
     ) -> Result<Merger<'a>, String> {
-        let home = path.as_deref().and_then(Path::parent);
-        let mut totals = Totals::at(home.unwrap_or(Path::new("")));
-        for home in journals.iter().filter_map(|journal| journal.parent()) {
-            for corpus in directories(&home.join("corpus")) {
+        let campaign_dir = path.as_deref().and_then(Path::parent);
+        let mut totals = Totals::at(campaign_dir.unwrap_or(Path::new("")));
+        for campaign_dir in journals.iter().filter_map(|journal| journal.parent()) {
+            for corpus in directories(&campaign_dir.join("corpus")) {
                 totals.exclude_known(&Corpus::read(&corpus)?);
             }
         }
@@ -357,9 +357,9 @@ impl<'a> Merger<'a> {
             // Without an output directory, the commands that reproduce runs must refer to the input
             // directory.
             if merger.path.is_none()
-                && let Some(home) = journal.parent()
+                && let Some(campaign_dir) = journal.parent()
             {
-                merger.totals.move_to(home);
+                merger.totals.move_to(campaign_dir);
             }
             journal::read(journal, |line| merger.take(line, &mut section))?;
             merger.end(section);

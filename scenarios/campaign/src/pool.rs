@@ -5,7 +5,7 @@
 //! takes over. A worker has a memory limit on Linux, and exits when its supervisor does.
 
 use super::journal::RunLine;
-use super::measures::Measures;
+use super::run_metrics::Measures;
 use super::seeds::Item;
 use super::stop::Stop;
 use super::worker::{Request, Response, failure_of};
@@ -63,8 +63,8 @@ pub(super) fn run_all(
                     true => None,
                     false => (next.lock().unwrap_or_else(PoisonError::into_inner))(),
                 };
-                if let Err(why) = supervise(config, stop, next, report_run) {
-                    let _ = report.send(SupervisorEvent::Fatal(why));
+                if let Err(reason) = supervise(config, stop, next, report_run) {
+                    let _ = report.send(SupervisorEvent::Fatal(reason));
                 }
             });
         }
@@ -73,7 +73,7 @@ pub(super) fn run_all(
         loop {
             let taken = match receiver.recv_timeout(POLL_INTERVAL) {
                 Ok(SupervisorEvent::Run(line)) => consume(Some(*line)),
-                Ok(SupervisorEvent::Fatal(why)) => Err(why),
+                Ok(SupervisorEvent::Fatal(reason)) => Err(reason),
                 Err(RecvTimeoutError::Timeout) => consume(None),
                 Err(RecvTimeoutError::Disconnected) => return result,
             };

@@ -13,7 +13,7 @@ use zabsim_support::clock;
 impl Campaign {
     /// Resumes the campaign in `dir`. Also returns a message for each damaged journal line.
     pub(super) fn resume(
-        wanted: &Wanted,
+        options: &Wanted,
         dir: &Directory,
     ) -> Result<(Campaign, Vec<String>), String> {
         let path = &dir.journal();
@@ -37,10 +37,10 @@ impl Campaign {
             ));
         };
         let requested = CampaignSpec::new(
-            wanted.scenarios.clone().unwrap_or(spec.scenarios.clone()),
-            wanted.seeds.unwrap_or(spec.seeds),
-            wanted.shard.unwrap_or(spec.shard),
-            wanted.recheck_per_mille.unwrap_or(spec.recheck_per_mille),
+            options.scenarios.clone().unwrap_or(spec.scenarios.clone()),
+            options.seeds.unwrap_or(spec.seeds),
+            options.shard.unwrap_or(spec.shard),
+            options.recheck_per_mille.unwrap_or(spec.recheck_per_mille),
         );
         if let Some(difference) = spec.difference(&requested) {
             return Err(format!(
@@ -50,7 +50,7 @@ impl Campaign {
                 path.display()
             ));
         }
-        let corpus = match (&spec.corpus, &wanted.corpus) {
+        let corpus = match (&spec.corpus, &options.corpus) {
             (None, None) => None,
             (None, Some(_)) => {
                 return Err(format!(
@@ -101,8 +101,8 @@ impl Campaign {
 
 /// Whether two paths refer to the same file or directory.
 fn is_same(one: &Path, other: &Path) -> bool {
-    let place = |path: &Path| path.canonicalize().ok();
-    one == other || place(one).is_some_and(|one| place(other) == Some(one))
+    let canonical = |path: &Path| path.canonicalize().ok();
+    one == other || canonical(one).is_some_and(|one| canonical(other) == Some(one))
 }
 
 /// The state of a resumed campaign, as rebuilt from its journal.

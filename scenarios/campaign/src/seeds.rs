@@ -87,10 +87,10 @@ impl Items {
     pub fn count(&self) -> u64 {
         let seeds = u128::from(self.seeds.last - self.seeds.first) + 1;
         let before = u128::from(self.shard.index) - 1;
-        let mine = seeds
+        let shard_items = seeds
             .saturating_sub(before)
             .div_ceil(u128::from(self.shard.of));
-        u64::try_from(mine * u128::from(self.scenarios)).unwrap_or(u64::MAX)
+        u64::try_from(shard_items * u128::from(self.scenarios)).unwrap_or(u64::MAX)
     }
 
     /// Returns the run with this 0-based number, or `None` past the end.
@@ -110,10 +110,10 @@ impl Items {
     pub fn number(&self, item: Item) -> Option<u64> {
         let offset = item.seed.checked_sub(self.seeds.first)?;
         let past = offset.checked_sub(u64::from(self.shard.index) - 1)?;
-        let is_mine = item.seed <= self.seeds.last
+        let is_in_shard = item.seed <= self.seeds.last
             && past.is_multiple_of(u64::from(self.shard.of))
             && (item.scenario as u64) < self.scenarios;
-        is_mine.then(|| past / u64::from(self.shard.of) * self.scenarios + item.scenario as u64)
+        is_in_shard.then(|| past / u64::from(self.shard.of) * self.scenarios + item.scenario as u64)
     }
 }
 
@@ -193,13 +193,13 @@ mod tests {
     fn shards_partition_the_runs() {
         let whole: BTreeSet<Item> = all(items(5, 26, 1, 1, 2)).into_iter().collect();
         assert_eq!(whole.len(), 44);
-        let mut together = BTreeSet::new();
+        let mut all_items = BTreeSet::new();
         for index in 1..=4 {
             for item in all(items(5, 26, index, 4, 2)) {
-                assert!(together.insert(item), "{item:?} is in two shards");
+                assert!(all_items.insert(item), "{item:?} is in two shards");
             }
         }
-        assert_eq!(together, whole);
+        assert_eq!(all_items, whole);
     }
 
     #[test]

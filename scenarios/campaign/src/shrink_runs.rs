@@ -70,7 +70,7 @@ impl<'a> ShrinkRuns<'a> {
             jobs,
             watchdog: WATCHDOG,
             memory_mib,
-            plants: Vec::new(),
+            test_failures: Vec::new(),
         };
         ShrinkRuns::new(&config, stop, None)
     }
@@ -96,7 +96,7 @@ impl Runner for ShrinkRuns<'_> {
         worker: usize,
         candidate: &Scenario,
         seed: u64,
-        wanted: Option<&Fingerprint>,
+        target: Option<&Fingerprint>,
     ) -> Attempt {
         let mut slot = self.worker(worker);
         let mut busy = match slot.take() {
@@ -106,8 +106,8 @@ impl Runner for ShrinkRuns<'_> {
                     worker,
                     candidate: String::new(),
                 },
-                Err(why) => {
-                    let _ = self.broken.set(why);
+                Err(reason) => {
+                    let _ = self.broken.set(reason);
                     return Attempt::NoRun;
                 }
             },
@@ -118,14 +118,14 @@ impl Runner for ShrinkRuns<'_> {
             busy.candidate = text;
         }
         let watchdog = self.config.watchdog;
-        let limit = match wanted {
+        let limit = match target {
             _ if candidate.plan.ensemble.foreign.is_some() => REAL_SERVER_WATCHDOG,
-            Some(wanted) if *wanted == hung(watchdog).0 => watchdog.min(HANG_WATCHDOG),
+            Some(target) if *target == hung(watchdog).0 => watchdog.min(HANG_WATCHDOG),
             _ => watchdog,
         };
         let request = Request::Try {
             seed,
-            wanted: wanted.cloned(),
+            wanted: target.cloned(),
         };
         match busy.worker.call(&request, limit, Some(self.stop)) {
             Outcome::Response(Response::Tried(tried)) => {
@@ -134,13 +134,13 @@ impl Runner for ShrinkRuns<'_> {
             }
             Outcome::TimedOut => {
                 busy.worker.kill();
-                to_attempt(candidate, hung(limit), wanted)
+                to_attempt(candidate, hung(limit), target)
             }
             Outcome::Exited => {
                 let exit = busy.worker.diagnose_exit();
                 match busy.worker.exited_on_shutdown(self.stop) {
                     true => Attempt::NoRun,
-                    false => to_attempt(candidate, exit, wanted),
+                    false => to_attempt(candidate, exit, target),
                 }
             }
             Outcome::Response(_) | Outcome::Stopped => {
@@ -161,9 +161,9 @@ impl Runner for ShrinkRuns<'_> {
 fn to_attempt(
     candidate: &Scenario,
     (identity, message): Unreported,
-    wanted: Option<&Fingerprint>,
+    target: Option<&Fingerprint>,
 ) -> Attempt {
-    if wanted.is_some_and(|wanted| *wanted != identity) {
+    if target.is_some_and(|target| *target != identity) {
         return Attempt::Otherwise(None);
     }
     Attempt::Shows(Box::new(FailingRun {

@@ -61,8 +61,8 @@ pub struct CampaignScenario {
 impl CampaignScenario {
     /// Parses the scenario.
     pub fn scenario(&self) -> Result<Scenario, String> {
-        let place = format!("{} (as stored in the journal)", self.name);
-        Scenario::parse(&place, &self.toml).map_err(|error| error.to_string())
+        let location = format!("{} (as stored in the journal)", self.name);
+        Scenario::parse(&location, &self.toml).map_err(|error| error.to_string())
     }
 }
 
@@ -121,53 +121,53 @@ impl CampaignSpec {
         Some(xxh3_64(all.as_bytes()))
     }
 
-    /// Describes the first difference from `wanted` that prevents resuming, or returns `None`.
-    pub fn difference(&self, wanted: &CampaignSpec) -> Option<String> {
+    /// Describes the first difference from `requested` that prevents resuming, or returns `None`.
+    pub fn difference(&self, requested: &CampaignSpec) -> Option<String> {
         let other = |what: &str, was: &dyn std::fmt::Display, is: &dyn std::fmt::Display| {
             Some(format!("its {what} is {was}, not {is}"))
         };
-        if self.commit != wanted.commit {
-            return other("commit", &self.commit, &wanted.commit);
+        if self.commit != requested.commit {
+            return other("commit", &self.commit, &requested.commit);
         }
-        if let Some(difference) = self.other_scenarios(&wanted.scenarios) {
+        if let Some(difference) = self.other_scenarios(&requested.scenarios) {
             return Some(difference);
         }
-        if self.seeds != wanted.seeds {
-            return other("seed range", &self.seeds, &wanted.seeds);
+        if self.seeds != requested.seeds {
+            return other("seed range", &self.seeds, &requested.seeds);
         }
-        if self.shard != wanted.shard {
-            return other("shard", &self.shard, &wanted.shard);
+        if self.shard != requested.shard {
+            return other("shard", &self.shard, &requested.shard);
         }
-        if self.recheck_per_mille != wanted.recheck_per_mille {
+        if self.recheck_per_mille != requested.recheck_per_mille {
             let share = |spec: &CampaignSpec| format!("{} in 1,000", spec.recheck_per_mille);
-            return other("recheck rate", &share(self), &share(wanted));
+            return other("recheck rate", &share(self), &share(requested));
         }
         let same_time = CampaignSpec {
             for_ms: self.for_ms,
             corpus: self.corpus.clone(),
-            ..wanted.clone()
+            ..requested.clone()
         };
         (*self != same_time).then(|| "another build of this commit started it".to_string())
     }
 
-    fn other_scenarios(&self, wanted: &[CampaignScenario]) -> Option<String> {
+    fn other_scenarios(&self, requested_scenarios: &[CampaignScenario]) -> Option<String> {
         let names = |subjects: &[CampaignScenario]| {
             let names: Vec<&str> = subjects.iter().map(|s| s.name.as_str()).collect();
             names.join(", ")
         };
-        let (ours, theirs) = (names(&self.scenarios), names(wanted));
-        if ours != theirs {
-            return Some(format!("it runs {ours}, not {theirs}"));
+        let (stored, requested) = (names(&self.scenarios), names(requested_scenarios));
+        if stored != requested {
+            return Some(format!("it runs {stored}, not {requested}"));
         }
-        let pairs = self.scenarios.iter().zip(wanted);
+        let pairs = self.scenarios.iter().zip(requested_scenarios);
         let (old, new) = pairs.into_iter().find(|(old, new)| old.toml != new.toml)?;
         let mut lines = old.toml.lines().zip(new.toml.lines()).enumerate();
         let differing = lines.find(|(_, (old, new))| old != new);
-        let place = match differing {
+        let location = match differing {
             Some((at, (old, new))) => format!("line {} was `{old}` and is now `{new}`", at + 1),
             None => "lines were added or removed at the end".to_string(),
         };
-        Some(format!("its scenario {} has changed: {place}", old.name))
+        Some(format!("its scenario {} has changed: {location}", old.name))
     }
 }
 

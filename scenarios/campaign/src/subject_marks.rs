@@ -10,8 +10,8 @@ const MARKS_MAX: usize = 60_000;
 
 /// Returns the mark names that a journal's header needs after the simulator's own.
 pub(super) fn mark_names(scenarios: impl Iterator<Item = Scenario>) -> Vec<String> {
-    let most = scenarios.map(|one| Subject::all(&one).len()).max();
-    let indices = 0..most.unwrap_or(0).min(MARKS_MAX);
+    let max_subjects = scenarios.map(|one| Subject::all(&one).len()).max();
+    let indices = 0..max_subjects.unwrap_or(0).min(MARKS_MAX);
     indices
         .map(|index| format!("{NOT_EXERCISED}-{index}"))
         .collect()

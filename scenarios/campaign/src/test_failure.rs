@@ -79,18 +79,18 @@ impl TestFailure {
         scenario: &Scenario,
         named: &str,
         seed: u64,
-        how: How<'_>,
+        options: How<'_>,
     ) -> Finished {
-        let instead = |program| How {
+        let with_program = |program| How {
             instead: vec![program],
             ..How::default()
         };
         match self.kind {
-            Kind::ZeroDelay => run_as(scenario, named, seed, instead(endless())),
-            Kind::Panic => run_as(scenario, named, seed, instead(panics())),
+            Kind::ZeroDelay => run_as(scenario, named, seed, with_program(endless())),
+            Kind::Panic => run_as(scenario, named, seed, with_program(panics())),
             _ => {
                 self.end();
-                run_as(scenario, named, seed, how)
+                run_as(scenario, named, seed, options)
             }
         }
     }

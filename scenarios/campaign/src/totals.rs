@@ -9,7 +9,7 @@ use super::MINIMAL;
 use super::files::is_saved;
 use super::header_index::HeaderIndex;
 use super::journal::{FailureLine, RunLine};
-use super::measures::Measures;
+use super::run_metrics::Measures;
 use super::spec::CampaignSpec;
 use super::subject_marks::is_subject_mark;
 use super::unexercised::Unexercised;
@@ -47,7 +47,7 @@ pub struct Totals {
     /// For each new pair, the run to add to the corpus. Empty without a corpus.
     corpus_runs: BTreeMap<Pair, Arc<CorpusRun>>,
     /// The campaign's directory, which contains the snapshot of its corpus.
-    home: PathBuf,
+    campaign_dir: PathBuf,
     events: u64,
     virtual_ms: u64,
     ops: u64,
@@ -102,17 +102,17 @@ pub struct CorpusRun {
 }
 
 impl Totals {
-    /// Returns empty totals for the campaign in `home`.
-    pub fn at(home: &Path) -> Totals {
+    /// Returns empty totals for the campaign in `campaign_dir`.
+    pub fn at(campaign_dir: &Path) -> Totals {
         Totals {
-            home: home.to_path_buf(),
+            campaign_dir: campaign_dir.to_path_buf(),
             ..Totals::default()
         }
     }
 
     /// Sets the campaign directory for the runs added from now on.
-    pub fn move_to(&mut self, home: &Path) {
-        self.home = home.to_path_buf();
+    pub fn move_to(&mut self, campaign_dir: &Path) {
+        self.campaign_dir = campaign_dir.to_path_buf();
     }
 
     /// Excludes the coverage of `corpus` from the discoveries. It may be called before or after
@@ -160,8 +160,8 @@ impl Totals {
         self.rechecked += u64::from(line.rechecked);
         self.events += line.events;
         self.virtual_ms += line.virtual_ms;
-        let planted = &header_index.planted[line.scenario];
-        let subject = (scenario.clone(), planted.clone());
+        let injected = &header_index.planted[line.scenario];
+        let subject = (scenario.clone(), injected.clone());
         let seen = self.scenarios.entry(subject).or_insert(ScenarioTotals {
             runs: 0,
             first: line.seed,
@@ -172,7 +172,7 @@ impl Totals {
         seen.last = seen.last.max(line.seed);
         self.add_measures(line);
         let identity = &header_index.identities[line.scenario];
-        let describe = || header_index.describe(line, &self.home);
+        let describe = || header_index.describe(line, &self.campaign_dir);
         self.unexercised
             .add(&header_index.subjects, identity, line, describe);
         let is_slower = |last: &Reverse<SlowRun>| line.wall_ms >= last.0.wall_ms;
@@ -182,7 +182,9 @@ impl Totals {
             return Ok(());
         }
         let seed = seed_text(line.seed);
-        let reproduce = header_index.reproduce(line, &self.home).unwrap_or_default();
+        let reproduce = header_index
+            .reproduce(line, &self.campaign_dir)
+            .unwrap_or_default();
         self.slowest.insert(Reverse(SlowRun {
             wall_ms: line.wall_ms,
             events: line.events,
@@ -195,7 +197,11 @@ impl Totals {
             self.slowest.pop_last();
         }
         if let Some(failure) = &line.failure {
-            self.add_failure(header_index.describe(line, &self.home), line, failure);
+            self.add_failure(
+                header_index.describe(line, &self.campaign_dir),
+                line,
+                failure,
+            );
         }
         Ok(())
     }
@@ -221,10 +227,10 @@ impl Totals {
 
     fn add_marks(&mut self, header_index: &HeaderIndex, line: &RunLine) -> Result<(), String> {
         let mut reached = Vec::with_capacity(line.marks.len());
-        for (place, count) in &line.marks {
-            let mark = header_index.marks.get(usize::from(*place));
+        for (index, count) in &line.marks {
+            let mark = header_index.marks.get(usize::from(*index));
             let mark =
-                mark.ok_or_else(|| format!("mark {place} is not in the journal's header"))?;
+                mark.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
             if !is_subject_mark(mark) {
                 reached.push((mark, *count));
             }
@@ -233,8 +239,8 @@ impl Totals {
             *self.marks.entry((*mark).clone()).or_default() += count;
         }
         let reached: Vec<Arc<str>> = reached.into_iter().map(|(mark, _)| mark.clone()).collect();
-        let alone = |pair: &Pair| pair.0 == pair.1;
-        for pair in pairs(&reached).filter(|pair| !alone(pair)) {
+        let is_single = |pair: &Pair| pair.0 == pair.1;
+        for pair in pairs(&reached).filter(|pair| !is_single(pair)) {
             self.pairs.insert(pair);
         }
         if header_index.corpus.is_some()
@@ -327,18 +333,21 @@ impl Totals {
             .collect()
     }
 
-    /// Builds the summary. It refers to the saved runs and minimal scenarios that exist in `home`.
-    pub fn summary(&self, wall_ms: u64, home: &Path) -> Summary {
+    /// Builds the summary. It refers to the saved runs and minimal scenarios that exist in
+    /// `campaign_dir`.
+    pub fn summary(&self, wall_ms: u64, campaign_dir: &Path) -> Summary {
         let scenarios = self.scenarios.iter();
-        let scenarios = scenarios.map(|((name, planted), seen)| ScenarioSummary {
+        let scenarios = scenarios.map(|((name, injected), seen)| ScenarioSummary {
             name: name.clone(),
-            planted: planted.clone(),
+            planted: injected.clone(),
             runs: seen.runs,
             first: seed_text(seen.first),
             last: seed_text(seen.last),
         });
         let failures = self.failures.values();
-        let mut failures: Vec<Failure> = failures.map(|failing| failing.summarize(home)).collect();
+        let mut failures: Vec<Failure> = failures
+            .map(|failing| failing.summarize(campaign_dir))
+            .collect();
         failures.extend(self.unexercised.failures());
         failures.sort_by(|a, b| (b.runs, &a.fingerprint).cmp(&(a.runs, &b.fingerprint)));
         let marks = self.marks.iter();
@@ -392,7 +401,7 @@ fn directory(fingerprint: &str, run: &FailedRun) -> String {
 }
 
 impl FailureTotals {
-    fn summarize(&self, home: &Path) -> Failure {
+    fn summarize(&self, campaign_dir: &Path) -> Failure {
         let first = self.seeds.first_key_value();
         let (message, verdict) = match first {
             Some((_, (message, verdict))) => (message.clone(), verdict.clone()),
@@ -400,7 +409,7 @@ impl FailureTotals {
         };
         let saved = first.map(|(run, _)| directory(&self.line.fingerprint, run));
         let minimal = saved.as_ref().map(|dir| format!("{dir}/{MINIMAL}"));
-        let minimal = minimal.filter(|file| home.join(file).exists());
+        let minimal = minimal.filter(|file| campaign_dir.join(file).exists());
         Failure {
             fingerprint: self.line.fingerprint.clone(),
             check: self.line.check.clone(),
@@ -410,10 +419,10 @@ impl FailureTotals {
             runs: self.runs,
             seeds: self.seeds.keys().cloned().collect(),
             message,
-            saved: saved.filter(|dir| is_saved(&home.join(dir))),
+            saved: saved.filter(|dir| is_saved(&campaign_dir.join(dir))),
             is_minimal: minimal
                 .as_ref()
-                .is_some_and(|file| is_minimal(&home.join(file))),
+                .is_some_and(|file| is_minimal(&campaign_dir.join(file))),
             minimal,
         }
     }
@@ -425,7 +434,7 @@ mod tests {
     use super::super::seeds::Shard;
     use super::*;
 
-    fn failed(seed: u64, events: u64, fingerprint: &str) -> RunLine {
+    fn failed_run(seed: u64, events: u64, fingerprint: &str) -> RunLine {
         let failure = FailureLine {
             fingerprint: fingerprint.to_string(),
             check: "agreement".to_string(),
@@ -443,13 +452,13 @@ mod tests {
 
     fn runs() -> Vec<RunLine> {
         let mut runs: Vec<RunLine> = (1..=20).map(passed).collect();
-        runs.extend((21..=30).map(|seed| failed(seed, 1_000 - seed, "a")));
-        runs.push(failed(31, 5, "b"));
+        runs.extend((21..=30).map(|seed| failed_run(seed, 1_000 - seed, "a")));
+        runs.push(failed_run(31, 5, "b"));
         runs[3].marks = vec![(7, 2), (1, 1)];
         runs
     }
 
-    fn summed(runs: &[RunLine]) -> Summary {
+    fn summary_of(runs: &[RunLine]) -> Summary {
         let mut totals = Totals::default();
         let header_index = totals.begin(&spec((1, 40), Shard::WHOLE));
         for run in runs {
@@ -461,18 +470,18 @@ mod tests {
     }
 
     #[test]
-    fn a_sum_does_not_depend_on_the_order() {
+    fn totals_are_independent_of_run_order() {
         let mut runs = runs();
-        let summary = summed(&runs);
+        let summary = summary_of(&runs);
         runs.reverse();
-        assert_eq!(summed(&runs), summary);
+        assert_eq!(summary_of(&runs), summary);
         runs.rotate_left(11);
-        assert_eq!(summed(&runs), summary);
+        assert_eq!(summary_of(&runs), summary);
     }
 
     #[test]
-    fn failures_are_one_for_each_fingerprint_with_the_fastest_seeds() {
-        let summary = summed(&runs());
+    fn failures_are_grouped_by_fingerprint_with_the_fastest_seeds() {
+        let summary = summary_of(&runs());
         assert_eq!(summary.runs, 31);
         assert_eq!(summary.verdicts["pass"], 20);
         assert_eq!(summary.verdicts["fail"], 11);
@@ -494,7 +503,7 @@ mod tests {
     #[test]
     fn marks_are_summed_and_unreached_marks_are_zero() {
         let spec = spec((1, 40), Shard::WHOLE);
-        let summary = summed(&runs());
+        let summary = summary_of(&runs());
         let names = &spec.probes;
         assert_eq!(summary.probes.len(), names.len());
         let all: u64 = (1..=31).sum();

@@ -52,7 +52,7 @@ pub(super) struct WorkerConfig {
     /// The address space limit of each worker, in MiB.
     pub(super) memory_mib: u64,
     /// Worker failures that zabsim's own tests inject.
-    pub(super) plants: Vec<TestFailure>,
+    pub(super) test_failures: Vec<TestFailure>,
 }
 
 /// The fingerprint and message of a run that hung or aborted, and so has no report.
@@ -119,7 +119,7 @@ impl Worker {
         let mut command = Command::new(executable().map_err(cannot)?);
         command.arg("worker");
         command.args(["--memory-mib", &config.memory_mib.to_string()]);
-        for test_failure in &config.plants {
+        for test_failure in &config.test_failures {
             command.args(["--plant", &test_failure.to_string()]);
         }
         command
@@ -187,8 +187,8 @@ impl Worker {
         }
     }
 
-    /// Sends an order. Ignores write errors, because waiting for the response detects a worker that
-    /// has exited.
+    /// Sends a request. Ignores write errors, because waiting for the response detects a worker
+    /// that has exited.
     pub(super) fn send(&mut self, request: &Request) {
         let Ok(mut text) = serde_json::to_vec(request) else {
             return;
@@ -245,8 +245,8 @@ impl Worker {
             && let Some(signal) = std::os::unix::process::ExitStatusExt::signal(&status)
             && stop::is_shutdown_signal(signal)
         {
-            let died = clock::now();
-            while !stop.is_set() && died.elapsed() < SIGNAL_WAIT {
+            let exited_at = clock::now();
+            while !stop.is_set() && exited_at.elapsed() < SIGNAL_WAIT {
                 thread::sleep(POLL_INTERVAL);
             }
         }

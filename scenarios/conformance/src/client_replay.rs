@@ -99,7 +99,7 @@ impl Replay {
             }
             Action::Together(sent) => {
                 any_order = true;
-                self.together(step, sent).await?;
+                self.send_concurrently(step, sent).await?;
             }
             Action::Restart | Action::Request(_) => {
                 unreachable!("this case requires frame-level replay")
@@ -161,7 +161,7 @@ impl Replay {
             };
         }
         let response = self.conns[&step.conn].client.submit(op.clone()).await;
-        let (zxid, result) = replied(response)?;
+        let (zxid, result) = expect_reply(response)?;
         // The reply woke this task before anything else arrived, so these notifications preceded
         // it.
         let before = self.events(&step.conn);
@@ -175,13 +175,13 @@ impl Replay {
         conn.expect("the case opened this connection").events()
     }
 
-    /// Sends all requests at once, and compares the interleaved replies and notifications in order.
+    /// Pipelines all requests, and compares the interleaved replies and notifications in order.
     async fn pipeline(&mut self, step: &Step, ops: &[&Op]) -> Result<(), Mismatch> {
         let client = self.conns[&step.conn].client.clone();
         let calls: Vec<_> = ops.iter().map(|op| client.submit((*op).clone())).collect();
         let mut stream = step.stream(&step.conn).iter();
         for (op, call) in ops.iter().zip(calls) {
-            let (zxid, result) = replied(call.await)?;
+            let (zxid, result) = expect_reply(call.await)?;
             for (zxid, event) in &self.events(&step.conn) {
                 let recorded = stream.next().unwrap_or(&Value::Null);
                 self.comparison.event(recorded, *zxid, event)?;
@@ -197,7 +197,11 @@ impl Replay {
 
     /// Sends requests on several connections concurrently, and compares each connection's replies
     /// in order. Notifications are compared at the end of the step.
-    async fn together(&mut self, step: &Step, sent: &[(String, Request)]) -> Result<(), Mismatch> {
+    async fn send_concurrently(
+        &mut self,
+        step: &Step,
+        sent: &[(String, Request)],
+    ) -> Result<(), Mismatch> {
         let mut calls = Vec::new();
         let mut last = None;
         for (name, request) in sent {
@@ -212,7 +216,7 @@ impl Replay {
         }
         let mut streams: BTreeMap<&str, _> = BTreeMap::new();
         for (name, op, call) in calls {
-            let (zxid, result) = replied(call.await)?;
+            let (zxid, result) = expect_reply(call.await)?;
             let items = streams.entry(name.as_str());
             let items = items.or_insert_with(|| step.stream(name).iter());
             let recorded = items.find(|item| item["kind"] == "reply");
@@ -224,14 +228,14 @@ impl Replay {
 
     fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
         for (name, conn) in &mut self.conns {
-            let got = conn.events();
+            let actual = conn.events();
             let recorded = step.events_of(name);
             let closed = std::mem::take(&mut conn.closed);
             if conn.cut && recorded.is_empty() {
                 continue;
             }
             self.comparison
-                .received(name, &recorded, &got, closed, any_order)?;
+                .received(name, &recorded, &actual, closed, any_order)?;
         }
         Ok(())
     }
@@ -250,7 +254,7 @@ fn describe(state: SessionState) -> &'static str {
     }
 }
 
-fn replied(outcome: Outcome) -> Result<(Zxid, OpResult), Mismatch> {
+fn expect_reply(outcome: Outcome) -> Result<(Zxid, OpResult), Mismatch> {
     match outcome {
         Outcome::Replied { zxid, result, .. } => Ok((zxid, result)),
         Outcome::Lost { error, .. } => Err(Mismatch::new("reply", "one", error.name())),

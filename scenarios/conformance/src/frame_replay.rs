@@ -97,7 +97,7 @@ impl<L: Connection> Conn<L> {
     }
 
     /// Handles a frame. Stores a notification, and returns a reply.
-    fn take(&mut self, frame: ServerFrame) -> Option<Response> {
+    fn handle_frame(&mut self, frame: ServerFrame) -> Option<Response> {
         match frame {
             ServerFrame::Event { zxid, event } => {
                 self.events.push((zxid, event));
@@ -122,7 +122,7 @@ impl<L: Connection> Conn<L> {
                 self.closed = true;
                 return None;
             };
-            let response = self.take(frame);
+            let response = self.handle_frame(frame);
             // Skip the replies to keep-alive pings.
             let wanted = |response: &Response| match xid {
                 Some(xid) => response.xid == xid,
@@ -137,7 +137,7 @@ impl<L: Connection> Conn<L> {
     /// Processes the frames that have already arrived, and detects a closed connection.
     fn drain(&mut self) {
         while let Some(frame) = self.wire.as_ref().and_then(Connection::try_next) {
-            self.take(frame);
+            self.handle_frame(frame);
         }
         if self.wire.as_ref().is_some_and(Connection::is_closed) {
             self.wire = None;
@@ -213,13 +213,13 @@ impl<P: Transport> Replay<P> {
             Action::Pipeline(requests) => self.pipeline(step, requests).await?,
             Action::Together(sent) => {
                 any_order = true;
-                self.together(step, sent).await?;
+                self.send_concurrently(step, sent).await?;
             }
         }
         self.ensemble.sleep(SETTLE).await;
-        let speaking = self.conns.iter();
-        let speaking = speaking.filter(|(name, _)| !are_silent.contains(name));
-        for wire in speaking.filter_map(|(_, conn)| conn.wire.as_ref()) {
+        let connections = self.conns.iter();
+        let connections = connections.filter(|(name, _)| !are_silent.contains(name));
+        for wire in connections.filter_map(|(_, conn)| conn.wire.as_ref()) {
             wire.settle();
         }
         self.compare_received(step, any_order)
@@ -375,7 +375,7 @@ impl<P: Transport> Replay<P> {
         self.comparison.response(request, &step.reply, &response)
     }
 
-    /// Sends all requests at once, and compares the interleaved replies and notifications in order.
+    /// Pipelines all requests, and compares the interleaved replies and notifications in order.
     async fn pipeline(&mut self, step: &Step, requests: &[Request]) -> Result<(), Mismatch> {
         let now = self.ensemble.now();
         let conn = self.conns.get_mut(&step.conn);
@@ -428,7 +428,11 @@ impl<P: Transport> Replay<P> {
 
     /// Sends requests on several connections concurrently, and compares each connection's replies
     /// in order. Notifications are compared at the end of the step.
-    async fn together(&mut self, step: &Step, sent: &[(String, Request)]) -> Result<(), Mismatch> {
+    async fn send_concurrently(
+        &mut self,
+        step: &Step,
+        sent: &[(String, Request)],
+    ) -> Result<(), Mismatch> {
         let mut requested = Vec::new();
         let mut last = None;
         for (name, request) in sent {
@@ -471,9 +475,9 @@ impl<P: Transport> Replay<P> {
                 recorded.extend(stream.filter(|item| item["kind"] == "closed").cloned());
             }
             let closed = std::mem::take(&mut conn.closed);
-            let got = std::mem::take(&mut conn.events);
+            let actual = std::mem::take(&mut conn.events);
             self.comparison
-                .received(name, &recorded, &got, closed, any_order)?;
+                .received(name, &recorded, &actual, closed, any_order)?;
         }
         Ok(())
     }

@@ -151,21 +151,23 @@ struct AttemptResult {
 fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
     let use_frames = replay_mode::needs_frames(case);
     let found: Arc<Mutex<Vec<Difference>>> = Arc::default();
-    let (differences, played) = (found.clone(), Arc::new(case.clone()));
+    let (differences, replayed) = (found.clone(), Arc::new(case.clone()));
     let mut plan = Directed::plan(3);
     plan.ensemble.tick_ms = if use_frames { frame_replay::TICK } else { TICK }.as_millis() as u32;
     plan.ensemble.sweep_interval_ms = SWEEP_INTERVAL.as_millis() as u32;
     plan.ensemble.rules = rules.clone();
     plan.session_timeout_ms = u32::try_from(timeout_ms(case)).unwrap_or(u32::MAX);
     let test = Directed::by(move |sim| async move {
-        let mut play = match use_frames {
+        let mut replayer = match use_frames {
             true => Replayer::Frames(frame_replay::Replay::new(sim, attempt)),
-            false => Replayer::Clients(client_replay::Replay::new(sim, attempt, resumes(&played))),
+            false => {
+                Replayer::Clients(client_replay::Replay::new(sim, attempt, resumes(&replayed)))
+            }
         };
-        for (at, step) in played.steps.iter().enumerate() {
-            let compared = match &mut play {
-                Replayer::Frames(play) => play.step(step).await,
-                Replayer::Clients(play) => play.step(step).await,
+        for (at, step) in replayed.steps.iter().enumerate() {
+            let compared = match &mut replayer {
+                Replayer::Frames(replayer) => replayer.step(step).await,
+                Replayer::Clients(replayer) => replayer.step(step).await,
             };
             if let Err(mismatch) = compared {
                 let mut differences = differences.lock().unwrap_or_else(PoisonError::into_inner);
@@ -189,16 +191,16 @@ fn run_once_over_tcp(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptRes
             plan.climate = Environment::default();
         }
     };
-    let played = serve_in_steps(change, attempt.seed, |served| {
-        let mut play = frame_replay::Replay::new(served, attempt);
+    let replayed = serve_in_steps(change, attempt.seed, |served| {
+        let mut replayer = frame_replay::Replay::new(served, attempt);
         let steps = case.steps.iter().enumerate();
         let compared = steps.filter_map(|(at, step)| {
-            let mismatch = tcp::finish(play.step(step)).err()?;
+            let mismatch = tcp::finish(replayer.step(step)).err()?;
             Some(Difference::at_step(at, step, mismatch))
         });
         compared.collect::<Vec<Difference>>()
     });
-    let (differences, finished) = played.expect("loopback sockets are available");
+    let (differences, finished) = replayed.expect("loopback sockets are available");
     with_verdict(case, differences, &finished.report)
 }
 
@@ -210,14 +212,14 @@ fn with_verdict(
 ) -> AttemptResult {
     let is_legal = report.verdict == Verdict::Pass;
     if !is_legal {
-        let got = match &report.violation {
+        let actual = match &report.violation {
             Some(violation) => format!("{}: {}", violation.check, violation.message),
             None => report.verdict.word().to_owned(),
         };
         differences.push(Difference {
             step: case.steps.len(),
             what: "the whole run".into(),
-            mismatch: Mismatch::new("verdict", "pass", got),
+            mismatch: Mismatch::new("verdict", "pass", actual),
         });
     }
     AttemptResult {

@@ -114,7 +114,7 @@ impl RealServers {
         }
         let mut servers = RealServers::new(addresses, fresh);
         if servers.fresh.is_some() {
-            servers.make_fresh()?;
+            servers.run_reset_command()?;
         }
         let mut admin = AdminSession::new(&servers, 0)?;
         let nodes = admin.children(&ZPath::from("/"))?;
@@ -133,7 +133,7 @@ impl RealServers {
     /// Fails if the servers are unreachable or deny the deletion.
     pub fn leave(self) -> Result<(), String> {
         let mut admin = AdminSession::new(&self, 0)?;
-        admin.empty()?;
+        admin.clear_tree()?;
         admin.close()
     }
 
@@ -145,14 +145,14 @@ impl RealServers {
         )
     }
 
-    fn connect(&self, place: usize) -> Socket<'_, RealServers> {
-        let place = place % self.addresses.len();
-        let socket = TcpStream::connect(&self.addresses[place]);
-        Socket::open(self, ServerId(place as u8 + 1), socket)
+    fn connect(&self, index: usize) -> Socket<'_, RealServers> {
+        let index = index % self.addresses.len();
+        let socket = TcpStream::connect(&self.addresses[index]);
+        Socket::open(self, ServerId(index as u8 + 1), socket)
     }
 
     /// Runs the reset command, if there is one.
-    fn make_fresh(&self) -> Result<(), String> {
+    fn run_reset_command(&self) -> Result<(), String> {
         let Some(fresh) = &self.fresh else {
             return Ok(());
         };
@@ -190,20 +190,20 @@ impl RealServers {
         let mut first = None;
         for number in 0..if is_racy { ATTEMPTS } else { 1 } {
             match must_reset {
-                true => self.make_fresh()?,
+                true => self.run_reset_command()?,
                 false => {
                     // Connect to every server, because an earlier case may have crashed one.
-                    for place in 0..self.addresses.len() {
-                        let mut admin = AdminSession::new(self, place)?;
-                        if place == 0 {
-                            admin.empty()?;
+                    for index in 0..self.addresses.len() {
+                        let mut admin = AdminSession::new(self, index)?;
+                        if index == 0 {
+                            admin.clear_tree()?;
                         }
                         admin.close()?;
                     }
                 }
             }
             self.last_case.borrow_mut().clone_from(&case.id);
-            let differences = self.play_once(case, number);
+            let differences = self.replay_once(case, number);
             if differences.is_empty() {
                 first = Some(differences);
                 break;
@@ -216,16 +216,16 @@ impl RealServers {
         }))
     }
 
-    fn play_once(&self, case: &Case, number: u32) -> Vec<Difference> {
+    fn replay_once(&self, case: &Case, number: u32) -> Vec<Difference> {
         let attempt = Attempt::new(Placement::Apart, 0, number);
         let comparison = match self.has_event_zxids {
             true => Comparison::by_rank(),
             false => Comparison::by_rank().with_unnamed_events(),
         };
-        let mut play = frame_replay::Replay::comparing(self, attempt, comparison);
+        let mut replayer = frame_replay::Replay::comparing(self, attempt, comparison);
         let mut differences = Vec::new();
         for (at, step) in case.steps.iter().enumerate() {
-            let compared = finish(play.step(step));
+            let compared = finish(replayer.step(step));
             let first_error = self.first_error.borrow_mut().take();
             let mismatch = match (compared, first_error) {
                 (_, Some(what)) => Some(Mismatch::new("reply", "a valid ZooKeeper reply", what)),
@@ -233,7 +233,7 @@ impl RealServers {
             };
             let found = mismatch.map(|mismatch| Difference::at_step(at, step, mismatch));
             differences.extend(found);
-            if !step.conn.is_empty() && !play.has(&step.conn) {
+            if !step.conn.is_empty() && !replayer.has(&step.conn) {
                 // The connection was never established, so the remaining steps cannot run.
                 break;
             }
@@ -298,8 +298,8 @@ struct AdminSession<'a> {
 }
 
 impl AdminSession<'_> {
-    /// Opens a session on the server with index `place`, retrying until it is serving.
-    fn new(servers: &RealServers, place: usize) -> Result<AdminSession<'_>, String> {
+    /// Opens a session on the server at `index`, retrying until it is serving.
+    fn new(servers: &RealServers, index: usize) -> Result<AdminSession<'_>, String> {
         let began = clock::now();
         let connect = ConnectRequest {
             last_zxid_seen: Zxid::ZERO,
@@ -309,7 +309,7 @@ impl AdminSession<'_> {
             read_only: false,
         };
         loop {
-            let line = servers.connect(place);
+            let line = servers.connect(index);
             line.send(ClientFrame::Connect(connect.clone()));
             if let Some(ServerFrame::Connected(_)) = line.wait() {
                 let mut admin = AdminSession { line, xid: 0 };
@@ -329,7 +329,7 @@ impl AdminSession<'_> {
         };
         Err(format!(
             "{} did not accept a session within {TIMEOUT:?}{after}",
-            servers.addresses[place]
+            servers.addresses[index]
         ))
     }
 
@@ -408,7 +408,7 @@ impl AdminSession<'_> {
     }
 
     /// Deletes all quotas and all nodes outside `/zookeeper`.
-    fn empty(&mut self) -> Result<(), String> {
+    fn clear_tree(&mut self) -> Result<(), String> {
         let mut nodes = vec![ZPath::from("/zookeeper/quota"), ZPath::from("/")];
         let kept = nodes.len();
         let mut at = 0;

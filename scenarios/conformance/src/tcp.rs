@@ -6,7 +6,7 @@
 use super::transport::{Connection, Transport};
 use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io;
 use std::net::TcpStream;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -14,6 +14,7 @@ use std::time::Duration;
 use zabsim_model::conformance::Unreadable;
 use zabsim_serve::http::ask;
 use zabsim_serve::served::Served;
+use zabsim_support::nonblocking;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, Time, Xid};
 use zabsim_wire::ClientConnection;
 
@@ -82,8 +83,8 @@ impl<'a> Transport for &'a Served {
             "crash = \"s3\"",
             "heal = true",
         ] {
-            let answer = ask(self.control, command).expect("the control API is listening");
-            assert!(answer.contains("\"done\""), "{command}: {answer}");
+            let response = ask(self.control, command).expect("the control API is listening");
+            assert!(response.contains("\"done\""), "{command}: {response}");
         }
     }
 }
@@ -91,10 +92,10 @@ impl<'a> Transport for &'a Served {
 /// A TCP connection to a server.
 pub(super) struct Socket<'a, H> {
     host: &'a H,
-    end: RefCell<End>,
+    end: RefCell<Endpoint>,
 }
 
-struct End {
+struct Endpoint {
     /// `None` once the connection is closed.
     socket: Option<TcpStream>,
     wire: ClientConnection,
@@ -104,7 +105,7 @@ struct End {
     pings: usize,
 }
 
-impl End {
+impl Endpoint {
     fn send_frame(&mut self, frame: &ClientFrame) {
         let encoded = self.wire.send(frame);
         encoded.expect("the request can be encoded");
@@ -118,9 +119,9 @@ impl End {
             return;
         };
         while !bytes.is_empty() {
-            match socket.write(bytes) {
+            match nonblocking::write(socket, bytes) {
+                Ok(0) => std::thread::yield_now(),
                 Ok(written) => bytes = &bytes[written..],
-                Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::yield_now(),
                 // The peer has closed the connection, which the next read reports.
                 Err(_) => return,
             }
@@ -143,10 +144,10 @@ impl End {
                     return None;
                 }
             }
-            match self.socket.as_mut()?.read(&mut buffer) {
-                Ok(bytes @ 1..) => self.wire.receive(&buffer[..bytes]),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return None,
-                _ => self.socket = None,
+            match nonblocking::read(self.socket.as_mut()?, &mut buffer) {
+                Ok(Some(bytes)) => self.wire.receive(bytes),
+                Ok(None) => return None,
+                Err(_) => self.socket = None,
             }
         }
     }
@@ -162,7 +163,7 @@ impl<'a, H: Host> Socket<'a, H> {
         });
         Socket {
             host,
-            end: RefCell::new(End {
+            end: RefCell::new(Endpoint {
                 socket: socket.ok(),
                 wire: ClientConnection::new(server),
                 arrived: VecDeque::new(),

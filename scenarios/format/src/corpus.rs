@@ -14,7 +14,7 @@
 
 use super::format::{BYTES_MAX, Expect, Scenario};
 use super::library::{has_extension, read_bounded};
-use super::variation;
+use super::mutation;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -146,10 +146,10 @@ impl Corpus {
         }
         let all: Vec<&Scenario> = self.entries.iter().map(|entry| &entry.scenario).collect();
         let like = *stream.pick(&all);
-        let from = variation::begin(like, scenario);
+        let from = mutation::begin(like, scenario);
         let changes = 1 + stream.below(MUTATIONS_MAX);
-        let varied = variation::change(from, &all, changes, &mut stream);
-        variation::finish(varied, scenario, seed)
+        let varied = mutation::change(from, &all, changes, &mut stream);
+        mutation::finish(varied, scenario, seed)
     }
 }
 
@@ -160,8 +160,8 @@ impl Entry {
             .map(|name| name.to_string_lossy().to_string());
         let name = name.unwrap_or_default();
         let shown = file.display();
-        let mut text =
-            read_bounded(file, BYTES_MAX, "scenario").map_err(|why| format!("{shown}: {why}"))?;
+        let mut text = read_bounded(file, BYTES_MAX, "scenario")
+            .map_err(|reason| format!("{shown}: {reason}"))?;
         if name_of(&text) != name
             && let Ok(scenario) = Scenario::parse(&name, &text)
         {
@@ -251,31 +251,31 @@ mod tests {
         library::find("swarm").expect("a library scenario")
     }
 
-    fn corpus(home: &Path, seeds: std::ops::Range<u64>) -> Corpus {
+    fn corpus(temp_dir: &Path, seeds: std::ops::Range<u64>) -> Corpus {
         for seed in seeds {
-            add(home, &swarm().draw(seed), vec!["sync-diff".to_string()]).expect("writes");
+            add(temp_dir, &swarm().draw(seed), vec!["sync-diff".to_string()]).expect("writes");
         }
-        Corpus::read(home).expect("reads")
+        Corpus::read(temp_dir).expect("reads")
     }
 
     #[test]
     fn corpus_scenarios_are_valid_deterministic_and_round_trip() {
-        let home = tempfile::tempdir().expect("a directory");
-        let corpus = corpus(home.path(), 1..9);
-        let elsewhere = tempfile::tempdir().expect("a directory");
-        let copy = corpus.freeze(elsewhere.path()).expect("copies");
+        let temp_dir = tempfile::tempdir().expect("a directory");
+        let corpus = corpus(temp_dir.path(), 1..9);
+        let other_dir = tempfile::tempdir().expect("a directory");
+        let copy = corpus.freeze(other_dir.path()).expect("copies");
         assert_eq!(copy.hash(), corpus.hash());
-        let copy = Corpus::read(elsewhere.path()).expect("reads");
+        let copy = Corpus::read(other_dir.path()).expect("reads");
         let mut changed = 0;
         for seed in 0..300 {
             let generated = corpus.draw(&swarm(), seed);
             assert_eq!(generated, copy.draw(&swarm(), seed));
             zabsim_simulator::validate(&generated.plan)
-                .unwrap_or_else(|why| panic!("{seed}: {why}"));
+                .unwrap_or_else(|reason| panic!("{seed}: {reason}"));
             let text = generated.to_toml();
             let again = Scenario::parse("drawn", &text);
             assert_eq!(
-                again.unwrap_or_else(|why| panic!("{why}\n{text}")),
+                again.unwrap_or_else(|reason| panic!("{reason}\n{text}")),
                 generated
             );
             changed += u32::from(generated != swarm().draw(seed));
@@ -295,17 +295,17 @@ mod tests {
         };
         let master = with("[[program]]\nname = \"master\"\nrun = [\"a\"]\ncopies = 3\n");
         let worker = with("[[program]]\nname = \"worker\"\nrun = [\"b\"]\n");
-        let home = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a directory");
         for seed in 1..9 {
-            add(home.path(), &master.draw(seed), Vec::new()).expect("writes");
+            add(temp_dir.path(), &master.draw(seed), Vec::new()).expect("writes");
         }
-        let corpus = Corpus::read(home.path()).expect("reads");
+        let corpus = Corpus::read(temp_dir.path()).expect("reads");
         for scenario in [worker, swarm()] {
             for seed in 0..60 {
                 let generated = corpus.draw(&scenario, seed);
                 let again = Scenario::parse("drawn", &generated.to_toml());
                 assert_eq!(
-                    again.unwrap_or_else(|why| panic!("{seed}: {why}")),
+                    again.unwrap_or_else(|reason| panic!("{seed}: {reason}")),
                     generated
                 );
             }
@@ -315,32 +315,32 @@ mod tests {
     /// Injected bugs come from the campaign's scenario, not from the corpus entry.
     #[test]
     fn injected_bugs_come_from_the_scenario_not_the_corpus() {
-        let home = tempfile::tempdir().expect("a directory");
-        let corpus = corpus(home.path(), 1..9);
+        let temp_dir = tempfile::tempdir().expect("a directory");
+        let corpus = corpus(temp_dir.path(), 1..9);
         let bugs = zab::InjectedBugs::of(&[zab::Bug::VoteById]);
-        let mut planted = swarm();
-        planted.plan.bugs = bugs;
-        assert!((0..40).all(|seed| corpus.draw(&planted, seed).plan.bugs == bugs));
+        let mut with_bug = swarm();
+        with_bug.plan.bugs = bugs;
+        assert!((0..40).all(|seed| corpus.draw(&with_bug, seed).plan.bugs == bugs));
         add(
-            home.path(),
-            &planted.draw(3),
+            temp_dir.path(),
+            &with_bug.draw(3),
             vec!["sync-trunc".to_string()],
         )
         .expect("writes");
-        let corpus = Corpus::read(home.path()).expect("reads");
+        let corpus = Corpus::read(temp_dir.path()).expect("reads");
         assert!((0..40).all(|seed| corpus.draw(&swarm(), seed).plan.bugs.is_empty()));
     }
 
     /// Git on Windows changes line endings, and some editors remove the final newline.
     #[test]
     fn line_endings_do_not_change_a_corpus() {
-        let home = tempfile::tempdir().expect("a directory");
-        let before = corpus(home.path(), 1..3);
+        let temp_dir = tempfile::tempdir().expect("a directory");
+        let before = corpus(temp_dir.path(), 1..3);
         for entry in &before.entries {
             let saved = format!("\u{feff}{}", entry.text.trim_end().replace('\n', "\r\n"));
-            fs::write(home.path().join(&entry.name), saved).expect("writes");
+            fs::write(temp_dir.path().join(&entry.name), saved).expect("writes");
         }
-        let again = Corpus::read(home.path()).expect("reads");
+        let again = Corpus::read(temp_dir.path()).expect("reads");
         let text = |corpus: &Corpus| {
             corpus
                 .entries
@@ -353,31 +353,31 @@ mod tests {
 
     #[test]
     fn a_damaged_entry_is_rejected_with_its_name() {
-        let home = tempfile::tempdir().expect("a directory");
-        let found = corpus(home.path(), 1..2);
-        let file = home.path().join(&found.entries[0].name);
+        let temp_dir = tempfile::tempdir().expect("a directory");
+        let found = corpus(temp_dir.path(), 1..2);
+        let file = temp_dir.path().join(&found.entries[0].name);
         let text = found.entries[0].text.clone();
         fs::write(&file, &text[..text.len() / 2]).expect("writes");
-        let error = Corpus::read(home.path()).expect_err("a truncated file");
+        let error = Corpus::read(temp_dir.path()).expect_err("a truncated file");
         assert!(error.contains(&found.entries[0].name), "{error}");
         assert!(
             error.contains("damaged: the hash of its text is"),
             "{error}"
         );
         fs::remove_file(&file).expect("the file exists");
-        for (text, why) in [
+        for (text, reason) in [
             ("servers = 0\n", "name"),
             (&swarm().to_toml(), "must not have a [random]"),
         ] {
-            let file = home.path().join(name_of(text));
+            let file = temp_dir.path().join(name_of(text));
             fs::write(&file, text).expect("writes");
-            let error = Corpus::read(home.path()).expect_err(why);
-            assert!(error.contains(why), "{error}");
+            let error = Corpus::read(temp_dir.path()).expect_err(reason);
+            assert!(error.contains(reason), "{error}");
             fs::remove_file(&file).expect("the file exists");
         }
-        fs::write(home.path().join("README"), "what this is").expect("writes");
-        assert!(Corpus::read(home.path()).expect("reads").is_empty());
-        let error = Corpus::read(&home.path().join("none")).expect_err("a missing directory");
+        fs::write(temp_dir.path().join("README"), "what this is").expect("writes");
+        assert!(Corpus::read(temp_dir.path()).expect("reads").is_empty());
+        let error = Corpus::read(&temp_dir.path().join("none")).expect_err("a missing directory");
         assert!(error.contains("cannot read the corpus"), "{error}");
     }
 }

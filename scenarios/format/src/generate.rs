@@ -9,19 +9,24 @@ impl Scenario {
     /// ones. A fully generated scenario also gets its ensemble and workloads. Only the workloads'
     /// own choices remain random, and the same seed reproduces them.
     pub fn draw(&self, seed: u64) -> Scenario {
-        let mut drawn = match self.whole {
-            true => situations::draw(self, seed).unwrap_or_else(|| random::whole(self, seed)),
+        let mut generated = match self.whole {
+            true => situations::draw(self, seed)
+                .unwrap_or_else(|| random::generate_scenario(self, seed)),
             false => self.clone(),
         };
-        if let Some(profile) = drawn.random.take() {
-            let faults = zabsim_simulator::draw_faults(seed, &profile, &drawn.plan);
+        if let Some(profile) = generated.random.take() {
+            let faults = zabsim_simulator::draw_faults(seed, &profile, &generated.plan);
 
-            let of_programs =
-                zabsim_simulator::draw_host_faults(seed, &profile, &drawn.plan, &drawn.programs);
-            drawn.plan.faults.extend(faults);
-            drawn.plan.faults.extend(of_programs);
+            let of_programs = zabsim_simulator::draw_host_faults(
+                seed,
+                &profile,
+                &generated.plan,
+                &generated.programs,
+            );
+            generated.plan.faults.extend(faults);
+            generated.plan.faults.extend(of_programs);
         }
-        drawn.seed = Some(seed);
-        drawn
+        generated.seed = Some(seed);
+        generated
     }
 }

@@ -5,6 +5,6 @@ pub mod edit;
 pub mod format;
 mod generate;
 pub mod library;
+mod mutation;
 pub(crate) mod random;
 pub mod situations;
-mod variation;

@@ -69,12 +69,12 @@ pub fn text(name: &OsStr) -> Result<(String, String), FormatError> {
     let looks_like_a_file =
         path.extension().is_some() || path.components().count() > 1 || path.exists();
     if !looks_like_a_file {
-        return Err(unknown(&name.to_string_lossy()));
+        return Err(unknown_scenario(&name.to_string_lossy()));
     }
     read_file(path)
 }
 
-fn unknown(name: &str) -> FormatError {
+fn unknown_scenario(name: &str) -> FormatError {
     let hint = match did_you_mean(name, LIBRARY.iter().map(|entry| entry.name)) {
         hint if hint.is_empty() => "\nhint: run `zabsim list scenarios`".into(),
         hint => hint,
@@ -147,11 +147,11 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_written_out_reads_the_same() {
+    fn library_scenarios_round_trip() {
         for entry in LIBRARY {
             let scenario = entry.scenario().unwrap_or_else(|error| panic!("{error}"));
-            let drawn = scenario.draw(7);
-            for scenario in [scenario, drawn] {
+            let generated = scenario.draw(7);
+            for scenario in [scenario, generated] {
                 let text = scenario.to_toml();
                 let again = Scenario::parse("again", &text)
                     .unwrap_or_else(|error| panic!("{error}\n{text}"));

@@ -21,10 +21,10 @@ use zabsim_workloads::{MIXED, Workload, WorkloadKind};
 
 /// Generates the ensemble, environment, clients and workloads for `seed`. Everything else, such as
 /// the name, fault profile and expectations, comes from `scenario`.
-pub(super) fn whole(scenario: &Scenario, seed: u64) -> Scenario {
+pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     let part = |purpose| Stream::new(seed, purpose, 0);
     let ensemble = ensemble(&mut part(streams::SWARM_ENSEMBLE));
-    let climate = climate(&mut part(streams::SWARM_CLIMATE), &ensemble);
+    let climate = sample_environment(&mut part(streams::SWARM_CLIMATE), &ensemble);
     let mut stream = part(streams::SWARM_RUN);
     // 30 to 90 ticks, clamped to keep runs affordable.
     let tick_us = u64::from(ensemble.tick_ms) * 1_000;
@@ -258,30 +258,30 @@ impl OpGenerator {
             acl: Acl::OPEN,
         };
         let of = *self.stream.pick(&["mixed", "mixed/seq"]);
-        let place = format!("/zookeeper/quota/{of}");
+        let quota_path = format!("/zookeeper/quota/{of}");
         self.schedule(client, at_us, create("/zookeeper/quota/mixed", ""));
         if of != "mixed" {
-            self.schedule(client, at_us, create(&place, ""));
+            self.schedule(client, at_us, create(&quota_path, ""));
         }
         self.schedule(
             client,
             at_us,
-            create(&format!("{place}/zookeeper_limits"), hard),
+            create(&format!("{quota_path}/zookeeper_limits"), hard),
         );
         self.schedule(
             client,
             at_us,
-            create(&format!("{place}/zookeeper_stats"), "count=0,bytes=0"),
+            create(&format!("{quota_path}/zookeeper_stats"), "count=0,bytes=0"),
         );
         let later_us = self.stream.range((at_us, self.safety_us));
-        let path = format!("{place}/zookeeper_stats").into();
+        let path = format!("{quota_path}/zookeeper_stats").into();
         self.schedule(client, later_us, Op::GetData { path, watch: false });
     }
 }
 
 /// Regenerates the link, disk and clock settings.
 pub(crate) fn regenerate_environment(scenario: &mut Scenario, stream: &mut Stream) {
-    scenario.plan.climate = climate(stream, &scenario.plan.ensemble);
+    scenario.plan.climate = sample_environment(stream, &scenario.plan.ensemble);
 }
 
 /// Regenerates the snapshot and log limits.
@@ -308,11 +308,11 @@ fn weights(stream: &mut Stream, servers: &[ServerId]) -> BTreeMap<ServerId, u32>
     weights
 }
 
-fn climate(stream: &mut Stream, ensemble: &Ensemble) -> Environment {
+fn sample_environment(stream: &mut Stream, ensemble: &Ensemble) -> Environment {
     // A round trip must take far less than a tick, because leaders and learners time out after a
     // few ticks.
-    let way_us_max = u64::from(ensemble.tick_ms) * 1_000 / 20;
-    let fitting = |(least, most): (u64, u64)| (least.min(way_us_max), most.min(way_us_max));
+    let one_way_us_max = u64::from(ensemble.tick_ms) * 1_000 / 20;
+    let fitting = |(min, max): (u64, u64)| (min.min(one_way_us_max), max.min(one_way_us_max));
     Environment {
         link_us: fitting(*stream.pick(&[(50, 200), (200, 1_000), (200, 20_000), (5_000, 40_000)])),
         client_link_us: *stream.pick(&[(1_000, 3_000), (1_000, 10_000), (5_000, 30_000)]),
@@ -426,12 +426,12 @@ mod tests {
         for seed in 0..300 {
             let generated = swarm(seed);
             zabsim_simulator::validate(&generated.plan)
-                .unwrap_or_else(|why| panic!("{seed}: {why}"));
+                .unwrap_or_else(|reason| panic!("{seed}: {reason}"));
             assert_eq!((generated.whole, &generated.random), (false, &None));
             let text = generated.to_toml();
             let again = Scenario::parse("drawn", &text);
             assert_eq!(
-                again.unwrap_or_else(|why| panic!("{why}\n{text}")),
+                again.unwrap_or_else(|reason| panic!("{reason}\n{text}")),
                 generated
             );
         }
@@ -443,7 +443,7 @@ mod tests {
         let program = zabsim_simulator::plan::ServerProgram::Command(Vec::new());
         real.plan.ensemble.foreign = Some(zabsim_simulator::plan::ForeignServer::new(program));
         for seed in 1..=300 {
-            let ensemble = whole(&real, seed).plan.ensemble;
+            let ensemble = generate_scenario(&real, seed).plan.ensemble;
             assert!(ensemble.voters > 1 || ensemble.servers() == 1, "{seed}");
         }
     }
@@ -464,7 +464,7 @@ mod tests {
         let kinds: BTreeSet<&str> = kinds.collect();
         assert_eq!(kinds.len(), WorkloadKind::DRAWN.len());
         let share = |of: fn(&Scenario) -> bool| generated.iter().filter(|s| of(s)).count();
-        for (what, least, most, of) in [
+        for (what, min, max, of) in [
             (
                 "observers",
                 40,
@@ -499,7 +499,7 @@ mod tests {
             }),
         ] {
             let found = share(of);
-            assert!((least..=most).contains(&found), "{what}: {found} of 300");
+            assert!((min..=max).contains(&found), "{what}: {found} of 300");
         }
     }
 }

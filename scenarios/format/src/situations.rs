@@ -6,7 +6,7 @@
 //! marks that it targets under `reach`.
 
 use super::format::Scenario;
-use super::variation;
+use super::mutation;
 use std::sync::LazyLock;
 use zabsim_simulator::plan::Trigger;
 use zabsim_simulator::{RANDOM_PREFIX, Stream};
@@ -39,7 +39,7 @@ static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
 
 /// The situations with their faults labeled as random, so that a fault that never fires is not
 /// reported as a broken script.
-static AS_DRAWN: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
+static GENERATED: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     let mut all = ALL.clone();
     for fault in all.iter_mut().flat_map(|one| &mut one.plan.faults) {
         let before = match &mut fault.trigger {
@@ -64,20 +64,20 @@ pub fn share(situation: &Scenario) -> u32 {
 
 /// Returns the scenario for `seed` if that seed starts from a situation, and otherwise `None`.
 pub fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
-    let all: Vec<&Scenario> = AS_DRAWN.iter().collect();
+    let all: Vec<&Scenario> = GENERATED.iter().collect();
     let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);
-    let (place, mut end) = (stream.below(1_000) as u32, 0);
+    let (sample, mut end) = (stream.below(1_000) as u32, 0);
     let situation = all.iter().find(|one| {
         end += share(one);
-        place < end
+        sample < end
     })?;
-    let from = variation::begin(situation, scenario);
+    let from = mutation::begin(situation, scenario);
     let changes = *stream.pick(&CHANGES);
-    let varied = variation::change(from, &all, changes, &mut stream);
-    let mut out = variation::finish(varied, scenario, seed);
+    let varied = mutation::change(from, &all, changes, &mut stream);
+    let mut out = mutation::finish(varied, scenario, seed);
     out.plan.about.clone_from(&situation.plan.about);
-    let faults_besides = stream.per_mille(RANDOM_FAULTS_PER_MILLE);
-    out.random = scenario.random.clone().filter(|_| faults_besides);
+    let has_random_faults = stream.per_mille(RANDOM_FAULTS_PER_MILLE);
+    out.random = scenario.random.clone().filter(|_| has_random_faults);
     Some(out)
 }
 
@@ -101,10 +101,10 @@ mod tests {
             *found.entry(scenario.plan.about).or_default() += 1;
         }
         for situation in all() {
-            let (drawn, due) = (found[&situation.plan.about], 10 * share(situation));
+            let (generated, expected) = (found[&situation.plan.about], 10 * share(situation));
             assert!(
-                drawn.abs_diff(due) < due / 5,
-                "{}: {drawn}",
+                generated.abs_diff(expected) < expected / 5,
+                "{}: {generated}",
                 situation.plan.name
             );
         }
@@ -117,7 +117,7 @@ mod tests {
             assert!(!situation.whole && situation.random.is_none(), "{name}");
             assert!(!situation.plan.about.is_empty(), "{name}");
             zabsim_simulator::validate(&situation.plan)
-                .unwrap_or_else(|why| panic!("{name}: {why}"));
+                .unwrap_or_else(|reason| panic!("{name}: {reason}"));
         }
     }
 }

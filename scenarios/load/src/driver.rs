@@ -104,7 +104,7 @@ impl Driver {
     }
 
     /// Returns the time of the client's next timer, if any.
-    pub(super) fn due(&self) -> Option<Time> {
+    pub(super) fn next_timer(&self) -> Option<Time> {
         self.sleepers.values().copied().chain(self.timer).min()
     }
 

@@ -191,7 +191,7 @@ struct Poller {
 impl Poller {
     /// Waits for socket activity or the next timer, and marks the connections that are ready.
     fn wait(&mut self, drivers: &mut [Driver], now: Time) -> Result<(), String> {
-        let due = drivers.iter().filter_map(Driver::due).min();
+        let due = drivers.iter().filter_map(Driver::next_timer).min();
         let wait = due.map_or(POLL_INTERVAL, |due| {
             Duration::from_micros(due.since(now)).min(POLL_INTERVAL)
         });

@@ -46,7 +46,7 @@ impl Command {
         let time = |word: Option<&str>| {
             let word =
                 word.ok_or_else(|| format!("missing duration in `{text}`\nhint: {USAGE}"))?;
-            let us = time_span_us(word).map_err(|why| format!("`{word}`: {why}"))?;
+            let us = time_span_us(word).map_err(|reason| format!("`{word}`: {reason}"))?;
             Ok::<Duration, String>(Duration::from_micros(us))
         };
         let what = match words.next() {
@@ -168,7 +168,7 @@ mod tests {
             Ok(all(delay, &[1, 2], Duration::from_secs(5)))
         );
         assert_eq!(read("reset 1"), Ok(all(FaultKind::Reset, &[0], INDEFINITE)));
-        for (wrong, why) in [
+        for (wrong, reason) in [
             ("", "unknown command"),
             ("crash\n=\n\"s1\"", "unknown command `crash = \"s1\"`"),
             ("delay", "missing duration"),
@@ -179,7 +179,7 @@ mod tests {
             ("cut s1", "unexpected argument"),
         ] {
             let error = read(wrong).expect_err(wrong);
-            assert!(error.contains(why), "{wrong}: {error}");
+            assert!(error.contains(reason), "{wrong}: {error}");
         }
     }
 

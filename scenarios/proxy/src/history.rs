@@ -124,12 +124,12 @@ impl<W: Write> Recorder<W> {
     }
 
     /// Records bytes from the client. Call this before forwarding them.
-    pub(crate) fn client_says(&mut self, id: u64, bytes: &[u8]) {
+    pub(crate) fn on_client_bytes(&mut self, id: u64, bytes: &[u8]) {
         self.decode(id, |tap| tap.client_says(bytes));
     }
 
     /// Records bytes from the server. Call this before forwarding them.
-    pub(crate) fn server_says(&mut self, id: u64, bytes: &[u8]) {
+    pub(crate) fn on_server_bytes(&mut self, id: u64, bytes: &[u8]) {
         self.decode(id, |tap| tap.server_says(bytes));
     }
 
@@ -140,15 +140,15 @@ impl<W: Write> Recorder<W> {
         for decoded in feed(&mut connection.tap) {
             match decoded {
                 Heard::Asked(number, frame) => self.on_client_frame(id, number, frame),
-                Heard::Answered(number, frame) => self.answered(id, number, frame),
-                Heard::Unreadable(why) => self.warn(id, why),
+                Heard::Answered(number, frame) => self.on_server_frame(id, number, frame),
+                Heard::Unreadable(reason) => self.warn(id, reason),
             }
         }
     }
 
     /// Records the end of a connection, by either side.
     pub(crate) fn close(&mut self, id: u64) {
-        self.leave(id);
+        self.detach(id);
         self.connections.remove(&id);
     }
 
@@ -188,7 +188,7 @@ impl<W: Write> Recorder<W> {
         Time::ZERO.plus(Time::micros(self.began.elapsed()))
     }
 
-    fn warn(&mut self, id: u64, why: String) {
+    fn warn(&mut self, id: u64, reason: String) {
         let connection = self.connections.get_mut(&id);
         if let Some(connection) = connection.filter(|connection| !connection.has_warned) {
             connection.has_warned = true;
@@ -196,7 +196,7 @@ impl<W: Write> Recorder<W> {
             // The note explains a later finding of a change that no recorded client made.
             self.note("unread-connection");
             self.warnings.push(format!(
-                "forwarding traffic to {server} without recording it: {why}"
+                "forwarding traffic to {server} without recording it: {reason}"
             ));
         }
     }
@@ -215,7 +215,7 @@ impl<W: Write> Recorder<W> {
         self.failed = self.failed.take().or(written.err());
     }
 
-    fn changed(&mut self, session: SessionId, change: SessionChange) {
+    fn record_session_change(&mut self, session: SessionId, change: SessionChange) {
         self.record(session, HistoryKind::Session { change });
     }
 
@@ -271,7 +271,7 @@ impl<W: Write> Recorder<W> {
                     persistent,
                     recursive,
                 };
-                self.changed(session, SessionChange::WatchesNamed(Box::new(named)));
+                self.record_session_change(session, SessionChange::WatchesNamed(Box::new(named)));
                 Waiting::SetWatches { relative }
             }
             ClientFrame::Ping | ClientFrame::Connect(_) => return,
@@ -292,10 +292,10 @@ impl<W: Write> Recorder<W> {
         self.counts.requests += 1;
         let id = CallId(self.counts.requests);
         self.record(session, HistoryKind::Invoke { id, request });
-        self.record(session, lost(id, xid));
+        self.record(session, lost_event(id, xid));
     }
 
-    fn answered(&mut self, id: u64, number: Option<u64>, frame: ServerFrame) {
+    fn on_server_frame(&mut self, id: u64, number: Option<u64>, frame: ServerFrame) {
         let connection = self
             .connections
             .get_mut(&id)
@@ -304,7 +304,7 @@ impl<W: Write> Recorder<W> {
         let session = match (&connection.state, frame) {
             (State::Attaching(request), ServerFrame::Connected(reply)) => {
                 let request = request.clone();
-                return self.attached(id, &request, &reply);
+                return self.on_connect_response(id, &request, &reply);
             }
             (State::Attached(session), frame) => (*session, frame),
             _ => return,
@@ -325,7 +325,7 @@ impl<W: Write> Recorder<W> {
                     zxid,
                     conn,
                 };
-                self.changed(session, change);
+                self.record_session_change(session, change);
             }
             (
                 ServerFrame::Reply {
@@ -342,7 +342,7 @@ impl<W: Write> Recorder<W> {
                 );
                 if is_closed {
                     self.lose_requests(id, session);
-                    self.changed(session, SessionChange::Closed);
+                    self.record_session_change(session, SessionChange::Closed);
                     self.end_session(session);
                 }
             }
@@ -351,7 +351,7 @@ impl<W: Write> Recorder<W> {
     }
 
     /// Handles the server's response to a handshake.
-    fn attached(&mut self, id: u64, request: &ConnectRequest, reply: &ConnectReply) {
+    fn on_connect_response(&mut self, id: u64, request: &ConnectRequest, reply: &ConnectReply) {
         let server = self.connections[&id].server;
         let known = self.clients.get(&request.session);
         if reply.session == SessionId::NONE || reply.timeout_ms == 0 {
@@ -360,8 +360,8 @@ impl<W: Write> Recorder<W> {
             let former = known.and_then(|client| client.at);
             self.set_state(id, State::Left(None));
             if is_its_own {
-                former.into_iter().for_each(|id| self.leave(id));
-                self.changed(request.session, SessionChange::Expired);
+                former.into_iter().for_each(|id| self.detach(id));
+                self.record_session_change(request.session, SessionChange::Expired);
                 self.end_session(request.session);
             }
             return;
@@ -390,7 +390,7 @@ impl<W: Write> Recorder<W> {
             .clients
             .get(&reply.session)
             .and_then(|client| client.at);
-        former.into_iter().for_each(|id| self.leave(id));
+        former.into_iter().for_each(|id| self.detach(id));
         let process = ProcessId(self.counts.sessions as u32 + 1);
         let client = self.clients.entry(reply.session).or_insert_with(|| {
             self.counts.sessions += 1;
@@ -412,10 +412,10 @@ impl<W: Write> Recorder<W> {
             read_only: reply.read_only,
         };
         self.set_state(id, State::Attached(reply.session));
-        self.changed(reply.session, change);
+        self.record_session_change(reply.session, change);
         // Watches and identities do not carry over to a new connection unless the client sends them
         // again.
-        self.changed(reply.session, SessionChange::WatchesNamed(Box::default()));
+        self.record_session_change(reply.session, SessionChange::WatchesNamed(Box::default()));
     }
 
     fn set_state(&mut self, id: u64, state: State) {
@@ -425,7 +425,7 @@ impl<W: Write> Recorder<W> {
     }
 
     /// Detaches the session from this connection, and records its pending requests as lost.
-    fn leave(&mut self, id: u64) {
+    fn detach(&mut self, id: u64) {
         let Some(State::Attached(session)) = self.connections.get(&id).map(|open| &open.state)
         else {
             return;
@@ -433,7 +433,7 @@ impl<W: Write> Recorder<W> {
         let session = *session;
         self.lose_requests(id, session);
         self.set_state(id, State::Left(Some(session)));
-        self.changed(session, SessionChange::Disconnected);
+        self.record_session_change(session, SessionChange::Disconnected);
         if let Some(client) = self.clients.get_mut(&session) {
             client.at = None;
         }
@@ -446,7 +446,7 @@ impl<W: Write> Recorder<W> {
             .expect("the connection is open");
         for waiting in std::mem::take(&mut connection.waiting).into_values() {
             if let Waiting::Request { call, xid, .. } = waiting {
-                self.record(session, lost(call, xid));
+                self.record(session, lost_event(call, xid));
             }
         }
     }
@@ -459,7 +459,7 @@ impl<W: Write> Recorder<W> {
 }
 
 /// Returns the history event for a request that got no response.
-fn lost(id: CallId, xid: Xid) -> HistoryKind {
+fn lost_event(id: CallId, xid: Xid) -> HistoryKind {
     HistoryKind::Info {
         id,
         error: ErrorCode::ConnectionLoss,

@@ -211,8 +211,8 @@ impl<W: Write + Send> Proxy<W> {
         mut to: &TcpStream,
     ) -> io::Result<()> {
         self.with(|recorder| match direction {
-            Direction::ToServer => recorder.client_says(id, bytes),
-            Direction::ToClient => recorder.server_says(id, bytes),
+            Direction::ToServer => recorder.on_client_bytes(id, bytes),
+            Direction::ToClient => recorder.on_server_bytes(id, bytes),
         });
         if direction == Direction::ToClient {
             self.server_activity.notify_all();

@@ -1,15 +1,15 @@
 //! Runs one scenario with one seed: generates the plan, builds the client programs, runs the
 //! simulator and evaluates the scenario's expectations.
 
+pub(crate) mod claim_checks;
 pub mod commands;
 pub(crate) mod contradiction;
-pub(crate) mod elements;
 pub(crate) mod expectations;
 pub mod fingerprint;
-pub(crate) mod holders;
 pub mod inputs;
+pub(crate) mod queue_duplicates;
 pub mod subjects;
-pub(crate) mod unmet;
+pub(crate) mod unmet_expectations;
 pub mod znodes;
 
 use crate::version::build;
@@ -77,11 +77,11 @@ impl Finished {
 /// Runs `scenario` with `seed`. `named` is the name or path that the user gave, which appears in
 /// the command that reproduces the run.
 pub fn run_scenario(scenario: &Scenario, named: &str, seed: u64, keep_trace: bool) -> Finished {
-    let how = How {
+    let options = How {
         keep_trace,
         ..How::default()
     };
-    run_as(scenario, named, seed, how)
+    run_as(scenario, named, seed, options)
 }
 
 /// Builds the client programs of a generated scenario, in client order. `plan` must come from
@@ -89,8 +89,13 @@ pub fn run_scenario(scenario: &Scenario, named: &str, seed: u64, keep_trace: boo
 ///
 /// Keep the second value alive until the run ends, because dropping it releases what the clients
 /// still hold.
-pub fn programs_of(drawn: &Scenario, plan: &Plan) -> (Vec<Program>, impl Sized + use<>) {
-    workload::scripted_programs(&drawn.workloads, &drawn.holds, plan, &drawn.beliefs)
+pub fn programs_of(generated: &Scenario, plan: &Plan) -> (Vec<Program>, impl Sized + use<>) {
+    workload::scripted_programs(
+        &generated.workloads,
+        &generated.holds,
+        plan,
+        &generated.beliefs,
+    )
 }
 
 /// The source of a run's external input.
@@ -122,23 +127,27 @@ pub struct How<'a> {
 }
 
 /// Like [`run_scenario`], with options.
-pub fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) -> Finished {
+pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>) -> Finished {
     let How {
         keep_trace,
         draw,
         corpus,
-        instead,
+        instead: replacements,
         outside,
-    } = how;
-    let mut drawn = match corpus {
+    } = run_options;
+    let mut generated = match corpus {
         Some(corpus) => corpus.draw(scenario, seed),
         None => scenario.draw(seed),
     };
-    drawn.plan = workload::allowed(&drawn.workloads, drawn.plan);
-    let (mut clients, script) =
-        workload::scripted_programs(&drawn.workloads, &drawn.holds, &drawn.plan, &drawn.beliefs);
-    for (place, program) in clients.iter_mut().zip(instead) {
-        *place = program;
+    generated.plan = workload::allowed(&generated.workloads, generated.plan);
+    let (mut clients, script) = workload::scripted_programs(
+        &generated.workloads,
+        &generated.holds,
+        &generated.plan,
+        &generated.beliefs,
+    );
+    for (slot, program) in clients.iter_mut().zip(replacements) {
+        *slot = program;
     }
     let options = RunOptions {
         keep_trace,
@@ -147,13 +156,13 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) -> Fini
         // about 5% overhead.
         runtime: Runtime::Bare,
     };
-    let plan = &drawn.plan;
+    let plan = &generated.plan;
     let mut outcome = match outside {
-        None | Some(Outside::Programs) if drawn.programs.is_empty() => {
+        None | Some(Outside::Programs) if generated.programs.is_empty() => {
             zabsim_simulator::run(plan, seed, clients, options)
         }
         None | Some(Outside::Programs) => {
-            let (programs, held) = (drawn.programs.clone(), &drawn.expect.held);
+            let (programs, held) = (generated.programs.clone(), &generated.expect.held);
             zabsim_simulator::run_with_programs(plan, seed, clients, options, programs, held)
         }
         Some(Outside::Recorded(inputs)) => {
@@ -163,47 +172,49 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, how: How<'_>) -> Fini
             zabsim_simulator::run_live(plan, seed, clients, options, settings, drive)
         }
     };
-    expectations::evaluate(scenario, &drawn, &script, &mut outcome);
+    expectations::evaluate(scenario, &generated, &script, &mut outcome);
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();
-    let added = added_to(&drawn.plan);
+    let added = added_to(&generated.plan);
     report.reproduce = reproduce(named, &report.seed, corpus.map(Corpus::dir), &added);
-    for bug in drawn.plan.bugs.iter() {
+    for bug in generated.plan.bugs.iter() {
         report.about += &format!(" Injected: {bug}, {}.", bug.entry().title);
     }
     // Store the generated scenario, so that the run reproduces without the corpus.
     report.scenario_toml = match corpus {
-        Some(_) => drawn.to_toml(),
+        Some(_) => generated.to_toml(),
         None => scenario.to_toml(),
     };
-    let mut picture = outcome.picture;
-    if let Some(picture) = &mut picture {
-        picture.violation.clone_from(&report.violation);
-        picture.znodes = outcome.log.as_ref().map(znodes).unwrap_or_default();
+    let mut recording = outcome.picture;
+    if let Some(recording) = &mut recording {
+        recording.violation.clone_from(&report.violation);
+        recording.znodes = outcome.log.as_ref().map(znodes).unwrap_or_default();
     }
     let mut violations = report.violation.iter();
     let is_of_scenario =
         violations.any(|found| [EXPECTATION, NOT_EXERCISED].contains(&&*found.check));
-    if let (Some(picture), Verdict::Fail, false) = (&mut picture, report.verdict, is_of_scenario) {
+    if let (Some(recording), Verdict::Fail, false) =
+        (&mut recording, report.verdict, is_of_scenario)
+    {
         let (history, log) = (&outcome.history, outcome.log.as_ref());
-        contradiction::gather(picture, &|out| {
+        contradiction::add_evidence(recording, &|out| {
             znode::write(out, &outcome.options, history, log)
         });
     }
     let mut left = script.left.take();
     left.append(&mut outcome.server_logs);
-    left.extend(commands::to_json(&drawn).map(|json| (commands::FILE.to_string(), json)));
+    left.extend(commands::to_json(&generated).map(|json| (commands::FILE.to_string(), json)));
     Finished {
         report,
         history: outcome.history,
         options: outcome.options,
         log: outcome.log,
         trace: outcome.trace,
-        picture,
+        picture: recording,
         left,
         inputs: outcome.inputs,
-        drawn,
+        drawn: generated,
     }
 }
 
@@ -262,7 +273,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_quoted_where_a_shell_would_not_take_it_as_one_word() {
+    fn paths_are_shell_quoted_when_needed() {
         for (word, quoted) in [
             ("leader-crash", "leader-crash"),
             ("../a/b_c.toml", "../a/b_c.toml"),

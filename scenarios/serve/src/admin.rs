@@ -67,8 +67,8 @@ impl Admin {
     pub(crate) fn on_close(&mut self) {
         if !self.is_over {
             self.is_over = true;
-            let why = "the server closed the control API's connection\nhint: try again";
-            self.refused.get_or_insert_with(|| why.to_string());
+            let reason = "the server closed the control API's connection\nhint: try again";
+            self.refused.get_or_insert_with(|| reason.to_string());
         }
     }
 

@@ -87,12 +87,12 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
     let first = text.split_whitespace().next().unwrap_or_default();
     let is_fault = !["expire_session", "begin", "claim", "release"].contains(&first);
     if is_fault && text.contains('=') {
-        let (action, lasts_us) = read_command(text).map_err(|error| error.to_string())?;
-        let lasts = lasts_us.map(Duration::from_micros);
+        let (action, duration_us) = read_command(text).map_err(|error| error.to_string())?;
+        let fault_duration = duration_us.map(Duration::from_micros);
         return match action {
             // `serve` runs no programs, so the names identify external clients.
-            Action::Program { programs, fault } => client_fault(&programs, fault, lasts),
-            action => Ok(Command::Fault(action, lasts)),
+            Action::Program { programs, fault } => client_fault(&programs, fault, fault_duration),
+            action => Ok(Command::Fault(action, fault_duration)),
         };
     }
     let words: Vec<&str> = text.split_whitespace().collect();
@@ -104,12 +104,12 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
     };
     Ok(match words[..] {
         ["expire_session", whose] => Command::Expire(client(whose)?),
-        ["claim", what, who, ref how @ ..] => {
-            let (how, grace) = match how {
-                [how @ .., "grace", time] => (how, Some(duration(time)?)),
-                how => (how, None),
+        ["claim", what, who, ref mode @ ..] => {
+            let (mode, grace) = match mode {
+                [mode @ .., "grace", time] => (mode, Some(duration(time)?)),
+                mode => (mode, None),
             };
-            let expiry = match how {
+            let expiry = match mode {
                 [] => ClaimExpiry::ByWord,
                 ["for", time] => ClaimExpiry::For(duration(time)?),
                 ["session", whose] => ClaimExpiry::Session(client(whose)?),
@@ -120,7 +120,7 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
         ["release", what, who] => Command::Release(claim_key(what, who)),
         ["reset"] => Command::Reset,
         ["wait", ref what @ ..] => {
-            let (what, lasts) = match what {
+            let (what, fault_duration) = match what {
                 [what @ .., "for", time] => (what, duration(time)?),
                 what => (what, WAIT),
             };
@@ -130,7 +130,7 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
                 ["session-gone", id] => Condition::SessionGone(session(id)?),
                 _ => return Err(unknown()),
             };
-            Command::Wait(condition, lasts)
+            Command::Wait(condition, fault_duration)
         }
         ["begin", ref name @ ..] if !name.is_empty() => Command::Begin(name.join(" ")),
         ["end"] => Command::End,
@@ -141,7 +141,7 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
 fn client_fault(
     names: &[String],
     fault: ProgramFault,
-    lasts: Option<Duration>,
+    duration: Option<Duration>,
 ) -> Result<Command, String> {
     let clients: Result<Vec<Client>, String> = names.iter().map(|name| client(name)).collect();
     match (fault, clients?) {
@@ -155,7 +155,7 @@ fn client_fault(
             "cannot change the clock of an external client\nhint: use `clock_jump` on a server"
                 .to_string(),
         ),
-        (fault, clients) => Ok(Command::ClientFault(clients, fault, lasts)),
+        (fault, clients) => Ok(Command::ClientFault(clients, fault, duration)),
     }
 }
 
@@ -186,14 +186,15 @@ fn claim_key(what: &str, who: &str) -> ClaimKey {
 fn client(text: &str) -> Result<Client, String> {
     match text.starts_with('/') {
         true => Ok(Client::Owner(text.into())),
-        false => session(text).map(Client::Session).map_err(|why| {
-            format!("{why}, or the path of an ephemeral node that the session owns")
+        false => session(text).map(Client::Session).map_err(|reason| {
+            format!("{reason}, or the path of an ephemeral node that the session owns")
         }),
     }
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    let us = time_span_us(text).map_err(|why| format!("invalid duration \"{text}\": {why}"))?;
+    let us =
+        time_span_us(text).map_err(|reason| format!("invalid duration \"{text}\": {reason}"))?;
     Ok(Duration::from_micros(us))
 }
 
@@ -286,7 +287,7 @@ mod tests {
 
     /// Longer durations could overflow time arithmetic.
     #[test]
-    fn no_time_is_longer_than_a_year() {
+    fn durations_above_a_year_are_rejected() {
         let forever = "99999999999999999999h";
         for text in [
             format!("wait leader for {forever}"),
@@ -295,8 +296,11 @@ mod tests {
             format!("pause = \"leader\"\nfor = \"{forever}\""),
             format!("client_delay = [1]\nextra = \"{forever}\""),
         ] {
-            let why = parse(&text).expect_err(&text);
-            assert!(why.contains("at most a year is allowed"), "{text}: {why}");
+            let reason = parse(&text).expect_err(&text);
+            assert!(
+                reason.contains("at most a year is allowed"),
+                "{text}: {reason}"
+            );
         }
     }
 
@@ -313,11 +317,11 @@ mod tests {
             "claim office one until noon",
             "release office",
         ] {
-            let why = parse(bad).expect_err(bad);
-            assert!(why.contains("wait fault-free"), "{bad}: {why}");
+            let reason = parse(bad).expect_err(bad);
+            assert!(reason.contains("wait fault-free"), "{bad}: {reason}");
         }
-        let why = parse("expire_session me").expect_err("no id");
-        assert!(why.contains("0x100000a1b2c0000"), "{why}");
+        let reason = parse("expire_session me").expect_err("no id");
+        assert!(reason.contains("0x100000a1b2c0000"), "{reason}");
         assert!(
             parse("wait calm for long")
                 .expect_err("no time")

@@ -33,18 +33,18 @@ impl Response {
         }
     }
 
-    fn refused(why: impl Into<String>) -> Response {
-        let why: String = why.into();
+    fn refused(reason: impl Into<String>) -> Response {
+        let reason: String = reason.into();
         Response {
             is_ok: false,
-            body: json!({"error": why, "exit_code": USAGE}),
+            body: json!({"error": reason, "exit_code": USAGE}),
         }
     }
 
-    fn stuck(why: String) -> Response {
+    fn stuck(reason: String) -> Response {
         Response {
             is_ok: false,
-            body: json!({"error": why, "exit_code": Verdict::Stuck.exit_code()}),
+            body: json!({"error": reason, "exit_code": Verdict::Stuck.exit_code()}),
         }
     }
 }
@@ -76,15 +76,15 @@ impl Control {
         now: Time,
     ) -> Result<Task, Response> {
         match parse(text).map_err(Response::refused)? {
-            Command::Fault(action, lasts) => Err(inject(live, now, action, lasts)),
-            Command::ClientFault(clients, fault, lasts) => {
+            Command::Fault(action, duration) => Err(inject(live, now, action, duration)),
+            Command::ClientFault(clients, fault, duration) => {
                 let numbers: Result<Vec<u32>, Response> = clients
                     .into_iter()
-                    .map(|client| number(live, client))
+                    .map(|client| client_number(live, client))
                     .collect();
                 let action = by_number(&fault, numbers?);
                 Err(match action {
-                    Some(action) => inject(live, now, action, lasts),
+                    Some(action) => inject(live, now, action, duration),
                     None => Response::refused("this fault does not apply to external clients"),
                 })
             }
@@ -94,7 +94,7 @@ impl Control {
                 match accepted {
                     Some(_) => Ok(Task::Wait(
                         Condition::SessionGone(session),
-                        later(now, WAIT),
+                        deadline_after(now, WAIT),
                     )),
                     None => Err(Response::refused(
                         "cannot expire a session without a leader\nhint: send `wait leader` first",
@@ -125,9 +125,11 @@ impl Control {
             Command::Reset => {
                 self.release_all(live, now);
                 live.input(now, ExternalInput::Fault(Action::Heal, None));
-                Ok(Task::Sessions(Vec::new(), later(now, WAIT)))
+                Ok(Task::Sessions(Vec::new(), deadline_after(now, WAIT)))
             }
-            Command::Wait(condition, lasts) => Ok(Task::Wait(condition, later(now, lasts))),
+            Command::Wait(condition, duration) => {
+                Ok(Task::Wait(condition, deadline_after(now, duration)))
+            }
             Command::Begin(name) => {
                 if let Some((name, _)) = &self.test {
                     return Err(Response::refused(format!(
@@ -223,10 +225,10 @@ impl Task {
             }
             Task::Sessions(expired, until) => {
                 if now >= until {
-                    let why = "timed out waiting for the sessions to end\n\
+                    let reason = "timed out waiting for the sessions to end\n\
                         hint: check that the ensemble has a quorum"
                         .to_string();
-                    return Err(Response::stuck(why));
+                    return Err(Response::stuck(reason));
                 }
                 if !live.is_calm() {
                     return Ok(Task::Sessions(expired, until));
@@ -252,12 +254,14 @@ impl Task {
                 Ok(Task::Nodes(Admin::new(live, now, leader, ops)))
             }
             Task::Nodes(admin) if admin.is_over() => match admin.refused {
-                Some(why) => Err(Response::refused(format!("cannot restore the tree: {why}"))),
+                Some(reason) => Err(Response::refused(format!(
+                    "cannot restore the tree: {reason}"
+                ))),
                 None => Err(Response::done("restored the initial state")),
             },
-            Task::Nodes(admin) if now >= later(admin.progress_at, WAIT) => {
-                let why = "cannot restore the tree: the leader does not respond";
-                Err(Response::stuck(why.to_string()))
+            Task::Nodes(admin) if now >= deadline_after(admin.progress_at, WAIT) => {
+                let reason = "cannot restore the tree: the leader does not respond";
+                Err(Response::stuck(reason.to_string()))
             }
             Task::Nodes(admin) => Ok(Task::Nodes(admin)),
         }
@@ -290,14 +294,14 @@ impl Condition {
     }
 }
 
-fn later(now: Time, lasts: Duration) -> Time {
-    now.plus(Time::micros(lasts))
+fn deadline_after(now: Time, duration: Duration) -> Time {
+    now.plus(Time::micros(duration))
 }
 
 fn input_response(result: Option<Result<String, String>>, or: &str) -> Response {
     match result {
         Some(Ok(what)) => Response::done(what),
-        Some(Err(why)) => Response::refused(why),
+        Some(Err(reason)) => Response::refused(reason),
         None => Response::refused(or),
     }
 }
@@ -319,17 +323,17 @@ fn open_session(live: &mut Live<'_>, client: Client) -> Result<SessionId, Respon
 }
 
 /// Resolves a client to the number by which faults refer to it.
-fn number(live: &mut Live<'_>, client: Client) -> Result<u32, Response> {
+fn client_number(live: &mut Live<'_>, client: Client) -> Result<u32, Response> {
     let session = open_session(live, client)?;
     live.client_of(session)
         .ok_or_else(|| Response::refused(format!("no client of this run has session {session}")))
 }
 
 /// Validates and injects a fault.
-fn inject(live: &mut Live<'_>, now: Time, action: Action, lasts: Option<Duration>) -> Response {
-    if let Err(why) = live.validate(&action, lasts) {
-        return Response::refused(why);
+fn inject(live: &mut Live<'_>, now: Time, action: Action, duration: Option<Duration>) -> Response {
+    if let Err(reason) = live.validate(&action, duration) {
+        return Response::refused(reason);
     }
-    let input = ExternalInput::Fault(action, lasts);
+    let input = ExternalInput::Fault(action, duration);
     input_response(live.input(now, input), "no target matches the fault")
 }

@@ -177,8 +177,8 @@ impl Client {
                     Ok(task) => self.state = State::Waiting(task),
                     Err(response) => self.response(&response),
                 },
-                Err(Rejection(status, why)) => {
-                    let body = json!({"error": why});
+                Err(Rejection(status, reason)) => {
+                    let body = json!({"error": reason});
                     self.state = State::Responding(http::response(status, &body), 0);
                 }
             }

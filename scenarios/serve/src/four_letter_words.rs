@@ -27,7 +27,7 @@ pub(crate) struct Traffic<'a> {
 }
 
 /// A server's response. It is empty if the server is down, and the connection just closes.
-pub(crate) fn answer(
+pub(crate) fn respond(
     word: Word,
     server: ServerId,
     live: &Live<'_>,

@@ -30,7 +30,7 @@ pub struct Rejection(pub u16, pub String);
 pub fn read(bytes: &[u8]) -> Result<Option<String>, Rejection> {
     let mut headers = [EMPTY_HEADER; HEADERS_MAX];
     let mut head = Head::new(&mut headers);
-    let bad = |why: String| Rejection(400, why);
+    let bad = |reason: String| Rejection(400, reason);
     let start = match head.parse(bytes) {
         Ok(Status::Complete(start)) => start,
         Ok(Status::Partial) if bytes.len() <= BYTES_MAX => return Ok(None),
@@ -63,7 +63,7 @@ fn too_long() -> Rejection {
 }
 
 fn check_headers(head: &Head<'_, '_>) -> Result<(), Rejection> {
-    let refused = |why: &str| Err(Rejection(403, why.to_string()));
+    let refused = |reason: &str| Err(Rejection(403, reason.to_string()));
     if head.method != Some("POST") {
         return Err(Rejection(405, "the method must be POST".to_string()));
     }
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_and_endless_requests_are_refused() {
+    fn malformed_and_oversized_requests_are_rejected() {
         assert_eq!(read(b"\x00\x01\x02").expect_err("no HTTP").0, 400);
         let endless = format!("POST / HTTP/1.1\r\nA: {}", "a".repeat(BYTES_MAX));
         assert_eq!(read(endless.as_bytes()).expect_err("too long").0, 413);

@@ -15,7 +15,7 @@ pub mod served;
 pub mod setup;
 pub mod sockets;
 mod statistics;
-mod steps;
+mod stepped_clock;
 #[cfg(test)]
 mod tests;
 pub mod tree;

@@ -33,23 +33,25 @@ impl ConnectionLimits {
     pub fn of_this_process() -> ConnectionLimits {
         let mut bounds = ConnectionLimits::default();
         if let Some(files) = open_files(bounds.connections as u64 + OTHER_FILES) {
-            let most = usize::try_from(files.saturating_sub(OTHER_FILES).max(1));
-            bounds.connections = bounds.connections.min(most.unwrap_or(usize::MAX));
+            let max_connections = usize::try_from(files.saturating_sub(OTHER_FILES).max(1));
+            bounds.connections = bounds
+                .connections
+                .min(max_connections.unwrap_or(usize::MAX));
         }
         bounds
     }
 
     /// Returns the warning for reaching the connection limit.
     pub(super) fn too_many(&self) -> String {
-        let most = self.connections;
-        let why = match most < ConnectionLimits::default().connections {
+        let max_connections = self.connections;
+        let reason = match max_connections < ConnectionLimits::default().connections {
             true => format!(
                 "this process may open only {} files; raise the hard limit (`ulimit -Hn`)",
-                most as u64 + OTHER_FILES
+                max_connections as u64 + OTHER_FILES
             ),
             false => "close some connections, or start another `zabsim serve`".to_string(),
         };
-        format!("{most} connections are open, so new ones are rejected\nhint: {why}")
+        format!("{max_connections} connections are open, so new ones are rejected\nhint: {reason}")
     }
 }
 

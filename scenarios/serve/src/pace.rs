@@ -1,6 +1,6 @@
 //! Maps wall-clock time, or explicit steps, to the virtual time of a live run.
 
-use super::steps::Steps;
+use super::stepped_clock::Steps;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zabsim_support::clock;

@@ -44,7 +44,7 @@ pub(crate) fn load(live: &mut Live<'_>, nodes: &Nodes) -> Result<(), String> {
     }
     admin
         .refused
-        .map_or(Ok(()), |why| Err(format!("--tree: {why}")))
+        .map_or(Ok(()), |reason| Err(format!("--tree: {reason}")))
 }
 
 /// The requests that turn the tree of `server` into `wanted`, in order.

@@ -3,7 +3,7 @@
 
 use super::setup::{self, Overrides, Setup};
 use super::sockets::Sockets;
-use super::steps::Steps;
+use super::stepped_clock::Steps;
 use super::tree::{self, Nodes};
 use super::{RECORD_BYTES_MAX, ServeEvent, drive};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -93,12 +93,12 @@ pub(crate) fn serve_tree_in_steps<T>(
         // Unblock the client if the run ended by itself.
         of_loop.end();
     };
-    let how = How {
+    let options = How {
         outside: Some(Outside::Live(settings, Box::new(drive))),
         ..How::default()
     };
     std::thread::scope(|scope| {
-        let run = scope.spawn(|| run_as(&scenario, "serve", seed, how));
+        let run = scope.spawn(|| run_as(&scenario, "serve", seed, options));
         let end = End(&steps);
         match receiver.recv() {
             Ok(ServeEvent::Ready(ready)) => ready.map(drop)?,

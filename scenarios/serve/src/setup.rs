@@ -164,8 +164,8 @@ mod tests {
 
     #[test]
     fn a_program_in_virtual_time_is_refused() {
-        let home = tempfile::tempdir().expect("a directory");
-        let file = home.path().join("mine.toml");
+        let temp_dir = tempfile::tempdir().expect("a directory");
+        let file = temp_dir.path().join("mine.toml");
         let text = "name = \"mine\"\n[[program]]\nname = \"worker\"\nrun = [\"true\"]\n";
         std::fs::write(&file, text).expect("writes");
         let refused = read(Some(file.as_os_str()), Overrides::default())

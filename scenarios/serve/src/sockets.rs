@@ -16,7 +16,7 @@ use super::four_letter_words::{self, Traffic};
 use super::limits::ConnectionLimits;
 use super::pace::Pace;
 use super::statistics::{ConnectionStatistics, Counters};
-use super::steps::Steps;
+use super::stepped_clock::Steps;
 use mio::event::Source;
 use mio::net::TcpListener;
 use mio::{Events, Interest, Poll, Token, Waker};
@@ -347,7 +347,7 @@ impl Sockets {
                 continue;
             }
             let traffic = self.traffic(server, live, pace);
-            let text = four_letter_words::answer(word, server, live, &traffic);
+            let text = four_letter_words::respond(word, server, live, &traffic);
             let totals = &mut self.endpoints[usize::from(server.0) - 1].totals;
             totals.sent += 1;
             match word {

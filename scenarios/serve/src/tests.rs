@@ -139,7 +139,7 @@ fn transmit(served: &Served, command: &str) -> Value {
 
 /// Sends a command, asserts that it succeeds and returns its message.
 #[track_caller]
-fn done(served: &Served, command: &str) -> String {
+fn assert_done(served: &Served, command: &str) -> String {
     let response = transmit(served, command);
     let done = response["done"].as_str();
     done.unwrap_or_else(|| panic!("{command}: {response}"))
@@ -159,8 +159,8 @@ fn wait(served: &Served, command: &str) -> Value {
 
 /// Runs `test` between `begin` and `end`. Returns the verdict, the violated check and whether
 /// claims were checked.
-fn tested(served: &Served, name: &str, test: impl FnOnce()) -> (String, String, bool) {
-    done(served, &format!("begin {name}"));
+fn run_test(served: &Served, name: &str, test: impl FnOnce()) -> (String, String, bool) {
+    assert_done(served, &format!("begin {name}"));
     test();
     let response = transmit(served, "end");
     let word = |value: &Value| value.as_str().unwrap_or_default().to_string();
@@ -186,26 +186,26 @@ fn each_test_has_its_own_verdict_while_a_client_stays() {
             let mut client = TestClient::new(served);
             let both = |who: [&str; 2]| {
                 for who in who {
-                    done(served, &format!("claim office {who}"));
+                    assert_done(served, &format!("claim office {who}"));
                 }
             };
             let fails = expected("fail", "one-holder", true);
-            assert_eq!(tested(served, "first", || both(["one", "two"])), fails);
-            let alone = tested(served, "second", || {
-                done(served, "claim office two");
-                done(served, "release office two");
+            assert_eq!(run_test(served, "first", || both(["one", "two"])), fails);
+            let second = run_test(served, "second", || {
+                assert_done(served, "claim office two");
+                assert_done(served, "release office two");
             });
-            assert_eq!(alone, expected("pass", "", true));
-            let no_claims = tested(served, "third", || {
+            assert_eq!(second, expected("pass", "", true));
+            let no_claims = run_test(served, "third", || {
                 client
                     .ask(create("/a", CreateMode::Persistent))
                     .expect("the node is created");
             });
             assert_eq!(no_claims, expected("pass", "", false));
-            assert_eq!(tested(served, "fourth", || both(["one", "three"])), fails);
+            assert_eq!(run_test(served, "fourth", || both(["one", "three"])), fails);
             // Claims made before a test still count during it.
             both(["one", "two"]);
-            assert_eq!(tested(served, "fifth", || {}), fails);
+            assert_eq!(run_test(served, "fifth", || {}), fails);
         },
     );
     let ((), finished) = run.expect("the ensemble starts");
@@ -222,7 +222,7 @@ fn a_server_bug_in_one_test_does_not_fail_another() {
             .ask(create("/a", CreateMode::Persistent))
             .expect("the node is created");
         let mut test = |name, version| {
-            tested(served, name, || {
+            run_test(served, name, || {
                 client
                     .ask(set("/a", version))
                     .expect("the write succeeds with any version");
@@ -259,16 +259,16 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
                 "client_pause = \"/one\"".to_string(),
                 "client_stall = \"any\"".to_string(),
             ] {
-                let message = done(served, &fault);
+                let message = assert_done(served, &fault);
                 assert!(message.contains("c1"), "{fault}: {message}");
                 one.request(create("/late", CreateMode::Persistent));
                 served.pass(100 * STEP);
                 assert_eq!(one.try_receive(), None, "{fault}");
                 if !fault.contains("any") {
-                    let there = other.ask(exists("/late"));
-                    assert_eq!(there, Err(ErrorCode::NoNode), "{fault}");
+                    let result = other.ask(exists("/late"));
+                    assert_eq!(result, Err(ErrorCode::NoNode), "{fault}");
                 }
-                done(served, "heal = true");
+                assert_done(served, "heal = true");
                 assert!(
                     matches!(one.receive(), ServerFrame::Reply { .. }),
                     "{fault}"
@@ -279,7 +279,7 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
                 };
                 other.ask(delete).expect("it exists");
             }
-            done(served, "client_delay = \"/one\"\nextra = \"50ms\"");
+            assert_done(served, "client_delay = \"/one\"\nextra = \"50ms\"");
             one.request(exists("/one"));
             // Deliver the request without advancing time.
             served.pass(Duration::ZERO);
@@ -291,13 +291,13 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
             );
             served.pass(2 * STEP);
             assert!(one.try_receive().is_some());
-            done(served, "heal = true");
+            assert_done(served, "heal = true");
             // A client that connects during the stall is accepted but gets no response either.
-            done(served, "client_stall = \"any\"");
+            assert_done(served, "client_stall = \"any\"");
             let mut late = TestClient::begin(served, SessionId::NONE);
             served.pass(5_000 * STEP);
             assert_eq!(late.try_receive(), None);
-            done(served, "heal = true");
+            assert_done(served, "heal = true");
             assert!(matches!(late.receive(), ServerFrame::Connected(_)));
         },
     );
@@ -311,10 +311,10 @@ fn a_fault_without_a_target_is_rejected_with_a_reason() {
         |_| {},
         1,
         |served| {
-            let refused = |command: &str, why: &str| {
+            let refused = |command: &str, reason: &str| {
                 let response = transmit(served, command);
                 let error = response["error"].as_str().unwrap_or_default();
-                assert!(error.contains(why), "{command}: {response}");
+                assert!(error.contains(reason), "{command}: {response}");
             };
             refused("client_cut = \"0x77\"", "session 0x77 is not open");
             refused(
@@ -330,7 +330,7 @@ fn a_fault_without_a_target_is_rejected_with_a_reason() {
             test_client.ask(Op::CloseSession).expect("it closes");
             refused("client_move = [1]", "no target matches");
             // A fault that the ensemble cannot survive is rejected too.
-            done(served, "wipe = \"s1\"");
+            assert_done(served, "wipe = \"s1\"");
             refused("wipe = \"s2\"", "exceed the ensemble's fault tolerance");
         },
     );
@@ -343,17 +343,17 @@ fn a_fault_without_a_target_is_rejected_with_a_reason() {
 }
 
 /// A connection on which a four-letter word was sent.
-struct Word(TcpStream);
+struct FourLetterRequest(TcpStream);
 
-impl Word {
-    fn ask(served: &Served, server: usize) -> Word {
+impl FourLetterRequest {
+    fn ask(served: &Served, server: usize) -> FourLetterRequest {
         let mut socket =
             TcpStream::connect(served.servers[server]).expect("the server is listening");
         socket
             .set_nonblocking(true)
             .expect("the socket mode can be set");
         socket.write_all(b"ruok").expect("the request is accepted");
-        Word(socket)
+        FourLetterRequest(socket)
     }
 
     fn response(&mut self) -> String {
@@ -375,22 +375,22 @@ fn a_paused_server_neither_responds_nor_leads() {
                 message.strip_suffix(" leads").map(str::to_string)
             };
             let first = leads("wait leader").expect("it exists");
-            let place = usize::from(first.as_bytes()[1] - b'1');
-            done(served, "pause = \"leader\"");
-            let mut word = Word::ask(served, place);
+            let index = usize::from(first.as_bytes()[1] - b'1');
+            assert_done(served, "pause = \"leader\"");
+            let mut word = FourLetterRequest::ask(served, index);
             let second = leads("wait leader").expect("a new leader is elected");
             assert_ne!(second, first);
             served.pass(100 * STEP);
             assert_eq!(word.response(), "");
-            let mut other = Word::ask(served, (place + 1) % 3);
+            let mut other = FourLetterRequest::ask(served, (index + 1) % 3);
             served.pass(STEP);
             assert_eq!(other.response(), "imok");
-            done(served, "heal = true");
+            assert_done(served, "heal = true");
             served.pass(STEP);
             assert_eq!(word.response(), "imok");
             // A partitioned leader does not count as the leader either, even before it notices.
             wait(served, "wait calm");
-            done(served, "partition = [[\"leader\"], [\"rest\"]]");
+            assert_done(served, "partition = [[\"leader\"], [\"rest\"]]");
             assert_ne!(leads("wait leader"), Some(second));
         },
     );

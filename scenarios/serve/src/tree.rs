@@ -28,12 +28,13 @@ pub type Nodes = BTreeMap<ZPath, Data>;
 pub fn read(file: &Path, frame_bytes_max: usize) -> Result<Nodes, String> {
     let nodes =
         read_bounded(file, BYTES_MAX as u64, "tree").and_then(|text| parse(&text, frame_bytes_max));
-    nodes.map_err(|why| format!("{}: {why}", file.display()))
+    nodes.map_err(|reason| format!("{}: {reason}", file.display()))
 }
 
 fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
-    let with_syntax =
-        |why: String| format!("{why}\nhint: write one line \"/path\" = \"data\" for each node");
+    let with_syntax = |reason: String| {
+        format!("{reason}\nhint: write one line \"/path\" = \"data\" for each node")
+    };
     let table: Table = (text.parse()).map_err(|error| {
         let at = toml::de::Error::span(&error).map_or(0, |span| span.start);
         let ends = text.bytes().take(at).filter(|byte| *byte == b'\n').count();
@@ -42,7 +43,7 @@ fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
     let (mut nodes, mut bytes) = (Nodes::new(), 0);
     for (path, data) in table {
         validate(&path)
-            .map_err(|why| with_syntax(format!("invalid path {}: {why}", quoted(&path))))?;
+            .map_err(|reason| with_syntax(format!("invalid path {}: {reason}", quoted(&path))))?;
         let Value::String(data) = data else {
             let found = data.type_str();
             return Err(with_syntax(format!(
@@ -55,10 +56,10 @@ fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
                 "{CONFIG_NODE} is written by the servers\nhint: remove that line"
             ));
         }
-        let most = frame_bytes_max - CREATE_BYTES;
-        if path.len() + data.len() > most {
+        let max_bytes = frame_bytes_max - CREATE_BYTES;
+        if path.len() + data.len() > max_bytes {
             return Err(format!(
-                "{} has {} bytes of data; path and data may have {most} together\n\
+                "{} has {} bytes of data; path and data may have {max_bytes} together\n\
                  hint: raise frame_bytes_max in the scenario",
                 quoted(&path),
                 data.len()
@@ -99,7 +100,7 @@ mod tests {
     use zabsim_types::FRAME_BYTES_MAX;
 
     #[test]
-    fn a_tree_is_paths_with_data() {
+    fn a_tree_file_maps_paths_to_data() {
         let parse = |text| parse(text, FRAME_BYTES_MAX);
         let nodes = parse("\"/a\" = \"x\"\n\"/a/b\" = \"\"\n").expect("the input is valid");
         assert_eq!(nodes["/a"].as_deref(), Some(&b"x"[..]));
@@ -111,11 +112,11 @@ mod tests {
 
     /// A real server accepts 1,048,526 bytes of data for `/a`.
     #[test]
-    fn no_node_is_longer_than_a_request() {
+    fn nodes_above_the_frame_limit_are_rejected() {
         let of = |bytes, limit| parse(&format!("\"/a\" = \"{}\"\n", "x".repeat(bytes)), limit);
         of(1_048_526, FRAME_BYTES_MAX).expect("it fits");
-        let why = of(1_048_527, FRAME_BYTES_MAX).expect_err("it does not");
-        assert!(why.contains("1048527 bytes of data"), "{why}");
+        let reason = of(1_048_527, FRAME_BYTES_MAX).expect_err("it does not");
+        assert!(reason.contains("1048527 bytes of data"), "{reason}");
         of(1_048_527, 2 * FRAME_BYTES_MAX).expect("the limit was raised");
     }
 
@@ -125,7 +126,7 @@ mod tests {
         let paths: Vec<&str> = nodes.keys().map(|path| &**path).collect();
         assert_eq!(paths, ["/a", "/a-b", "/a/b", "/a/b/c"]);
         let deep = format!("'{}' = ''", "/a".repeat(20_000));
-        let why = parse(&deep, FRAME_BYTES_MAX).expect_err("its parents take 400 MB");
-        assert!(why.contains("128 MiB"), "{why}");
+        let reason = parse(&deep, FRAME_BYTES_MAX).expect_err("its parents take 400 MB");
+        assert!(reason.contains("128 MiB"), "{reason}");
     }
 }

@@ -61,7 +61,7 @@ pub(crate) fn script(
         hands: &requires_bug,
     };
     let from = format!("{}, seed {}", exposing.named, display_seed(exposing.seed));
-    let not_shrunk = |why: NotShrunk| format!("{from}: {why}");
+    let not_shrunk = |reason: NotShrunk| format!("{from}: {reason}");
     let mut steps = vec![Scenario {
         seed: Some(exposing.seed),
         ..scenario.clone()
@@ -154,14 +154,14 @@ fn last_robust(steps: &[Scenario], robust: &Robust<'_>) -> Option<(usize, Scenar
 /// there.
 fn first_robust_draft(
     steps: &[Scenario],
-    wanted: &Fingerprint,
+    target: &Fingerprint,
     robust: &Robust<'_>,
 ) -> Option<Scenario> {
     let indices = [steps.len() - 1, steps.len() / 2];
     indices.into_iter().find_map(|at| {
         let seed = *SEEDS.start();
         let drafts = remove_seed_dependence::drafts(&steps[at]);
-        let found = shrink::first_failing(&drafts, seed, wanted, robust)?;
+        let found = shrink::first_failing(&drafts, seed, target, robust)?;
         Some(Scenario {
             seed: Some(seed),
             ..found.clone()
@@ -189,23 +189,23 @@ impl Runner for RequiresBug<'_> {
         worker: usize,
         candidate: &Scenario,
         seed: u64,
-        wanted: Option<&Fingerprint>,
+        target: Option<&Fingerprint>,
     ) -> Attempt {
-        let tried = self.0.attempt(worker, candidate, seed, wanted);
+        let attempt = self.0.attempt(worker, candidate, seed, target);
         let without_bug = || {
             self.0.attempt(
                 worker,
                 &with_bugs(candidate, InjectedBugs::NONE),
                 seed,
-                wanted,
+                target,
             )
         };
         let has_explicit_ops = !candidate.plan.ops.is_empty();
-        match &tried {
+        match &attempt {
             Attempt::Shows(_) if has_explicit_ops && matches!(without_bug(), Attempt::Shows(_)) => {
                 Attempt::Otherwise(None)
             }
-            _ => tried,
+            _ => attempt,
         }
     }
 
@@ -222,8 +222,8 @@ struct Robust<'a> {
 
 impl Robust<'_> {
     fn fails(&self, worker: usize, scenario: &Scenario, seed: u64) -> bool {
-        let tried = self.runner.attempt(worker, scenario, seed, None);
-        matches!(tried, Attempt::Shows(failure) if failure.violation.check == self.check)
+        let attempt = self.runner.attempt(worker, scenario, seed, None);
+        matches!(attempt, Attempt::Shows(failure) if failure.violation.check == self.check)
     }
 
     fn failing(&self, scenario: &Scenario) -> u64 {
@@ -251,17 +251,17 @@ impl Runner for Robust<'_> {
         worker: usize,
         candidate: &Scenario,
         seed: u64,
-        wanted: Option<&Fingerprint>,
+        target: Option<&Fingerprint>,
     ) -> Attempt {
-        let tried = self.runner.attempt(worker, candidate, seed, None);
-        let Attempt::Shows(failure) = tried else {
-            return tried;
+        let attempt = self.runner.attempt(worker, candidate, seed, None);
+        let Attempt::Shows(failure) = attempt else {
+            return attempt;
         };
         if failure.violation.check != self.check || !self.is_robust_on(worker, candidate) {
             return Attempt::Otherwise(None);
         }
         // Any failure of the check will do, so report the wanted fingerprint.
-        let fingerprint = wanted
+        let fingerprint = target
             .cloned()
             .unwrap_or_else(|| failure.fingerprint.clone());
         Attempt::Shows(Box::new(FailingRun {

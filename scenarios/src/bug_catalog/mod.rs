@@ -1,8 +1,8 @@
 //! The measurements of the injectable bugs.
 //!
 //! [`results`] stores how many seeds each bug takes to detect and by which check, and [`table`]
-//! renders them. [`homes`] names the scenario in which to search for each bug, and [`scripts`] has
-//! a scenario that exposes it.
+//! renders them. [`home_scenarios`] names the scenario in which to search for each bug, and
+//! [`scripts`] has a scenario that exposes it.
 //!
 //! - **Hunts** (`campaign/src/hunt.rs`) execute ordinary campaign runs of `swarm`, or of the
 //!   scenario for the bug's recipe or application. A violated check, a stuck run and a crash count
@@ -15,7 +15,7 @@
 //!   `sim/zab/src/bugs.rs`), servers ignore gaps as real ones do. The measurement is then how soon
 //!   the checks detect the damage.
 
-pub(crate) mod homes;
+pub(crate) mod home_scenarios;
 pub(crate) mod make_script;
 mod remove_seed_dependence;
 pub(crate) mod results;

@@ -130,8 +130,8 @@ fn most_frequent<'a>(checks: impl Iterator<Item = &'a str>) -> Option<String> {
     for check in checks {
         *counts.entry(check).or_default() += 1;
     }
-    let most = counts.values().copied().max()?;
-    let first = counts.into_iter().find(|(_, count)| *count == most);
+    let max_count = counts.values().copied().max()?;
+    let first = counts.into_iter().find(|(_, count)| *count == max_count);
     first.map(|(check, _)| check.to_string())
 }
 
@@ -155,7 +155,7 @@ impl Results {
             true => {
                 let text = read_bounded(file, BYTES_MAX, "results file");
                 let parsed = text.and_then(|text| Results::parse(&text));
-                parsed.map_err(|why| format!("{}: {why}", file.display()))
+                parsed.map_err(|reason| format!("{}: {reason}", file.display()))
             }
             false => Results::embedded(),
         }
@@ -163,7 +163,7 @@ impl Results {
 
     /// Parses the results that are built into the binary.
     pub(crate) fn embedded() -> Result<Results, String> {
-        Results::parse(EMBEDDED).map_err(|why| format!("{FILE} (built-in copy): {why}"))
+        Results::parse(EMBEDDED).map_err(|reason| format!("{FILE} (built-in copy): {reason}"))
     }
 
     fn parse(text: &str) -> Result<Results, String> {
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn five_catches_make_a_median_and_four_do_not() {
+    fn a_median_requires_five_detections() {
         let before = Measurement {
             check: Some("by-script".to_string()),
             scenario: Some("scenarios/bugs/x.toml".to_string()),
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn invalid_results_are_rejected() {
         let one = serde_json::to_string(&Measurement::unmeasured(Bug::VoteById)).expect("JSON");
-        for (text, why) in [
+        for (text, reason) in [
             ("{}".to_string(), "invalid results file"),
             (format!("[{one},{one}]"), "duplicate entry for fear#1"),
             (
@@ -326,8 +326,8 @@ mod tests {
                 "invalid results file",
             ),
         ] {
-            let error = Results::parse(&text).expect_err(why);
-            assert!(error.contains(why), "{error}");
+            let error = Results::parse(&text).expect_err(reason);
+            assert!(error.contains(reason), "{error}");
         }
     }
 }

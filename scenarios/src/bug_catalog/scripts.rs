@@ -2,7 +2,7 @@
 //! the recorded check with most seeds once its bug is injected. A script does not inject the bug
 //! itself.
 
-use super::homes;
+use super::home_scenarios;
 use super::results::Results;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -159,11 +159,11 @@ const REACH_RUNS_MAX: u64 = 2_000;
 
 /// Whether any run of the bug's home scenario reaches its injection point.
 pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
-    let home = homes::of(bug).map_err(|error| error.to_string())?;
+    let home = home_scenarios::of(bug).map_err(|error| error.to_string())?;
     let home = with_bugs(&home, InjectedBugs::of(&[bug]));
     let mut seeds = 1..=REACH_RUNS_MAX;
     Ok(seeds.any(|seed| {
-        let report = run_scenario(&home, homes::name(bug), seed, false).report;
+        let report = run_scenario(&home, home_scenarios::name(bug), seed, false).report;
         report.consulted.contains(&bug.to_string())
     }))
 }
@@ -199,7 +199,7 @@ mod tests {
                 );
                 continue;
             };
-            let script = script.unwrap_or_else(|why| panic!("{why}"));
+            let script = script.unwrap_or_else(|reason| panic!("{reason}"));
             assert_eq!(
                 description,
                 Some(path(*bug)),
@@ -214,7 +214,7 @@ mod tests {
                 script.plan.about.ends_with('.'),
                 "{bug}: `about` is a sentence"
             );
-            check_of(*bug, &results).unwrap_or_else(|why| panic!("{why}"));
+            check_of(*bug, &results).unwrap_or_else(|reason| panic!("{reason}"));
         }
     }
 

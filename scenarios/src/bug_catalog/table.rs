@@ -1,6 +1,6 @@
 //! Renders the bug catalog as plain text, or as the Markdown table in `docs/reference/bugs.md`.
 
-use super::homes;
+use super::home_scenarios;
 use super::results::{Measurement, Results};
 use std::fmt::Write;
 use zab::Bug;
@@ -66,7 +66,7 @@ impl Group {
 
 /// Returns the bug's component, or its home scenario if that is not the generator.
 fn component(bug: Bug) -> &'static str {
-    match homes::name(bug) {
+    match home_scenarios::name(bug) {
         GENERATOR => bug.entry().room.name(),
         home => home,
     }
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_goes_between_the_marks_and_nowhere_else() {
+    fn the_table_replaces_only_the_marked_region() {
         let results = Results::default();
         let page = format!("a\n{BEGIN}\nobsolete\n{END}\nb\n");
         let once = put_into(&page, &results, "").expect("it has the marks");

@@ -1,7 +1,7 @@
 //! `zabsim adopt`: saves a shrunk failure as a regression scenario, which must pass once the bug is
 //! fixed.
 
-use super::saved::reject_campaign;
+use super::saved_run::reject_campaign;
 use super::{MEMORY_MIB, Output, require_directory};
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
@@ -43,7 +43,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let file = shrunk_file(&arguments.run)?;
     let from = file.display();
     let text =
-        read_bounded(&file, BYTES_MAX, "scenario").map_err(|why| format!("{from}: {why}"))?;
+        read_bounded(&file, BYTES_MAX, "scenario").map_err(|reason| format!("{from}: {reason}"))?;
     let mut scenario =
         Scenario::parse(&from.to_string(), &text).map_err(|error| error.to_string())?;
     if !scenario.plan.bugs.is_empty() && arguments.into == Path::new(REGRESSIONS) {
@@ -113,7 +113,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let target = target(&arguments.into, &scenario.plan.name)?;
     if target.exists() {
         let existing = read_bounded(&target, BYTES_MAX, "scenario")
-            .map_err(|why| format!("{}: {why}", target.display()))?;
+            .map_err(|reason| format!("{}: {reason}", target.display()))?;
         // Compare the parsed scenarios, because an earlier release may have formatted the file
         // differently.
         let kept = Scenario::parse("", &existing).map(|kept| kept.to_toml());
@@ -148,7 +148,7 @@ fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attemp
     let tried = shrink_runs.attempt(0, scenario, seed, None);
     shrink_runs
         .broken()
-        .map_or(Ok(tried), |why| Err(why.to_string()))
+        .map_or(Ok(tried), |reason| Err(reason.to_string()))
 }
 
 /// Returns the minimal scenario of a saved run, or `run` itself if it is a scenario file.

@@ -58,7 +58,7 @@ pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
 fn show(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let results = results(arguments.results.as_deref())?;
     if let Some(file) = &arguments.into {
-        let named = |why: String| format!("{}: {why}", file.display());
+        let named = |reason: String| format!("{}: {reason}", file.display());
         let page = read_bounded(file, PAGE_BYTES_MAX, "page").map_err(named)?;
         let page = table::put_into(&page, &results, &path_to_root(file)).map_err(named)?;
         replace(file, &page)?;
@@ -100,7 +100,7 @@ fn results(named: Option<&Path>) -> Result<Results, String> {
 }
 
 /// Resolves IDs and aliases to distinct bugs in catalog order. No names means all bugs.
-fn named(names: &[String]) -> Result<Vec<Bug>, String> {
+fn resolve_names(names: &[String]) -> Result<Vec<Bug>, String> {
     if names.is_empty() {
         return Ok(Bug::ALL.to_vec());
     }
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn links_lead_from_the_page_to_the_working_directory() {
-        for (file, way) in [
+        for (file, relative_path) in [
             ("README.md", ""),
             ("./README.md", ""),
             ("docs/bugs.md", "../"),
@@ -125,7 +125,7 @@ mod tests {
             ("../README.md", ""),
             ("/elsewhere/bugs.md", ""),
         ] {
-            assert_eq!(path_to_root(Path::new(file)), way, "{file}");
+            assert_eq!(path_to_root(Path::new(file)), relative_path, "{file}");
         }
     }
 }

@@ -114,7 +114,7 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
     print_summary(&outcome, arguments.json, &notes.unwrap_or_default(), output)?;
     let code = exit_code(&outcome.summary, arguments.allow_known);
     match outcome.broken {
-        Some(why) => Err(why),
+        Some(reason) => Err(reason),
         // An interrupted campaign has not passed, because its remaining runs might have failed.
         None if code == 0 && outcome.summary.cut_short.is_some() => {
             Ok(Verdict::Undecided.exit_code())
@@ -290,7 +290,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seeds_may_have_no_end() {
+    fn seed_ranges_may_be_open_ended() {
         assert_eq!(seeds("1..9"), Ok(Seeds { first: 1, last: 9 }));
         let last = u64::MAX;
         assert_eq!(seeds("7.."), Ok(Seeds { first: 7, last }));
@@ -306,8 +306,8 @@ mod tests {
             Ok(Duration::from_secs(8 * 3_600))
         );
         for bad in ["", "8", "h", "0s", "99999h", "-1s"] {
-            let why = positive_duration("--for", bad).expect_err(bad);
-            assert!(why.contains("for --for\nhint: "), "{why}");
+            let reason = positive_duration("--for", bad).expect_err(bad);
+            assert!(reason.contains("for --for\nhint: "), "{reason}");
         }
         assert_eq!(per_mille("5%"), Ok(50));
         assert_eq!(per_mille("100"), Ok(1_000));

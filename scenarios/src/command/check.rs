@@ -144,7 +144,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         });
         match done {
             Ok(checked) => {
-                code = worse(code, checked.verdict.exit_code());
+                code = worse_exit_code(code, checked.verdict.exit_code());
                 printed.push(checked.json);
                 if let (Some(page), Some(out)) = (checked.page, &arguments.html) {
                     replace(out, &page)?;
@@ -156,11 +156,11 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                     break;
                 }
             }
-            Err(why) => {
-                output.error(&why);
+            Err(reason) => {
+                output.error(&reason);
                 code = super::USAGE;
                 let file = files[0].to_string_lossy();
-                printed.push(json!({ "file": file, "verdict": "error", "detail": why }));
+                printed.push(json!({ "file": file, "verdict": "error", "detail": reason }));
             }
         }
     }
@@ -205,7 +205,7 @@ fn histories(files: &[PathBuf], is_one: bool) -> Vec<Vec<&Path>> {
 }
 
 /// Combines exit codes: an error outranks a violation, which outranks an undecided result.
-fn worse(one: u8, other: u8) -> u8 {
+fn worse_exit_code(one: u8, other: u8) -> u8 {
     let rank = |code: &u8| match code {
         0 => 0,
         6 => 1,

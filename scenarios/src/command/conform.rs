@@ -92,8 +92,8 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         if let Some(servers) = &servers {
             let text = match servers.play(case)? {
                 OnServers::Played(outcome) => count.take(case, &outcome),
-                OnServers::LeftOut(why) => {
-                    *count.skipped.entry(why).or_default() += 1;
+                OnServers::LeftOut(reason) => {
+                    *count.skipped.entry(reason).or_default() += 1;
                     String::new()
                 }
             };
@@ -110,8 +110,8 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
                     count.standalone_only += 1;
                     String::new()
                 }
-                OnEnsemble::Unplayable(why) => {
-                    errors.push(format!("case {}: {why}", case.id));
+                OnEnsemble::Unplayable(reason) => {
+                    errors.push(format!("case {}: {reason}", case.id));
                     String::new()
                 }
             },
@@ -121,8 +121,10 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         }
     }
     let cleanup_error = servers.and_then(|servers| servers.leave().err());
-    if let Some(why) = cleanup_error {
-        output.warning(&format!("cannot delete the nodes of the last case: {why}"));
+    if let Some(reason) = cleanup_error {
+        output.warning(&format!(
+            "cannot delete the nodes of the last case: {reason}"
+        ));
     }
     output.print(&count.last_line(cases.len(), arguments.on));
     for fault in &errors {
@@ -218,8 +220,8 @@ impl Totals {
             skipped,
         } = self;
         let mut line = format!("{cases} cases, {steps} steps: {agree} agree, {differ} differ");
-        for (why, cases) in skipped {
-            line.push_str(&format!("\n  {cases} skipped: {why}"));
+        for (reason, cases) in skipped {
+            line.push_str(&format!("\n  {cases} skipped: {reason}"));
         }
         if on == Target::Ensemble {
             line.push_str(&format!(

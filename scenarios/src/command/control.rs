@@ -74,8 +74,8 @@ fn format_verdict(response: &Value) -> String {
         let check = response["violation"]["check"].as_str().unwrap_or_default();
         text += &format!("; {check}: {message}");
     }
-    if let Some(why) = response["why"].as_str() {
-        text += &format!(": {why}");
+    if let Some(reason) = response["why"].as_str() {
+        text += &format!(": {reason}");
     }
     if response["holders_judged"] == false {
         text += &format!("; {HOLDERS_NOT_JUDGED}");

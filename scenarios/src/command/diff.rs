@@ -1,7 +1,7 @@
 //! `zabsim diff`: shows the first difference between two saved runs, and its consequences.
 
 use super::Output;
-use super::saved::{Reopened, SavedRun, counts, first_difference};
+use super::saved_run::{Reopened, SavedRun, counts, first_difference};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use zabsim_reports::in_words;
@@ -51,8 +51,8 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     // A run that could not be reproduced has no trace, so only its history and counters can be
     // compared.
     let text = match (one.trace.take(), other.trace.take()) {
-        (Some(ours), Some(theirs)) => {
-            first_event(&ours.lines, &theirs.lines, kept.trace_lines_skipped)
+        (Some(left), Some(right)) => {
+            first_event(&left.lines, &right.lines, kept.trace_lines_skipped)
         }
         _ => {
             let is_same =
@@ -79,40 +79,40 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
 fn rerun(runs: &[SavedRun; 2], end: u64) -> [(Reopened, Captured); 2] {
     let start = end - FIRST_PASS_EVENTS;
     runs.each_ref().map(|run| {
-        let how = How {
+        let options = How {
             keep_trace: true,
             ..How::default()
         };
         // Both traces must start at the same event, even if one ends before `end`.
         let lines = run.report.events.min(end).saturating_sub(start);
         let capture = Capture::default().trace_lines(lines as usize, end);
-        capture.during(|| run.reopen(how))
+        capture.during(|| run.reopen(options))
     })
 }
 
 /// Where a second pass must end to include the first difference. `None` if none is needed.
-fn second_pass_end([(one, ours), (other, theirs)]: &[(Reopened, Captured); 2]) -> Option<u64> {
+fn second_pass_end([(one, left), (other, right)]: &[(Reopened, Captured); 2]) -> Option<u64> {
     let (one, other) = (&one.finished, &other.finished);
     let is_start_same = one.trace.is_some() && one.trace == other.trace;
     if !is_start_same || one.report.trace_hash == other.report.trace_hash {
         return None;
     }
-    let checkpoints = ours.trace_checkpoints.iter().zip(&theirs.trace_checkpoints);
+    let checkpoints = left.trace_checkpoints.iter().zip(&right.trace_checkpoints);
     let same = checkpoints
-        .take_while(|(ours, theirs)| ours == theirs)
+        .take_while(|(left, right)| left == right)
         .count() as u64;
     Some((same + 1) * TRACE_CHECKPOINT_EVENTS).filter(|end| *end > FIRST_PASS_EVENTS)
 }
 
 /// Renders the first differing event with its context, or returns `None` if the traces are equal.
-fn first_event(ours: &[TraceLine], theirs: &[TraceLine], skipped: u64) -> Option<String> {
-    let at = first_difference(ours, theirs)?;
+fn first_event(left: &[TraceLine], right: &[TraceLine], skipped: u64) -> Option<String> {
+    let at = first_difference(left, right)?;
     let same = skipped + at as u64;
     let mut text = format!("{same} events are identical.\n\nFirst difference\n");
-    for line in &ours[at.saturating_sub(BEFORE)..at] {
+    for line in &left[at.saturating_sub(BEFORE)..at] {
         text += &format!("  both   {line}\n");
     }
-    for (name, lines) in [("one", ours), ("other", theirs)] {
+    for (name, lines) in [("one", left), ("other", right)] {
         let line = lines
             .get(at)
             .map_or("(the run ends)".to_string(), TraceLine::to_string);
@@ -148,22 +148,22 @@ fn responses(history: &[HistoryEvent]) -> Vec<(Time, CallId, Response<'_>)> {
 
 /// Renders the first call that has the same request but different responses in the two histories.
 fn first_differing_response(one: &[HistoryEvent], other: &[HistoryEvent]) -> Option<String> {
-    let theirs: BTreeMap<CallId, (Time, Response<'_>)> = responses(other)
+    let right: BTreeMap<CallId, (Time, Response<'_>)> = responses(other)
         .into_iter()
         .map(|(at, id, response)| (id, (at, response)))
         .collect();
     responses(one)
         .into_iter()
-        .find_map(|(at, id, (who, request, ours))| {
-            let (then, (_, sent, theirs)) = theirs.get(&id)?;
-            (*sent == request && *theirs != ours).then(|| {
+        .find_map(|(at, id, (who, request, left))| {
+            let (then, (_, sent, right)) = right.get(&id)?;
+            (*sent == request && *right != left).then(|| {
                 let sent = text::short(text::op(request), REQUEST_CHARS_MAX);
                 format!(
                     "\n\
                      First differing response\n\
                      \x20 c{} sent {sent}\n\
-                     \x20 one    {at:>10}  {ours}\n\
-                     \x20 other  {then:>10}  {theirs}\n",
+                     \x20 one    {at:>10}  {left}\n\
+                     \x20 other  {then:>10}  {right}\n",
                     who.0,
                     at = at.to_string(),
                     then = then.to_string(),
@@ -210,13 +210,13 @@ fn consequences(one: &RunReport, other: &RunReport) -> String {
     }
     text += "\nVerdicts\n";
     for (name, report) in [("one", one), ("other", other)] {
-        let why = report.violation.as_ref();
-        let why = why.map_or(String::new(), |violation| {
+        let reason = report.violation.as_ref();
+        let reason = reason.map_or(String::new(), |violation| {
             format!(": {}: {}", violation.check, in_words(violation))
         });
         let (ops, leaders) = (report.client_ops.ok, report.elections);
         text += &format!(
-            "  {name:<5}  {}, {leaders} leaders, {ops} operations succeeded{why}\n",
+            "  {name:<5}  {}, {leaders} leaders, {ops} operations succeeded{reason}\n",
             report.verdict.word()
         );
     }

@@ -1,8 +1,8 @@
 //! `zabsim explain`: describes the failure of a saved run in prose.
 
 use super::Output;
-use super::saved::excerpt;
-use super::saved::{Reopened, SavedRun, picture, promise, writes};
+use super::saved_run::excerpt;
+use super::saved_run::{Reopened, SavedRun, describe_writes, recording_of, violated_guarantee};
 use std::path::PathBuf;
 use zabsim_reports::{explain as in_words, seed, typed};
 use zabsim_runner::run::shell_word;
@@ -38,9 +38,9 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     ));
     output.print(&in_words(
         report,
-        picture(&finished)?,
-        promise(report),
-        &writes(&finished),
+        recording_of(&finished)?,
+        violated_guarantee(report),
+        &describe_writes(&finished),
     ));
     let run = shell_word(&arguments.run);
     output.print(&format!(

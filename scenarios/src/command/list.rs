@@ -98,12 +98,12 @@ pub(super) fn lists() -> Result<Vec<(&'static str, Vec<Entry>)>, String> {
         ("profiles", entries(PROFILES)),
         ("checks", entries(&zabsim_simulator::checks())),
         ("marks", entries(&zabsim_simulator::marks())),
-        ("bugs", Bug::ALL.iter().map(|bug| injected(*bug)).collect()),
+        ("bugs", Bug::ALL.iter().map(|bug| bug_entry(*bug)).collect()),
     ])
 }
 
 /// Describes a bug that `run --bug` can inject.
-fn injected(bug: Bug) -> Entry {
+fn bug_entry(bug: Bug) -> Entry {
     let known = bug.entry();
     let affected = match known.affected {
         "" => "no reported release",

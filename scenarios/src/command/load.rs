@@ -86,8 +86,8 @@ fn format_statistics(load: &Statistics) -> String {
     let mut latencies = load.latencies_us.clone();
     latencies.sort_unstable();
     let percentile = |percent: usize| {
-        let place = latencies.len().saturating_sub(1) * percent / 100;
-        f64::from(latencies.get(place).copied().unwrap_or(0)) / 1e3
+        let index = latencies.len().saturating_sub(1) * percent / 100;
+        f64::from(latencies.get(index).copied().unwrap_or(0)) / 1e3
     };
     let seconds = load.elapsed.as_secs_f64().max(0.001);
     let mut text = format!(

@@ -220,15 +220,16 @@ fn serve_command<W: Write + Send>(mut socket: TcpStream, proxy: &Proxy<W>) -> st
     };
     let done = request.and_then(|text| {
         let command = Command::read(&text, proxy.targets.len());
-        let command = command.map_err(|why| Rejection(400, why))?;
+        let command = command.map_err(|reason| Rejection(400, reason))?;
         proxy.inject(&command);
         Ok(text)
     });
     let response = match done {
         Ok(text) => http::response(200, &json!({ "done": text.trim(), "exit_code": 0 })),
-        Err(Rejection(status, why)) => {
-            http::response(status, &json!({ "error": why, "exit_code": super::USAGE }))
-        }
+        Err(Rejection(status, reason)) => http::response(
+            status,
+            &json!({ "error": reason, "exit_code": super::USAGE }),
+        ),
     };
     socket.write_all(&response)
 }

@@ -1,8 +1,8 @@
 //! `zabsim replay`: executes a saved run again and verifies that it reproduces exactly.
 
 use super::Output;
-use super::saved::excerpt;
-use super::saved::{Evidence, Rerun, SavedRun, first_difference};
+use super::saved_run::excerpt;
+use super::saved_run::{Evidence, Rerun, SavedRun, first_difference};
 use std::fs;
 use std::path::PathBuf;
 use zabsim_runner::run::{How, commands};
@@ -20,14 +20,14 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     commands::resolve(&run.pinned_scenario()).map_err(|error| error.to_string())?;
     let saved = &run.report;
     let trace_file = run.file.with_file_name("trace.txt");
-    let how = How {
+    let options = How {
         keep_trace: trace_file.exists(),
         // Execute the programs instead of replaying their recorded input, to verify that they are
         // deterministic.
         ..run.with_programs()
     };
-    let (again, _) = excerpt::trace_file().during(|| run.again(how));
-    let (finished, why) = match again {
+    let (again, _) = excerpt::trace_file().during(|| run.rerun(options));
+    let (finished, reason) = match again {
         Rerun::Same { finished, by } => {
             let by = match by {
                 Evidence::TraceHash => format!("trace hash {}", saved.trace_hash),
@@ -40,14 +40,17 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             output.print(&format!("same: {} events, {by}\n", finished.report.events));
             return Ok(0);
         }
-        Rerun::Other { finished, why } => (finished, why),
+        Rerun::Other {
+            finished,
+            why: reason,
+        } => (finished, reason),
     };
     output.print(&format!(
         "DIVERGED: saved trace hash {} ({} events), now {} ({} events)\n",
         saved.trace_hash, saved.events, finished.report.trace_hash, finished.report.events
     ));
     if !run.is_from_this_build() {
-        output.print(&format!("{why}\n"));
+        output.print(&format!("{reason}\n"));
         return Ok(Verdict::Diverged.exit_code());
     }
     let difference = match (&finished.trace, fs::read_to_string(&trace_file)) {

@@ -4,10 +4,10 @@
 mod campaign;
 mod page;
 mod run;
-mod tables;
+mod sqlite_export;
 
 use super::Output;
-use super::saved::{SavedRun, lacks_report};
+use super::saved_run::{SavedRun, lacks_report};
 use std::fs::File;
 use std::io::Read;
 use std::num::NonZeroUsize;
@@ -109,11 +109,13 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let Arguments {
         path, format, out, ..
     } = arguments;
-    let home = match path.is_dir() {
+    let campaign_dir = match path.is_dir() {
         true => path,
         false => dir_of(path),
     };
-    let out = out.clone().unwrap_or_else(|| home.join(format.file()));
+    let out = out
+        .clone()
+        .unwrap_or_else(|| campaign_dir.join(format.file()));
     // Fail before doing any work.
     may_replace(&out, *format)?;
     let source = find(path)?;
@@ -160,12 +162,12 @@ pub(super) fn may_replace(out: &Path, format: Format) -> Result<(), String> {
     }
 }
 
-/// Resolves a path from a summary relative to `home`. Returns `None` if it could leave `home`,
-/// because a summary from an untrusted source may name any file.
-fn below(home: &Path, named: &str) -> Option<PathBuf> {
+/// Resolves a path from a summary relative to `campaign_dir`. Returns `None` if it could leave
+/// `campaign_dir`, because a summary from an untrusted source may name any file.
+fn resolve_within(campaign_dir: &Path, named: &str) -> Option<PathBuf> {
     let mut parts = Path::new(named).components();
     let is_below = parts.all(|part| matches!(part, Component::Normal(_)));
-    is_below.then(|| home.join(named))
+    is_below.then(|| campaign_dir.join(named))
 }
 
 fn find(path: &Path) -> Result<Source, String> {

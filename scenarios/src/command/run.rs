@@ -76,13 +76,13 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
         ));
     }
     let run = |seed| {
-        let how = How {
+        let options = How {
             keep_trace: arguments.trace,
             draw: arguments.verbose,
             corpus: corpus.as_ref(),
             ..How::default()
         };
-        run_as(&scenario, &name, seed, how)
+        run_as(&scenario, &name, seed, options)
     };
     match &arguments.seeds {
         Some(range) => run_several(arguments, &scenario, &run, parse_seeds(range)?, output),
@@ -99,16 +99,16 @@ fn run_one(
     let seed = options::seed(arguments.seed.as_deref(), scenario)?;
     if let Some(dir) = &arguments.out
         && !arguments.force
-        && let Some(why) = obstacle(dir, &scenario.plan.name, &seed_text(seed))
+        && let Some(reason) = obstacle(dir, &scenario.plan.name, &seed_text(seed))
     {
         return Err(format!(
-            "{why}\nhint: choose another directory with --out, or pass --force"
+            "{reason}\nhint: choose another directory with --out, or pass --force"
         ));
     }
     // The verbose timeline needs only roles and states from the recording, not its steps.
-    let capture = super::saved::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
+    let capture = super::saved_run::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
     let (finished, captured) = capture.during(|| run(seed));
-    if let Some(note) = super::saved::excerpt::trace_note(&captured) {
+    if let Some(note) = super::saved_run::excerpt::trace_note(&captured) {
         output.note(&note);
     }
     if let Some(dir) = &arguments.out {
@@ -201,9 +201,9 @@ fn run_several(
             is_read = output.print_json(&json(&finished)?);
         } else if !report.as_expected {
             first.get_or_insert_with(|| zabsim_reports::typed(&report.reproduce));
-            let why = reason(report);
+            let cause = reason(report);
             is_read = output.print(&format!(
-                "seed {}  {}  {why}\n",
+                "seed {}  {}  {cause}\n",
                 zabsim_reports::seed(&report.seed),
                 report.verdict.word()
             ));

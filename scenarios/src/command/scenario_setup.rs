@@ -20,11 +20,11 @@ pub(super) fn select_servers(
     scenario: &mut Scenario,
     zookeeper: Option<&str>,
 ) -> Result<(), String> {
-    let foreign = &mut scenario.plan.ensemble.foreign;
+    let real_server = &mut scenario.plan.ensemble.foreign;
     if let Some(home) = zookeeper {
         let program = ServerProgram::ZooKeeper(home.to_string());
-        match foreign {
-            Some(foreign) => foreign.program = program,
+        match real_server {
+            Some(real_server) => real_server.program = program,
             none => *none = Some(ForeignServer::new(program)),
         }
         // The plan was validated for simulated servers, which support more.
@@ -32,8 +32,8 @@ pub(super) fn select_servers(
     }
     zabsim_simulator::ProgramSpec::check_all(&scenario.programs)
         .map_err(|error| error.to_string())?;
-    let foreign = scenario.plan.ensemble.foreign.as_ref();
-    foreign.map_or(Ok(()), find_servers)
+    let real_server = scenario.plan.ensemble.foreign.as_ref();
+    real_server.map_or(Ok(()), find_servers)
 }
 
 /// Returns warnings about the scenario that do not prevent it from running.

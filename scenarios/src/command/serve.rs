@@ -112,11 +112,11 @@ impl Session<'_> {
 
     /// Replays, checks and saves the input that was recorded before the size limit was reached.
     fn check_recorded(&self, recorded: RecordedInputs) -> Result<Finished, String> {
-        let how = How {
+        let options = How {
             outside: Some(Outside::Recorded(recorded)),
             ..How::default()
         };
-        let mut finished = run_as(self.scenario, self.named, self.seed, how);
+        let mut finished = run_as(self.scenario, self.named, self.seed, options);
         self.save(&mut finished)?;
         // These are on disk now, so free their memory.
         finished.history = Vec::new();
@@ -185,8 +185,8 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     let (sender, receiver) = channel();
     sockets.bounds = ConnectionLimits::of_this_process();
     let rejections = sender.clone();
-    sockets.on_too_many = Some(Box::new(move |why| {
-        let _ = rejections.send(ServeEvent::Warning(why));
+    sockets.on_too_many = Some(Box::new(move |reason| {
+        let _ = rejections.send(ServeEvent::Warning(reason));
     }));
     let full = sender.clone();
     let drive = move |live: &mut Live<'_>| {
@@ -197,7 +197,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
             |passed: Duration| stop.is_set() || duration.is_some_and(|duration| passed >= duration);
         drive(live, sockets, nodes, &is_over, (began, sender));
     };
-    let how = How {
+    let options = How {
         outside: Some(Outside::Live(settings, Box::new(drive))),
         ..How::default()
     };
@@ -210,14 +210,14 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     };
     let (mut failure, mut checked) = (None, None);
     let finished = std::thread::scope(|scope| {
-        let run = scope.spawn(|| run_as(&scenario, session.named, seed, how));
+        let run = scope.spawn(|| run_as(&scenario, session.named, seed, options));
         // The loop ends when serving stops and the senders are dropped.
         for event in receiver {
             match event {
                 ServeEvent::Ready(Ok(ready)) => {
                     announce(&ready, &addresses, control, arguments.json, output);
                 }
-                ServeEvent::Ready(Err(why)) => failure = Some(why),
+                ServeEvent::Ready(Err(reason)) => failure = Some(reason),
                 ServeEvent::Warning(text) => output.warning(&text),
                 ServeEvent::RecordFull(recorded) => {
                     output.warning(&format!(
@@ -237,9 +237,9 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
                             leave_undecided(&mut finished.report, end);
                             checked = Some(finished);
                         }
-                        Err(why) => {
-                            output.error(&why);
-                            failure = Some(why);
+                        Err(reason) => {
+                            output.error(&reason);
+                            failure = Some(reason);
                         }
                     }
                 }
@@ -250,8 +250,8 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
             Err(panic) => std::panic::resume_unwind(panic),
         }
     });
-    if let Some(why) = failure {
-        return Err(why);
+    if let Some(reason) = failure {
+        return Err(reason);
     }
     let finished = match checked {
         Some(checked) => {
@@ -346,8 +346,8 @@ fn out_dir(arguments: &Arguments, scenario: &str, seed: u64) -> Result<PathBuf, 
         return Ok(PathBuf::from(OUT));
     };
     match obstacle(dir, scenario, &seed_text(seed)) {
-        Some(why) if !arguments.force => Err(format!(
-            "{why}\nhint: choose another directory with --out, or pass --force"
+        Some(reason) if !arguments.force => Err(format!(
+            "{reason}\nhint: choose another directory with --out, or pass --force"
         )),
         _ => Ok(dir.clone()),
     }
@@ -385,8 +385,8 @@ fn configuration(
         let server = line
             .strip_prefix("server.")
             .and_then(|rest| rest.split_once('='));
-        let place = server.and_then(|(id, _)| id.parse::<usize>().ok());
-        match place.and_then(|id| advertised.get(id - 1)) {
+        let index = server.and_then(|(id, _)| id.parse::<usize>().ok());
+        match index.and_then(|id| advertised.get(id - 1)) {
             Some(address) => format!("{line};{address}"),
             None => line.to_string(),
         }

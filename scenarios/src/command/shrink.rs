@@ -1,7 +1,7 @@
 //! `zabsim shrink`: reduces a failing run to a minimal scenario. The output file always holds the
 //! best result so far, so an interruption loses nothing.
 
-use super::saved::{Rerun, SavedRun, lacks_report};
+use super::saved_run::{Rerun, SavedRun, lacks_report};
 use super::scenario_setup::select_servers;
 use super::{MEMORY_MIB, Output, cores, options};
 use std::ffi::OsString;
@@ -74,7 +74,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let shrink_runs = ShrinkRuns::with_workers(threads, MEMORY_MIB, &stop);
     let done = shrink_with(&failure, file, arguments.budget, &shrink_runs, output);
     match shrink_runs.broken() {
-        Some(why) => Err(why.to_string()),
+        Some(reason) => Err(reason.to_string()),
         None => done,
     }
 }
@@ -101,12 +101,12 @@ fn shrink_with(
         write_error = kept.put(best).err();
         write_error.is_none()
     });
-    let shrunk = shrunk.map_err(|why| {
+    let shrunk = shrunk.map_err(|reason| {
         let seed = display_seed(failure.seed);
-        format!("{}, seed {seed}: {why}", failure.named)
+        format!("{}, seed {seed}: {reason}", failure.named)
     })?;
-    if let Some(why) = write_error {
-        return Err(why);
+    if let Some(reason) = write_error {
+        return Err(reason);
     }
     let is_kept = kept.put(&shrunk)?;
     output.print(&summary(&shrunk, file, is_kept));
@@ -196,11 +196,14 @@ fn find(arguments: &Arguments) -> Result<Failure, String> {
         ));
     }
     // A run saved by another build may diverge, provided that it still fails in the same way.
-    if let Rerun::Other { finished, why } = run.again(run.with_programs())
+    if let Rerun::Other {
+        finished,
+        why: reason,
+    } = run.rerun(run.with_programs())
         && (run.is_from_this_build() || !stored::fails_alike(&run.report, &finished.report))
     {
         return Err(format!(
-            "{}: cannot reproduce the saved failure: {why}\n\
+            "{}: cannot reproduce the saved failure: {reason}\n\
              hint: shrink it with the build that saved it",
             run.file.display()
         ));

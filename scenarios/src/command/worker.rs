@@ -18,8 +18,8 @@ pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     if let Some(mib) = arguments.memory_mib {
         limit_memory(mib)?;
     }
-    let orders = BufReader::new(std::io::stdin());
-    serve(orders, output.out, &arguments.plant)?;
+    let requests = BufReader::new(std::io::stdin());
+    serve(requests, output.out, &arguments.plant)?;
     Ok(0)
 }
 
@@ -27,11 +27,11 @@ pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
 #[cfg(target_os = "linux")]
 fn limit_memory(mib: u64) -> Result<(), String> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let most = getrlimit(Resource::As).maximum;
+    let hard_limit = getrlimit(Resource::As).maximum;
     let wanted = mib.saturating_mul(1 << 20);
     let limit = Rlimit {
-        current: Some(most.map_or(wanted, |most| most.min(wanted))),
-        maximum: most,
+        current: Some(hard_limit.map_or(wanted, |hard_limit| hard_limit.min(wanted))),
+        maximum: hard_limit,
     };
     setrlimit(Resource::As, limit)
         .map_err(|error| format!("cannot limit the memory to {mib} MiB: {error}"))

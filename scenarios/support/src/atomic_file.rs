@@ -34,9 +34,9 @@ pub fn replace_with(
             .and_then(|()| fs::rename(&part, file))
             .map_err(|error| error.to_string())
     });
-    written.map_err(|why| {
+    written.map_err(|reason| {
         // The partial file is useless, and may be what filled the disk.
         let _ = fs::remove_file(&part);
-        format!("cannot write {}: {why}", file.display())
+        format!("cannot write {}: {reason}", file.display())
     })
 }

@@ -44,10 +44,11 @@ fn rank(found: &str, name: &str) -> Option<usize> {
         return Some(distance);
     }
     // Rank substring matches by the difference in length, and prefer prefixes.
-    let enough = |part: &str| part.chars().count() >= PART_MIN;
+    let is_long_enough = |part: &str| part.chars().count() >= PART_MIN;
     let extra = found.chars().count().abs_diff(name.chars().count());
-    let is_in =
-        |part: &str, whole: &str, of: fn(&str, &str) -> bool| enough(part) && of(whole, part);
+    let is_in = |part: &str, whole: &str, of: fn(&str, &str) -> bool| {
+        is_long_enough(part) && of(whole, part)
+    };
     let begins = |whole: &str, part: &str| whole.starts_with(part);
     let contains = |whole: &str, part: &str| whole.contains(part);
     if is_in(found, name, begins) || is_in(name, found, begins) {

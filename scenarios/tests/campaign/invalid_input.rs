@@ -91,7 +91,7 @@ fn a_directory_in_use_is_refused() {
 fn invalid_options_are_rejected_with_the_allowed_values() {
     let test_dir = TestDir::new();
     fs::write(test_dir.path("file"), "no directory").expect("writes");
-    for (arguments, why) in [
+    for (arguments, reason) in [
         (
             "campaign small.toml --seeds 9..1",
             "the seed range 9..1 is empty",
@@ -125,7 +125,7 @@ fn invalid_options_are_rejected_with_the_allowed_values() {
         if arguments == "merge file" {
             fs::write(test_dir.path("file"), "no journal\n").expect("writes");
         }
-        test_dir.assert_rejected(arguments, why);
+        test_dir.assert_rejected(arguments, reason);
     }
 }
 
@@ -145,8 +145,8 @@ fn an_unusable_corpus_or_directory_is_rejected_at_startup() {
         "campaign small.toml --seeds 1..2 --out b",
         "contains a summary.json",
     );
-    let there = fs::read_to_string(test_dir.path("b").join("summary.json")).expect("it exists");
-    assert_eq!(there, "precious");
+    let existing = fs::read_to_string(test_dir.path("b").join("summary.json")).expect("it exists");
+    assert_eq!(existing, "precious");
     test_dir.assert_rejected(
         "campaign small.toml --seeds 1..3 --shard 4/4 --out c",
         "nothing to run",

@@ -57,26 +57,26 @@ data_loss = true
 
 /// A temporary directory with the test scenarios.
 struct TestDir {
-    home: tempfile::TempDir,
+    temp_dir: tempfile::TempDir,
 }
 
 impl TestDir {
     fn new() -> TestDir {
-        let home = tempfile::tempdir().expect("a directory");
-        fs::write(home.path().join("small.toml"), SMALL).expect("writes");
-        fs::write(home.path().join("loss.toml"), LOSS).expect("writes");
-        TestDir { home }
+        let temp_dir = tempfile::tempdir().expect("a directory");
+        fs::write(temp_dir.path().join("small.toml"), SMALL).expect("writes");
+        fs::write(temp_dir.path().join("loss.toml"), LOSS).expect("writes");
+        TestDir { temp_dir }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.home.path().join(name)
+        self.temp_dir.path().join(name)
     }
 
     /// Starts `zabsim` with these arguments in the test's directory.
     fn start(&self, arguments: &str) -> Child {
         let mut command = Command::new(PROGRAM);
         command
-            .current_dir(self.home.path())
+            .current_dir(self.temp_dir.path())
             .args(arguments.split_whitespace())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -97,11 +97,11 @@ impl TestDir {
         output
     }
 
-    /// Asserts that the command exits with 2 and that its error contains `why`.
-    fn assert_rejected(&self, arguments: &str, why: &str) {
+    /// Asserts that the command exits with 2 and that its error contains `reason`.
+    fn assert_rejected(&self, arguments: &str, reason: &str) {
         let output = self.assert_exit(2, arguments);
         let printed_text = String::from_utf8_lossy(&output.stderr).to_string();
-        assert!(printed_text.contains(why), "{arguments}: {printed_text}");
+        assert!(printed_text.contains(reason), "{arguments}: {printed_text}");
     }
 
     fn summary(&self, dir: &str) -> Summary {

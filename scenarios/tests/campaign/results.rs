@@ -29,8 +29,9 @@ fn a_recheck_that_differs_is_a_divergence() {
         "campaign small.toml --seeds 1..10 --out same --recheck 100%",
     );
     assert_eq!(test_dir.summary("same").rechecked, 10);
-    let planted = "campaign small.toml --seeds 1..10 --out other --recheck 100% --plant diverge@4";
-    test_dir.assert_exit(4, planted);
+    let diverging =
+        "campaign small.toml --seeds 1..10 --out other --recheck 100% --plant diverge@4";
+    test_dir.assert_exit(4, diverging);
     let summary = test_dir.summary("other");
     assert_eq!(summary.verdicts["diverged"], 1);
     assert_eq!(summary.failures[0].seeds[0].seed, seed_text(4));
@@ -45,9 +46,9 @@ fn injected_bugs_are_reported_and_reproduced() {
         "campaign small.toml --seeds 1..4 --out night --bug sequence-from-children --bug \
          ack-before-fsync --no-shrink",
     );
-    let planted = ["fear#18", "fear#30"];
+    let diverging = ["fear#18", "fear#30"];
     let summary = test_dir.summary("night");
-    assert_eq!(summary.scenarios[0].planted, planted);
+    assert_eq!(summary.scenarios[0].planted, diverging);
     let failure = &summary.failures[0];
     let again = &failure.seeds[0].reproduce;
     assert!(
@@ -64,7 +65,7 @@ fn injected_bugs_are_reported_and_reproduced() {
         .join(failure.saved.as_ref().expect("saved"));
     let text = fs::read_to_string(saved.join("run.json")).expect("a run");
     let report: zabsim_types::run::RunReport = serde_json::from_str(&text).expect("a report");
-    assert_eq!(report.planted, planted);
+    assert_eq!(report.planted, diverging);
     test_dir.assert_exit(0, &format!("replay {}", saved.display()));
     // A campaign can be resumed only with the same bugs.
     test_dir.assert_exit(0, "campaign small.toml --seeds 1..2 --out sound");
@@ -138,11 +139,11 @@ fn a_scenario_path_need_not_be_utf8() {
     use std::os::unix::ffi::OsStrExt;
     let test_dir = TestDir::new();
     let name = OsStr::from_bytes(b"sm\xffall.toml");
-    fs::write(test_dir.home.path().join(name), SMALL).expect("writes");
+    fs::write(test_dir.temp_dir.path().join(name), SMALL).expect("writes");
     let mut command = Command::new(PROGRAM);
     let arguments = ["--seeds", "1..2", "--jobs", "1", "--out", "out"];
     let output = command
-        .current_dir(test_dir.home.path())
+        .current_dir(test_dir.temp_dir.path())
         .arg("campaign")
         .arg(name)
         .args(arguments)

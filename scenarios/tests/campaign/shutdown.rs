@@ -282,7 +282,7 @@ fn a_campaign_survives_the_replacement_of_its_binary() {
     assert!(copied.expect("cp starts").success());
     let mut command = Command::new(&copy);
     command
-        .current_dir(test_dir.home.path())
+        .current_dir(test_dir.temp_dir.path())
         .args("campaign small.toml --seeds 1..400 --jobs 1 --out night".split(' '))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -314,8 +314,8 @@ fn the_summary_marks_an_incomplete_campaign() {
         3,
         "campaign loss.toml --seeds 1..40 --jobs 1 --fail-fast --no-shrink --out night",
     );
-    let why = "stopped at the first failure (--fail-fast)";
-    assert_eq!(test_dir.summary("night").cut_short.as_deref(), Some(why));
+    let reason = "stopped at the first failure (--fail-fast)";
+    assert_eq!(test_dir.summary("night").cut_short.as_deref(), Some(reason));
     let text = fs::read_to_string(test_dir.path("night/summary.txt")).expect("a text");
-    assert!(text.contains(&format!("Incomplete: {why}")), "{text}");
+    assert!(text.contains(&format!("Incomplete: {reason}")), "{text}");
 }

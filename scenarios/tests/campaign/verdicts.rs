@@ -390,7 +390,7 @@ fn the_last_error_lines_are_shown_with_the_verdict() {
 #[test]
 fn an_operation_of_a_crashed_client_is_a_note_in_one_run_and_fails_a_series() {
     let test_dir = case("op-of-a-dead-client");
-    let complaint = "1, { create = \"/config\" }) was never issued";
+    let warning = "1, { create = \"/config\" }) was never issued";
     for (code, command) in [
         (0, "run case.toml"),
         (0, "run case.toml --seeds 1..1"),
@@ -399,7 +399,7 @@ fn an_operation_of_a_crashed_client_is_a_note_in_one_run_and_fails_a_series() {
         (1, "campaign --resume --out night"),
     ] {
         let text = printed(&test_dir.assert_exit(code, command));
-        assert!(text.contains(complaint), "{command}: {text}");
+        assert!(text.contains(warning), "{command}: {text}");
     }
     let junit = fs::read_to_string(test_dir.path("night/junit.xml")).expect("it was written");
     assert!(junit.contains("failures=\"1\""), "{junit}");

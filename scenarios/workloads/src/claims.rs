@@ -5,7 +5,7 @@
 //!   ZooKeeper's lock recipe: it lists the sequential nodes and waits until its predecessor is
 //!   gone. The recipe checks apply to such a claim too.
 //! - A claim ends when a releasing operation is issued, after a duration, or on a session event.
-//! - The `one-holder` check verifies the claims. `holders.rs` in the runner verifies
+//! - The `one-holder` check verifies the claims. `claim_checks.rs` in the runner verifies
 //!   `as_holder_of`.
 
 use std::collections::BTreeMap;
@@ -61,7 +61,7 @@ impl Until {
         ("expired", Until::Expired),
     ];
 
-    async fn happens(self, client: &Client) {
+    async fn wait_for(self, client: &Client) {
         let ended: fn(SessionState) -> bool = match self {
             Until::Released => return std::future::pending().await,
             Until::Disconnected => |state| !state.is_connected(),
@@ -140,8 +140,8 @@ pub(super) struct ClaimingOp {
 }
 
 /// Whether the client program must act on these keys. `as_holder_of` is checked only after the run.
-fn is_followed(belief: &Belief) -> bool {
-    belief.claims.is_some() || belief.releases.is_some()
+fn is_followed(claim: &Belief) -> bool {
+    claim.claims.is_some() || claim.releases.is_some()
 }
 
 /// Begins and ends a client's scripted claims. Replaces expired sessions meanwhile, as for a client
@@ -160,13 +160,17 @@ pub(super) async fn run_claims(
 }
 
 async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &Beliefs) {
-    let ClaimingOp { op, belief, watch } = claiming;
-    if let Some(what) = &belief.releases
+    let ClaimingOp {
+        op,
+        belief: op_claim,
+        watch,
+    } = claiming;
+    if let Some(what) = &op_claim.releases
         && watch.asked().await
     {
         state.end(process, what, None);
     }
-    let Some(claimed) = &belief.claims else {
+    let Some(claimed) = &op_claim.claims else {
         return;
     };
     let Some(Outcome::Replied {
@@ -198,7 +202,7 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
                 None => client.claim(&claimed.what),
             };
             state.begin(process, &claimed.what, op, claim);
-            let lost = claimed.until.happens(client);
+            let lost = claimed.until.wait_for(client);
             if let Either::First(()) = select(lost, watch.script_ends()).await {
                 state.end(process, &claimed.what, Some(op));
             }
@@ -227,15 +231,18 @@ impl QueuedClaim<'_> {
             client.record(RecipeEvent { object, step });
         };
         note(RecipeStep::ShareWanted);
-        let came = self.wait_until_first(&object).await;
+        let waited = self.wait_until_first(&object).await;
         self.state.lock().waiting.remove(&self.op);
-        came?;
+        waited?;
         let token = self.token;
-        let most = Some(1);
-        note(RecipeStep::ShareHeld { token, most });
+        let max_holders = Some(1);
+        note(RecipeStep::ShareHeld {
+            token,
+            most: max_holders,
+        });
         self.state
             .begin(self.process, what, self.op, client.claim(what));
-        let lost = self.claimed.until.happens(client);
+        let lost = self.claimed.until.wait_for(client);
         let time = async {
             match self.claimed.for_us {
                 Some(us) => client.sleep(Duration::from_micros(us)).await,
@@ -308,12 +315,12 @@ pub fn stands_in_line(op: &Op) -> bool {
 /// Returns the operations of `client` that begin or release a claim, by index.
 pub(super) fn of_client<'a>(
     plan: &'a Plan,
-    beliefs: &'a BTreeMap<usize, Belief>,
+    op_claims: &'a BTreeMap<usize, Belief>,
     client: u32,
 ) -> impl Iterator<Item = (usize, Belief)> + 'a {
-    let own = beliefs.iter().filter(move |(op, belief)| {
-        let asks = |op: &usize| plan.ops.get(*op).map(|op| op.client);
-        asks(op) == Some(client) && is_followed(belief)
+    let own = op_claims.iter().filter(move |(op, claim)| {
+        let client_of = |op: &usize| plan.ops.get(*op).map(|op| op.client);
+        client_of(op) == Some(client) && is_followed(claim)
     });
-    own.map(|(op, belief)| (*op, belief.clone()))
+    own.map(|(op, claim)| (*op, claim.clone()))
 }

@@ -102,9 +102,9 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
         };
         let outcome = lock.acquire().await;
         let inner = actor.unless_session_over(outcome)?;
-        hold_on(actor, &outer).await;
+        wait_while_holding(actor, &outer).await;
         drop(inner);
-        hold_on(actor, &outer).await;
+        wait_while_holding(actor, &outer).await;
         drop(outer);
         actor.think().await;
     }
@@ -112,21 +112,21 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// Waits for a random hold time, or until the lock is lost or demanded.
-async fn hold_on(actor: &mut Actor, held: &Held) {
+async fn wait_while_holding(actor: &mut Actor, held: &Held) {
     let hold = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
     let early = select(held.lost(), held.asked_back());
     select(early, actor.client.sleep(hold)).await;
 }
 
 /// The number of clients that pass a barrier together.
-const PARTY: u32 = 3;
+const BARRIER_SIZE: u32 = 3;
 
 /// Enters and leaves double barriers. Entering has a timeout because the other clients may have
 /// stopped, but leaving has none.
 pub(super) async fn barrier(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.any("/barriers/b");
-        let barrier = Barrier::new(&actor.client, path, PARTY);
+        let barrier = Barrier::new(&actor.client, path, BARRIER_SIZE);
         let entered = select(barrier.enter(), actor.client.sleep(WAIT_TIMEOUT)).await;
         if let Either::First(outcome) = entered
             && let Some(entered) = actor.unless_session_over(outcome)?
@@ -172,8 +172,8 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.any("/gates/g");
         let gate = Gate::new(&actor.client, path);
-        let is_keeper = actor.stream.per_mille(250);
-        if is_keeper {
+        let is_gatekeeper = actor.stream.per_mille(250);
+        if is_gatekeeper {
             let outcome = gate.close().await;
             actor.unless_session_over(outcome)?;
             let closed = Duration::from_micros(actor.stream.range(actor.workload.hold_us));

@@ -66,21 +66,24 @@ pub(super) async fn run(actor: &mut Actor, article: Article) -> Result<(), Sessi
     actor.unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         let path = actor.any("/articles/lock-");
-        let say = |step| {
+        let report = |step| {
             let object = path.clone();
             actor.client.record(RecipeEvent { object, step });
         };
-        say(RecipeStep::ShareWanted);
+        report(RecipeStep::ShareWanted);
         let locked = lock(&actor.client, article, &path).await;
         let token = match locked {
             Ok(token) => token,
             Err(_) => return Err(SessionOver),
         };
-        let most = Some(1);
-        say(RecipeStep::ShareHeld { token, most });
+        let max_holders = Some(1);
+        report(RecipeStep::ShareHeld {
+            token,
+            most: max_holders,
+        });
         let hold = actor.stream.range(actor.workload.hold_us);
         actor.client.sleep(Duration::from_micros(hold)).await;
-        say(RecipeStep::ShareEnded { token });
+        report(RecipeStep::ShareEnded { token });
         unlock(&actor.client, article, &path).await;
         actor.think().await;
     }
@@ -133,8 +136,8 @@ async fn lock_by_version(client: &Client, path: &ZPath) -> Result<Zxid, ClientEr
         match client.set_data(path.clone(), "locked", 0).await {
             Ok(stat) => return Ok(stat.mzxid),
             Err(ClientError::Service(ErrorCode::NoNode)) => {
-                let made = client.create(path.clone(), "free", CreateMode::Persistent);
-                if let Err(error) = made.await
+                let created = client.create(path.clone(), "free", CreateMode::Persistent);
+                if let Err(error) = created.await
                     && error.ends_session()
                 {
                     return Err(error);
@@ -159,7 +162,7 @@ async fn unlock(client: &Client, article: Article, path: &ZPath) {
     }
     if article == Article::VersionOne {
         // If this fails, the next client creates the node.
-        let made = client.create(path.clone(), "free", CreateMode::Persistent);
-        let _: Result<ZPath, ClientError> = made.await;
+        let created = client.create(path.clone(), "free", CreateMode::Persistent);
+        let _: Result<ZPath, ClientError> = created.await;
     }
 }

@@ -55,10 +55,10 @@ impl Recipe {
 }
 
 /// A client's pending holds. A slot becomes `None` when its hold starts.
-pub(super) type Holds = Vec<Option<Use>>;
+pub(super) type Holds = Vec<Option<ScriptedHold>>;
 
 /// A hold with its fenced resource and its record.
-pub(super) struct Use {
+pub(super) struct ScriptedHold {
     pub(super) hold: Hold,
     pub(super) resource: FencedResource,
     pub(super) course: Course,
@@ -105,8 +105,10 @@ impl Course {
 /// Waits for the hold's start time and executes it. A brief disconnection does not end the hold,
 /// because the session regains it on reconnecting. If the session ends, the remainder goes back
 /// into `slot` for the next session.
-pub(super) async fn run(client: &Client, process: u32, slot: &mut Option<Use>) {
-    let Some(Use { hold, .. }) = slot else { return };
+pub(super) async fn run(client: &Client, process: u32, slot: &mut Option<ScriptedHold>) {
+    let Some(ScriptedHold { hold, .. }) = slot else {
+        return;
+    };
     let wait_us = hold.at_us.saturating_sub(client.now().0);
     let over = client.until(|state| state.is_over());
     let waited = select(client.sleep(Duration::from_micros(wait_us)), over).await;
@@ -126,14 +128,14 @@ pub(super) async fn run(client: &Client, process: u32, slot: &mut Option<Use>) {
 
 /// Makes each claim at its time, independently of sessions.
 pub(super) async fn claim_all(client: &Client, claims: Vec<(Hold, Course)>) {
-    let claims = claims.into_iter().map(|(claim, course)| {
+    let claims = claims.into_iter().map(|(claim, hold_record)| {
         Box::pin(async move {
             sleep_until(client, Time(claim.at_us)).await;
             let held = client.claim(&claim.path);
-            course.begins(client.now(), Zxid::ZERO);
+            hold_record.begins(client.now(), Zxid::ZERO);
             client.sleep(Duration::from_micros(claim.for_us)).await;
             drop(held);
-            course.ends(client.now(), true);
+            hold_record.ends(client.now(), true);
         })
     });
     select(join_all(claims), Box::pin(sessions(client))).await;
@@ -148,7 +150,7 @@ pub(super) async fn sessions(client: &Client) {
     }
 }
 
-async fn lock(client: &Client, held: &mut Use) -> Result<(), ClientError> {
+async fn lock(client: &Client, held: &mut ScriptedHold) -> Result<(), ClientError> {
     let (resource, path) = (held.resource.clone(), held.hold.path.as_str());
     let guard = Lock::new(client, path).acquire().await?;
     let token = guard.token();
@@ -158,7 +160,11 @@ async fn lock(client: &Client, held: &mut Use) -> Result<(), ClientError> {
     guard.release().await
 }
 
-async fn election(client: &Client, process: u32, held: &mut Use) -> Result<(), ClientError> {
+async fn election(
+    client: &Client,
+    process: u32,
+    held: &mut ScriptedHold,
+) -> Result<(), ClientError> {
     let (resource, path) = (held.resource.clone(), held.hold.path.as_str());
     let election = Election::new(client, path, format!("candidate {process}"));
     let leadership = election.campaign().await?;
@@ -173,7 +179,7 @@ async fn election(client: &Client, process: u32, held: &mut Use) -> Result<(), C
 /// reconnection and at the end. Fails if the session ends first.
 async fn keep<W, L: Future>(
     client: &Client,
-    held: &mut Use,
+    held: &mut ScriptedHold,
     term: Zxid,
     write: impl Fn() -> W,
     is_certain: impl Fn() -> bool,
@@ -187,7 +193,7 @@ async fn keep<W, L: Future>(
         select(lost(), sleep_until(client, until)).await;
         let is_over = client.now() >= until;
         held.course.ends(client.now(), is_over && is_certain());
-        if !regained(client, &mut held.hold, until, &is_certain).await? {
+        if !wait_until_regained(client, &mut held.hold, until, &is_certain).await? {
             break;
         }
     }
@@ -203,7 +209,7 @@ fn sleep_until(client: &Client, until: Time) -> impl Future<Output = ()> {
 
 /// Waits until a hold that was in doubt is certain again. Returns false if its duration has ended,
 /// and fails if the session ends first.
-async fn regained(
+async fn wait_until_regained(
     client: &Client,
     hold: &mut Hold,
     until: Time,
@@ -220,7 +226,7 @@ async fn regained(
         if is_certain() {
             return Ok(true);
         }
-        let news = client.until(|state| state.is_connected() || state.is_over());
-        select(news, sleep_until(client, until)).await;
+        let change = client.until(|state| state.is_connected() || state.is_over());
+        select(change, sleep_until(client, until)).await;
     }
 }

@@ -20,16 +20,16 @@
 //! - A program's output files ([`Left`]) are saved with its run.
 
 mod applications;
+mod cache_listener;
+mod caches;
 mod claims;
 mod coordination;
 mod data;
 mod flawed_locks;
-mod follow;
 mod holds;
-mod members;
 mod mixed;
-mod overlap;
-mod views;
+mod overlapping_requests;
+mod reconfiguration;
 
 pub use claims::{Belief, Claimed, Until};
 pub use claims::{Beliefs, Waiting, stands_in_line};
@@ -38,13 +38,13 @@ pub use holds::{Course, Spans};
 pub use holds::{Hold, Recipe};
 pub use mixed::MIXED;
 
+use caches::Followed;
 use claims::ClaimingOp;
-use holds::{Holds, Use};
+use holds::{Holds, ScriptedHold};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use views::Followed;
 use zab::InjectedBugs;
 use zabsim_client::recipes::fenced::FencedResource;
 use zabsim_client::{Client, ClientError, join, join_all};
@@ -166,7 +166,7 @@ workloads! {
         "configuration nodes, written by a third of the clients and watched by the rest";
     Sessions "sessions" => coordination::sessions,
         "sessions that create ephemeral nodes, then close or expire";
-    Members "members" => members::members,
+    Members "members" => reconfiguration::members,
         "incremental and bulk reconfigurations of members, roles and groups by an operator \
          (`super:test`)";
     ReadWrite "read-write-lock" below "/read-write" => coordination::read_write,
@@ -183,11 +183,11 @@ workloads! {
         "double barriers for groups of three clients";
     Gate "gate" below "/gates" => coordination::gate,
         "simple barriers that some clients close while others wait to pass";
-    Settings "settings" below "/settings" => views::settings,
+    Settings "settings" below "/settings" => caches::settings,
         "configuration nodes that some clients write and others cache across sessions";
-    Mirror "mirror" below "/mirrored" => views::mirror,
+    Mirror "mirror" below "/mirrored" => caches::mirror,
         "a subtree that some clients change and others cache across sessions";
-    Group "group" below "/groups" => views::group,
+    Group "group" below "/groups" => caches::group,
         "group membership, with keys assigned to the members by consistent hashing";
     PriorityQueue "priority-queue" below "/priority-queues" => data::priority_queue,
         "shared priority queues";
@@ -199,9 +199,9 @@ workloads! {
         "reentrant locks that other clients can ask the holder to release";
     MultiLock "multi-lock" below "/multi-locks" => coordination::multi_lock,
         "sets of two or three locks, listed in any order";
-    Directories "directories" => overlap::directories,
+    Directories "directories" => overlapping_requests::directories,
         "directories that clients concurrently create, fill, watch, empty and delete";
-    Pipelined "pipelined" => overlap::pipelined,
+    Pipelined "pipelined" => overlapping_requests::pipelined,
         "pipelined reads and writes on a few shared nodes";
     Airflow "airflow" below "/airflow" => applications::airflow::airflow,
         "a workflow scheduler: an elected host plans runs, and all hosts execute dependent tasks";
@@ -254,7 +254,7 @@ pub fn allowed(workloads: &[Workload], plan: Plan) -> Plan {
 /// Configures the super user in the plan if a workload reconfigures the ensemble and none is set.
 pub fn with_operator(workloads: &[Workload], mut plan: Plan) -> Plan {
     if has_operator(workloads) {
-        let operator = || zabsim_model::reference::digest(members::OPERATOR).into();
+        let operator = || zabsim_model::reference::digest(reconfiguration::OPERATOR).into();
         plan.ensemble
             .rules
             .super_digest
@@ -308,7 +308,7 @@ pub fn scripted_programs(
     workloads: &[Workload],
     holds: &[Hold],
     plan: &Plan,
-    beliefs: &BTreeMap<usize, Belief>,
+    op_claims: &BTreeMap<usize, Belief>,
 ) -> (Vec<Program>, Script) {
     let script = Script {
         holds: holds.iter().map(|_| Course::default()).collect(),
@@ -321,47 +321,50 @@ pub fn scripted_programs(
         let new = || FencedResource::new(path.as_str());
         resources.entry(path.clone()).or_insert_with(new).clone()
     };
-    let outside = workloads.iter().map(|workload| ExternalResources {
+    let external = workloads.iter().map(|workload| ExternalResources {
         left: left.clone(),
         ..ExternalResources::of(workload, &mut resource)
     });
-    let outside: Vec<ExternalResources> = outside.collect();
-    let held = holds.iter().zip(&script.holds).map(|(hold, course)| Use {
-        hold: hold.clone(),
-        resource: resource(hold.path.clone()),
-        course: course.clone(),
-    });
-    let mut held: Vec<Use> = held.collect();
+    let external: Vec<ExternalResources> = external.collect();
+    let held = holds
+        .iter()
+        .zip(&script.holds)
+        .map(|(hold, hold_record)| ScriptedHold {
+            hold: hold.clone(),
+            resource: resource(hold.path.clone()),
+            course: hold_record.clone(),
+        });
+    let mut held: Vec<ScriptedHold> = held.collect();
     let (servers, bugs) = (plan.ensemble.servers(), plan.bugs);
     let programs = (1..=plan.clients)
         .map(|client| {
-            let mine = held.extract_if(.., |held| held.hold.client == client);
-            let (claims, mine): (Vec<_>, Vec<_>) =
-                mine.partition(|held| held.hold.recipe == Recipe::Claim);
+            let client_holds = held.extract_if(.., |held| held.hold.client == client);
+            let (claims, client_holds): (Vec<_>, Vec<_>) =
+                client_holds.partition(|held| held.hold.recipe == Recipe::Claim);
             let claims: Vec<(Hold, Course)> = claims
                 .into_iter()
                 .map(|held| (held.hold, held.course))
                 .collect();
-            let mine: Holds = mine.into_iter().map(Some).collect();
-            let claiming: Vec<_> = claims::of_client(plan, beliefs, client).collect();
+            let client_holds: Holds = client_holds.into_iter().map(Some).collect();
+            let claiming: Vec<_> = claims::of_client(plan, op_claims, client).collect();
             let state = script.beliefs.clone();
             let parts: Vec<_> = workloads
                 .iter()
-                .zip(&outside)
+                .zip(&external)
                 .filter(|(workload, _)| {
                     workload.clients.is_empty() || workload.clients.contains(&client)
                 })
-                .map(|(workload, outside)| (workload.clone(), outside.clone()))
+                .map(|(workload, external)| (workload.clone(), external.clone()))
                 .collect();
             let program: Program = Box::new(move |context| {
                 let (client, process) = (context.client.clone(), context.process.0);
-                let claiming = claiming.into_iter().map(|(op, belief)| ClaimingOp {
+                let claiming = claiming.into_iter().map(|(op, claim)| ClaimingOp {
                     op,
-                    belief,
+                    belief: claim,
                     watch: context.scripted_op(op),
                 });
                 let claiming: Vec<ClaimingOp> = claiming.collect();
-                let others = run_client(context, parts, (servers, bugs), mine);
+                let others = run_client(context, parts, (servers, bugs), client_holds);
                 if claims.is_empty() && claiming.is_empty() {
                     return Box::pin(others);
                 }
@@ -466,14 +469,15 @@ impl Actor {
 
     /// Returns `path` interned, so that repeated uses share one allocation.
     fn path(&mut self, path: &'static str) -> ZPath {
-        let made = self.paths.entry((path, None));
-        made.or_insert_with(|| path.into()).clone()
+        let interned = self.paths.entry((path, None));
+        interned.or_insert_with(|| path.into()).clone()
     }
 
     /// Returns the interned path made of `prefix` and `key`.
     fn numbered(&mut self, prefix: &'static str, key: u32) -> ZPath {
-        let made = self.paths.entry((prefix, Some(key)));
-        made.or_insert_with(|| format!("{prefix}{key}").into())
+        let interned = self.paths.entry((prefix, Some(key)));
+        interned
+            .or_insert_with(|| format!("{prefix}{key}").into())
             .clone()
     }
 
@@ -522,12 +526,12 @@ async fn run_client(
     let mut actors: Vec<Actor> = parts
         .into_iter()
         .enumerate()
-        .map(|(index, (workload, outside))| Actor {
+        .map(|(index, (workload, external))| Actor {
             client: context.client.clone(),
             stream: Stream::new(context.stream.next_u64(), streams::WORKLOAD, index as u64),
             stopping: context.stopping_flag(),
             workload,
-            outside,
+            outside: external,
             configuration: applications::airflow::Configuration::default(),
             bugs,
             paths: BTreeMap::new(),

@@ -53,7 +53,7 @@ pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
         } else {
             let op = any_op(actor);
             let outcome = actor.client.submit(op).await;
-            still_open(&outcome)?;
+            require_session(&outcome)?;
         }
         // Only clients that create sequential nodes trim them.
         if is_allowed(actor, OpKind::Create) && actor.stream.per_mille(80) {
@@ -73,7 +73,7 @@ async fn burst(actor: &mut Actor) -> Result<(), SessionOver> {
             actor.client.submit(op)
         })
         .collect();
-    join_all(calls).await.iter().try_for_each(still_open)
+    join_all(calls).await.iter().try_for_each(require_session)
 }
 
 /// Authenticates with no other request in flight, because ZooKeeper does not specify whether
@@ -93,7 +93,7 @@ async fn authenticate(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// Fails if `outcome` shows that the session has ended.
-pub(super) fn still_open(outcome: &Outcome) -> Result<(), SessionOver> {
+pub(super) fn require_session(outcome: &Outcome) -> Result<(), SessionOver> {
     match outcome {
         Outcome::Lost {
             error: ErrorCode::SessionExpired | ErrorCode::AuthFailed,
@@ -121,11 +121,11 @@ fn is_allowed(actor: &Actor, kind: OpKind) -> bool {
 
 fn random_op(actor: &mut Actor) -> Op {
     match actor.stream.below(100) {
-        0..66 => plain(actor),
+        0..66 => plain_op(actor),
         66..74 => container_or_ttl_op(actor),
-        74..86 => guarded(actor),
-        86..94 => watching(actor),
-        94..99 => counting(actor),
+        74..86 => acl_op(actor),
+        86..94 => watch_op(actor),
+        94..99 => aggregate_read_op(actor),
         _ => standalone_check(actor),
     }
 }
@@ -153,7 +153,7 @@ fn version(actor: &mut Actor) -> i32 {
 }
 
 /// Samples an operation on plain or sequential nodes.
-fn plain(actor: &mut Actor) -> Op {
+fn plain_op(actor: &mut Actor) -> Op {
     let path = actor.any(PLAIN);
     let watch = actor.stream.per_mille(300);
     let version = version(actor);
@@ -277,7 +277,7 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
 
 /// Samples an operation on nodes with restrictive ACLs. Any client can delete them, because
 /// deletion needs permission only on the parent.
-fn guarded(actor: &mut Actor) -> Op {
+fn acl_op(actor: &mut Actor) -> Op {
     let path = actor.any(GUARDED);
     let version = version(actor);
     match actor.stream.below(8) {
@@ -329,7 +329,7 @@ fn unique_acl(actor: &mut Actor) -> Acl {
 }
 
 /// Samples an operation that adds a persistent watch, or checks or removes watches.
-fn watching(actor: &mut Actor) -> Op {
+fn watch_op(actor: &mut Actor) -> Op {
     let path = match actor.stream.below(4) {
         0 => actor.path("/mixed"),
         1 => actor.path("/mixed/seq"),
@@ -358,7 +358,7 @@ fn watching(actor: &mut Actor) -> Op {
 }
 
 /// Samples a read that covers several nodes.
-fn counting(actor: &mut Actor) -> Op {
+fn aggregate_read_op(actor: &mut Actor) -> Op {
     let path = actor.any(PLAIN);
     match actor.stream.below(6) {
         0..=1 => {

@@ -133,7 +133,7 @@ fn a_full_disk_is_an_error_that_names_the_file() {
 
 /// Replaces `from` with `to` in a journal of three runs. Returns the number of lines read and
 /// the messages about damaged lines.
-fn changed(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
+fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join(JOURNAL);
     let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("begins");
@@ -153,17 +153,18 @@ fn changed(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
 
 #[test]
 fn a_damaged_line_is_left_out_and_named() {
-    let (left, damaged) = changed("\"events\":102", "\"events\":1x2").expect("reads");
-    let [why] = &damaged[..] else {
+    let (left, damaged) = read_edited("\"events\":102", "\"events\":1x2").expect("reads");
+    let [reason] = &damaged[..] else {
         panic!("{damaged:?}");
     };
     assert_eq!(left, 3);
     assert!(
-        why.contains(":3: invalid journal line") && why.ends_with("skipping this run"),
-        "{why}"
+        reason.contains(":3: invalid journal line") && reason.ends_with("skipping this run"),
+        "{reason}"
     );
     // Damage before the header is skipped too, for example a fragment of another journal.
-    let (left, damaged) = changed("{\"charter\"", "{\"run\":{\"sc\n{\"charter\"").expect("reads");
+    let (left, damaged) =
+        read_edited("{\"charter\"", "{\"run\":{\"sc\n{\"charter\"").expect("reads");
     assert_eq!((left, damaged.len()), (4, 1), "{damaged:?}");
     assert!(
         damaged[0].contains(":1: invalid journal line"),
@@ -174,7 +175,7 @@ fn a_damaged_line_is_left_out_and_named() {
         ("{\"ch", "\u{feff}{\"ch"),
         ("}\n", "}\r\n"),
     ] {
-        assert_eq!(changed(from, to), Ok((4, Vec::new())), "{to:?}");
+        assert_eq!(read_edited(from, to), Ok((4, Vec::new())), "{to:?}");
     }
 }
 
@@ -188,7 +189,7 @@ fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
         ),
         ("\"charter\"", "\"chapter\"", ":1: invalid journal line"),
     ] {
-        let error = changed(from, to).expect_err(named);
+        let error = read_edited(from, to).expect_err(named);
         assert!(error.contains(named), "{error}");
     }
     let dir = tempfile::tempdir().expect("a directory");

@@ -24,10 +24,12 @@ pub(crate) struct SavedRuns(BTreeMap<String, PathBuf>);
 
 impl SavedRuns {
     /// Lists the runs that are saved in these campaign directories.
-    pub(crate) fn of<'a>(homes: impl IntoIterator<Item = &'a Path>) -> SavedRuns {
+    pub(crate) fn of<'a>(campaign_dirs: impl IntoIterator<Item = &'a Path>) -> SavedRuns {
         let mut runs = BTreeMap::new();
-        for home in homes {
-            let entries = fs::read_dir(home.join("failures")).into_iter().flatten();
+        for campaign_dir in campaign_dirs {
+            let entries = fs::read_dir(campaign_dir.join("failures"))
+                .into_iter()
+                .flatten();
             for dir in entries.flatten().map(|entry| entry.path()) {
                 if let Some(key) = key(&dir).filter(|_| is_saved(&dir)) {
                     runs.entry(key.to_owned()).or_insert_with(|| dir.clone());

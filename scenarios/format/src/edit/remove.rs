@@ -24,29 +24,31 @@ fn remove_fault(scenario: &mut Scenario, at: usize) {
     if at >= scenario.plan.faults.len() {
         return;
     }
-    let gone = scenario.plan.faults.remove(at);
-    scenario.expect.faults.remove(&gone.label);
+    let removed = scenario.plan.faults.remove(at);
+    scenario.expect.faults.remove(&removed.label);
     let mut orphans = Vec::new();
     for (index, fault) in scenario.plan.faults.iter_mut().enumerate() {
-        if !inherits(&mut fault.trigger, &gone) {
+        if !inherit_trigger(&mut fault.trigger, &removed) {
             orphans.push(index);
         }
     }
     let ops = scenario.plan.ops.iter_mut();
-    let goes_on: Vec<bool> = ops.map(|op| inherits(&mut op.at, &gone)).collect();
-    scenario.retain_ops(|place, _| goes_on[place]);
+    let is_kept: Vec<bool> = ops
+        .map(|op| inherit_trigger(&mut op.at, &removed))
+        .collect();
+    scenario.retain_ops(|place, _| is_kept[place]);
     while let Some(orphan) = orphans.pop() {
         remove_fault(scenario, orphan);
     }
 }
 
-/// Makes a trigger that refers to `gone` inherit that fault's trigger. Returns false if that is
+/// Makes a trigger that refers to `removed` inherit that fault's trigger. Returns false if that is
 /// impossible, in which case the trigger's owner must be removed.
-fn inherits(trigger: &mut Trigger, gone: &Fault) -> bool {
+fn inherit_trigger(trigger: &mut Trigger, removed: &Fault) -> bool {
     match trigger {
-        Trigger::After { label, delay_us } if *label == gone.label => {
+        Trigger::After { label, delay_us } if *label == removed.label => {
             let later_us = *delay_us;
-            *trigger = match &gone.trigger {
+            *trigger = match &removed.trigger {
                 Trigger::At(at) => Trigger::At(Time(at.0 + later_us)),
                 Trigger::After { label, delay_us } => Trigger::After {
                     label: label.clone(),
@@ -58,8 +60,8 @@ fn inherits(trigger: &mut Trigger, gone: &Fault) -> bool {
         }
         Trigger::On {
             after, not_before, ..
-        } if after.as_ref() == Some(&gone.label) => {
-            *after = match &gone.trigger {
+        } if after.as_ref() == Some(&removed.label) => {
+            *after = match &removed.trigger {
                 Trigger::At(at) => {
                     *not_before = (*not_before).max(*at);
                     None
@@ -93,15 +95,15 @@ pub fn without_holds(scenario: &Scenario, indices: Range<usize>) -> Scenario {
 pub fn without_ops_and_events(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = without_ops(scenario, indices);
     let (few, all) = (out.plan.ops.len(), scenario.plan.ops.len().max(1));
-    let mut is_sooner = false;
+    let mut is_earlier = false;
     for fault in &mut out.plan.faults {
         if let Trigger::On { nth, .. } = &mut fault.trigger {
             let fewer = (*nth as usize * few / all).max(1) as u32;
-            is_sooner |= fewer < *nth;
+            is_earlier |= fewer < *nth;
             *nth = fewer;
         }
     }
-    match is_sooner {
+    match is_earlier {
         true => out,
         false => scenario.clone(),
     }
@@ -110,7 +112,7 @@ pub fn without_ops_and_events(scenario: &Scenario, indices: Range<usize>) -> Sce
 /// Returns the scenario without the clients at these 0-based indices, and renumbers the rest.
 pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = scenario.clone();
-    let gone = |client: u32| indices.contains(&(client as usize - 1));
+    let removed = |client: u32| indices.contains(&(client as usize - 1));
     let last = indices.end.min(out.plan.clients as usize);
     let moved = last.saturating_sub(indices.start) as u32;
     let renumbered = |client: u32| match client as usize > indices.start {
@@ -118,17 +120,17 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
         false => client,
     };
     let close_up = |clients: &mut Vec<u32>| {
-        clients.retain(|client| !gone(*client));
+        clients.retain(|client| !removed(*client));
         clients
             .iter_mut()
             .for_each(|client| *client = renumbered(*client));
     };
     out.plan.clients -= moved;
-    out.retain_ops(|_, op| !gone(op.client));
+    out.retain_ops(|_, op| !removed(op.client));
     for op in &mut out.plan.ops {
         op.client = renumbered(op.client);
     }
-    out.retain_holds(|_, hold| !gone(hold.client));
+    out.retain_holds(|_, hold| !removed(hold.client));
     for hold in &mut out.holds {
         hold.client = renumbered(hold.client);
     }

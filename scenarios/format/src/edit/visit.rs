@@ -137,8 +137,8 @@ pub fn each_duration(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u
             Trigger::On { not_before, .. } => visit(&mut [&mut not_before.0]),
             Trigger::At(_) => {}
         }
-        if let Some(lasts_us) = &mut fault.lasts_us {
-            visit(&mut [lasts_us]);
+        if let Some(duration_us) = &mut fault.lasts_us {
+            visit(&mut [duration_us]);
         }
         for keyed in fault.action.fields() {
             visit_duration(keyed.field, visit);

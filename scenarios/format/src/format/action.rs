@@ -17,10 +17,10 @@ pub(super) fn read(table: Table<'_>) -> Result<Action, FormatError> {
         .filter(|name| table.has(name))
         .collect();
     let [name] = given[..] else {
-        return Err(table.not_one(&given, "action", ACTIONS));
+        return Err(table.exactly_one_error(&given, "action", ACTIONS));
     };
-    let value = table.need(name)?;
-    let mut action = blank(name, &value)?;
+    let value = table.require(name)?;
+    let mut action = default_action(name, &value)?;
     match action.fields().first().map(|first| first.key) {
         None if value.bool()? => {}
         None => return Err(value.error(format!("`{name}` must be true"))),
@@ -37,7 +37,7 @@ pub(super) fn read(table: Table<'_>) -> Result<Action, FormatError> {
 
 /// Returns the action for key `name` with its defaults. Returns the variant for programs if `value`
 /// names programs.
-fn blank(name: &str, value: &Value<'_>) -> Result<Action, FormatError> {
+fn default_action(name: &str, value: &Value<'_>) -> Result<Action, FormatError> {
     let row = Action::ROWS.iter().find(|row| row.keys.contains(&name));
     let action = (row.expect("every action key has a row").blank)();
     let Some(of_programs) = of_programs(name) else {
@@ -68,7 +68,7 @@ fn of_programs(key: &str) -> Option<Action> {
 fn read_fields(action: &mut Action, table: &Table<'_>) -> Result<(), FormatError> {
     for keyed in action.fields() {
         let value = match keyed.presence {
-            Presence::Required => Some(table.need(keyed.key)?),
+            Presence::Required => Some(table.require(keyed.key)?),
             Presence::Optional | Presence::Rare => table.get(keyed.key),
         };
         if let Some(value) = value {

@@ -1,8 +1,8 @@
 //! Reads and writes the claim keys of an explicit operation: `claims`, `releases` and
 //! `as_holder_of`.
 
-use super::places::{Places, in_table};
 use super::reader::{FormatError, Table, Value};
+use super::source_locations::{SourceLocations, in_table};
 use super::{Scenario, duration_text, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_support::suggest::did_you_mean;
@@ -60,9 +60,9 @@ fn read_claimed(value: &Value<'_>, op: &Op) -> Result<Claimed, FormatError> {
         });
     }
     let table = value.table("`claims`")?;
-    let in_turn = table.either("when_first", "in_turn")?;
+    let in_turn = table.get_with_alias("when_first", "in_turn")?;
     let claimed = Claimed {
-        what: name(&table.need("what")?)?,
+        what: name(&table.require("what")?)?,
         in_turn: in_turn.as_ref().map_or(Ok(false), |v| v.bool())?,
         for_us: table.get("for").map(|v| v.duration_us()).transpose()?,
         until: table
@@ -83,8 +83,8 @@ fn read_claimed(value: &Value<'_>, op: &Op) -> Result<Claimed, FormatError> {
 }
 
 /// Appends the claim keys of an `[[op]]` in the form that `read` accepts.
-pub(super) fn write(belief: &Belief, out: &mut String) {
-    if let Some(claimed) = &belief.claims {
+pub(super) fn write(claim: &Belief, out: &mut String) {
+    if let Some(claimed) = &claim.claims {
         let mut keys = vec![format!("what = {}", quoted(&claimed.what))];
         if claimed.in_turn {
             keys.push("in_turn = true".to_string());
@@ -101,8 +101,8 @@ pub(super) fn write(belief: &Belief, out: &mut String) {
         }
     }
     for (key, what) in [
-        ("releases", &belief.releases),
-        ("as_holder_of", &belief.as_holder_of),
+        ("releases", &claim.releases),
+        ("as_holder_of", &claim.as_holder_of),
     ] {
         if let Some(what) = what {
             out.push_str(&format!("{key} = {}\n", quoted(what)));
@@ -111,9 +111,9 @@ pub(super) fn write(belief: &Belief, out: &mut String) {
 }
 
 /// The names that each client claims anywhere in the script.
-fn claimed(scenario: &Scenario) -> BTreeMap<u32, BTreeSet<String>> {
-    let claims = scenario.beliefs.iter().filter_map(|(op, belief)| {
-        Some((scenario.plan.ops[*op].client, &belief.claims.as_ref()?.what))
+fn claims_by_client(scenario: &Scenario) -> BTreeMap<u32, BTreeSet<String>> {
+    let claims = scenario.beliefs.iter().filter_map(|(op, claim)| {
+        Some((scenario.plan.ops[*op].client, &claim.claims.as_ref()?.what))
     });
     let holds = scenario
         .holds
@@ -127,21 +127,24 @@ fn claimed(scenario: &Scenario) -> BTreeMap<u32, BTreeSet<String>> {
 }
 
 /// Verifies that a client claims every resource that it releases or names in `as_holder_of`.
-pub(super) fn validate(scenario: &Scenario, places: &Places<'_>) -> Result<(), FormatError> {
-    let mut claimed = claimed(scenario);
-    for (op, belief) in &scenario.beliefs {
+pub(super) fn validate(
+    scenario: &Scenario,
+    locations: &SourceLocations<'_>,
+) -> Result<(), FormatError> {
+    let mut claimed = claims_by_client(scenario);
+    for (op, claim) in &scenario.beliefs {
         let client = scenario.plan.ops[*op].client;
         for (key, what) in [
-            ("releases", &belief.releases),
-            ("as_holder_of", &belief.as_holder_of),
+            ("releases", &claim.releases),
+            ("as_holder_of", &claim.as_holder_of),
         ] {
             let Some(what) = what else { continue };
             let known = claimed.entry(client).or_default();
             if !known.contains(what) {
-                let thing = quoted(what);
-                return Err(in_table(&places.ops[*op], "[[op]]", key).error(format!(
-                    "`{key}` is {thing}, which client {client} never claims{}\nhint: add \
-                     `claims = {thing}` to the operation that acquires it",
+                let resource = quoted(what);
+                return Err(in_table(&locations.ops[*op], "[[op]]", key).error(format!(
+                    "`{key}` is {resource}, which client {client} never claims{}\nhint: add \
+                     `claims = {resource}` to the operation that acquires it",
                     did_you_mean(what, known.iter().map(String::as_str))
                 )));
             }
@@ -153,13 +156,13 @@ pub(super) fn validate(scenario: &Scenario, places: &Places<'_>) -> Result<(), F
 impl Scenario {
     /// Removes the `releases` and `as_holder_of` keys whose claims were removed from the scenario.
     pub(crate) fn forget_unclaimed(&mut self) {
-        let mut claimed = claimed(self);
-        self.beliefs.retain(|op, belief| {
+        let mut claimed = claims_by_client(self);
+        self.beliefs.retain(|op, claim| {
             let known = claimed.entry(self.plan.ops[*op].client).or_default();
-            for what in [&mut belief.releases, &mut belief.as_holder_of] {
+            for what in [&mut claim.releases, &mut claim.as_holder_of] {
                 what.take_if(|what| !known.contains(what));
             }
-            *belief != Belief::default()
+            *claim != Belief::default()
         });
     }
 }

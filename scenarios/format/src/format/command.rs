@@ -12,28 +12,28 @@ pub(crate) type Command = (Action, Option<u64>);
 /// Parses a control command, such as `crash = "leader"` with an optional line `for = "5s"`.
 pub fn read_command(text: &str) -> Result<Command, FormatError> {
     with_table(text, |table| {
-        let lasts = table.get("for").map(|v| v.duration_us()).transpose()?;
-        Ok((action::read(table)?, lasts))
+        let duration_us = table.get("for").map(|v| v.duration_us()).transpose()?;
+        Ok((action::read(table)?, duration_us))
     })
 }
 
 /// Parses the output of [`write_fault`].
 pub fn read_fault(text: &str) -> Result<Command, FormatError> {
     with_table(text, |table| {
-        let action = action::read(table.need("do")?.table("`do`")?)?;
-        let lasts = table.get("for").map(|v| v.duration_us()).transpose()?;
+        let action = action::read(table.require("do")?.table("`do`")?)?;
+        let duration_us = table.get("for").map(|v| v.duration_us()).transpose()?;
         table.finish()?;
-        Ok((action, lasts))
+        Ok((action, duration_us))
     })
 }
 
 /// Formats the `do` and `for` lines of a `[[fault]]`.
 pub fn write_fault(action: &Action, lasts_us: Option<u64>) -> String {
-    let lasts = lasts_us.map(|us| format!("\nfor = \"{}\"", duration_text(us)));
+    let duration_us = lasts_us.map(|us| format!("\nfor = \"{}\"", duration_text(us)));
     format!(
         "do = {}{}",
         action::write(action),
-        lasts.unwrap_or_default()
+        duration_us.unwrap_or_default()
     )
 }
 
@@ -45,11 +45,11 @@ fn with_table<T>(
     let source = Source::new(file, text);
     let document = DeTable::parse(text).map_err(|error| {
         let at = error.span().unwrap_or(0..0);
-        let why = format!(
+        let reason = format!(
             "{}\nhint: use the scenario syntax, as in crash = \"leader\"",
             not_toml(text, &error)
         );
-        source.error(at, why)
+        source.error(at, reason)
     })?;
     read(Table::new(&source, document.get_ref(), 0..0, file))
 }
@@ -61,14 +61,14 @@ mod tests {
 
     #[test]
     fn a_command_is_written_as_in_a_scenario() {
-        let (action, lasts) =
+        let (action, duration_us) =
             read_command("pause = \"leader\"\nfor = \"5s\"").expect("valid input");
         let target = Target::Leader;
         assert_eq!(action, Action::Pause { target });
-        assert_eq!(lasts, Some(5_000_000));
-        let written = write_fault(&action, lasts);
+        assert_eq!(duration_us, Some(5_000_000));
+        let written = write_fault(&action, duration_us);
         assert_eq!(written, "do = { pause = \"leader\" }\nfor = \"5s\"");
-        assert_eq!(read_fault(&written), Ok((action, lasts)));
+        assert_eq!(read_fault(&written), Ok((action, duration_us)));
     }
 
     #[test]

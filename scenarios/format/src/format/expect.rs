@@ -162,7 +162,7 @@ pub(super) fn read(table: Table<'_>, scenario: &mut Scenario) -> Result<(), Form
             .map_or(Ok(Vec::new()), |v| v.one_or_more(read_held))?,
         tree: table.get("tree").map_or(Ok(BTreeMap::new()), read_tree)?,
         worked_on_once: table
-            .either("processed_once", "worked_on_once")?
+            .get_with_alias("processed_once", "worked_on_once")?
             .map_or(Ok(false), |v| v.bool())?,
         ..std::mem::take(&mut scenario.expect)
     };
@@ -179,7 +179,7 @@ fn read_held(value: &Value<'_>) -> Result<HeldInCalm, FormatError> {
     }
     let table = value.table("`held`")?;
     let held = HeldInCalm {
-        what: name(&table.need("what")?)?,
+        what: name(&table.require("what")?)?,
         within_us: table
             .get("within")
             .map_or(Ok(WITHIN_US), |v| v.duration_us())?,
@@ -230,9 +230,9 @@ pub fn read_fault(table: &Table<'_>) -> Result<Option<FaultOutcome>, FormatError
 }
 
 impl Expect {
-    /// Appends the `expect` line of the hold with index `place`, if it has one.
-    pub(super) fn write_hold(&self, place: usize, out: &mut String) {
-        let allowed = self.holds.get(&place).map_or(&[][..], Vec::as_slice);
+    /// Appends the `expect` line of the hold at `index`, if it has one.
+    pub(super) fn write_hold(&self, index: usize, out: &mut String) {
+        let allowed = self.holds.get(&index).map_or(&[][..], Vec::as_slice);
         let words: Vec<String> = allowed.iter().map(|a| format!("\"{a}\"")).collect();
         match &words[..] {
             [] => {}

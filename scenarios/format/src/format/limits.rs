@@ -1,7 +1,7 @@
 //! Refuses scenarios that are valid but too expensive to run.
 
-use super::places::Places;
 use super::reader::{FormatError, Value};
+use super::source_locations::SourceLocations;
 use super::{Scenario, duration_text};
 use std::collections::BTreeMap;
 use zabsim_simulator::plan::Action;
@@ -14,11 +14,14 @@ const TASKS_PER_CLIENT_MAX: usize = 2_000;
 /// Overlapping slowdowns add up, so each one adds work to every message or disk operation.
 const SLOWDOWNS_MAX: usize = 10_000;
 
-pub(super) fn validate(scenario: &Scenario, places: &Places<'_>) -> Result<(), FormatError> {
-    random_faults(scenario, places)?;
-    slowdowns(scenario, places)?;
+pub(super) fn validate(
+    scenario: &Scenario,
+    locations: &SourceLocations<'_>,
+) -> Result<(), FormatError> {
+    random_faults(scenario, locations)?;
+    slowdowns(scenario, locations)?;
     let everyone: Vec<u32> = (1..=scenario.plan.clients).collect();
-    let workloads = scenario.workloads.iter().zip(&places.workloads);
+    let workloads = scenario.workloads.iter().zip(&locations.workloads);
     let workloads = workloads.flat_map(|(workload, place)| {
         let clients = match workload.clients.is_empty() {
             true => &everyone,
@@ -28,9 +31,9 @@ pub(super) fn validate(scenario: &Scenario, places: &Places<'_>) -> Result<(), F
     });
     per_client(workloads, WORKLOADS_PER_CLIENT_MAX, "workloads")?;
     let holds = scenario.holds.iter().map(|hold| hold.client);
-    per_client(holds.zip(&places.holds), TASKS_PER_CLIENT_MAX, "holds")?;
+    per_client(holds.zip(&locations.holds), TASKS_PER_CLIENT_MAX, "holds")?;
     let ops = scenario.beliefs.keys();
-    let ops = ops.map(|op| (scenario.plan.ops[*op].client, &places.ops[*op]));
+    let ops = ops.map(|op| (scenario.plan.ops[*op].client, &locations.ops[*op]));
     let what = "operations with `claims`, `releases` or `as_holder_of`";
     per_client(ops, TASKS_PER_CLIENT_MAX, what)
 }
@@ -54,8 +57,8 @@ fn per_client<'a>(
     Ok(())
 }
 
-fn slowdowns(scenario: &Scenario, places: &Places<'_>) -> Result<(), FormatError> {
-    let faults = scenario.plan.faults.iter().zip(&places.faults);
+fn slowdowns(scenario: &Scenario, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
+    let faults = scenario.plan.faults.iter().zip(&locations.faults);
     let mut slowdowns = faults.filter(|(fault, _)| {
         matches!(
             fault.action,
@@ -76,7 +79,7 @@ fn slowdowns(scenario: &Scenario, places: &Places<'_>) -> Result<(), FormatError
     }
 }
 
-fn random_faults(scenario: &Scenario, places: &Places<'_>) -> Result<(), FormatError> {
+fn random_faults(scenario: &Scenario, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
     let plan = &scenario.plan;
     let max_us = RANDOM_FAULT_TICKS_MAX * u64::from(plan.ensemble.tick_ms) * 1_000;
     let has_faults = scenario
@@ -92,5 +95,5 @@ fn random_faults(scenario: &Scenario, places: &Places<'_>) -> Result<(), FormatE
         duration_text(plan.safety_us),
         duration_text(max_us)
     );
-    Err(places.error(None, message))
+    Err(locations.error(None, message))
 }

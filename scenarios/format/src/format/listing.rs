@@ -31,11 +31,11 @@ fn settings(settings: &[Setting]) -> String {
 
 /// Documents one row of a fault table. `action` is an instance of that row.
 fn fault<T>(row: &Row<T>, mut action: Action) -> String {
-    let lasts = match row.properties.lasts {
+    let duration = match row.properties.lasts {
         true => " Accepts `for`.",
         false => "",
     };
-    let mut out = format!("#\n# {}:{}{lasts}\n", action.key(), row.about.concat());
+    let mut out = format!("#\n# {}:{}{duration}\n", action.key(), row.about.concat());
     for keyed in action.fields() {
         let default = field::write(&keyed.field).filter(|_| keyed.presence != Presence::Required);
         let default = default.map(|text| text.replace("\"drawn\"", "\"random\""));

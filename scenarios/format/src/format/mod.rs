@@ -21,10 +21,10 @@ mod limits;
 mod listing;
 mod op;
 mod outcome;
-mod places;
 mod program;
 mod reader;
 mod server;
+mod source_locations;
 pub mod spelling;
 mod target;
 mod trigger;
@@ -42,8 +42,8 @@ pub use reader::{not_toml, parse_time_us, time_span_us};
 pub use target::TARGETS;
 pub use zabsim_simulator::HeldInCalm;
 
-use places::{Places, in_table};
 use reader::{Source, Table};
+use source_locations::{SourceLocations, in_table};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::de::DeTable;
 use zab::{Bug, InjectedBugs};
@@ -103,34 +103,34 @@ impl Scenario {
             .map_err(|e| source.error(e.span().unwrap_or(0..0), not_toml(text, &e)))?;
         let top = Table::new(&source, document.get_ref(), 0..0, "the scenario");
         let mut scenario = read_scenario(&top)?;
-        let places = Places {
+        let locations = SourceLocations {
             file,
-            faults: listed(&top, "fault")?,
-            ops: listed(&top, "op")?,
-            workloads: listed(&top, "workload")?,
-            holds: listed(&top, "hold")?,
+            faults: optional_list(&top, "fault")?,
+            ops: optional_list(&top, "op")?,
+            workloads: optional_list(&top, "workload")?,
+            holds: optional_list(&top, "hold")?,
         };
         top.finish()?;
-        program::name_all(&mut scenario, &places)?;
-        scenario.validate(&places)?;
+        program::name_all(&mut scenario, &locations)?;
+        scenario.validate(&locations)?;
         Ok(scenario)
     }
 
     /// Keeps only the explicit operations for which `keep` returns true, with their expectations.
     pub fn retain_ops(&mut self, keep: impl Fn(usize, &ScriptedOp) -> bool) {
-        let mut beliefs = std::mem::take(&mut self.beliefs);
+        let mut op_claims = std::mem::take(&mut self.beliefs);
         let mut outcomes = std::mem::take(&mut self.expect.outcomes).into_iter();
-        let (mut place, mut kept) = (0, 0);
+        let (mut index, mut kept) = (0, 0);
         self.plan.ops.retain(|op| {
-            let is_kept = keep(place, op);
+            let is_kept = keep(index, op);
             let allowed = outcomes.next().unwrap_or_default();
             if is_kept {
                 self.expect.outcomes.push(allowed);
-                let belief = beliefs.remove(&place);
-                self.beliefs.extend(belief.map(|belief| (kept, belief)));
+                let claim = op_claims.remove(&index);
+                self.beliefs.extend(claim.map(|claim| (kept, claim)));
                 kept += 1;
             }
-            place += 1;
+            index += 1;
             is_kept
         });
         self.forget_unclaimed();
@@ -151,20 +151,20 @@ impl Scenario {
 
     /// Checks what no single table can show: references to servers, clients or labels that do not
     /// exist, and conflicting faults.
-    fn validate(&self, places: &Places<'_>) -> Result<(), FormatError> {
+    fn validate(&self, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
         zabsim_simulator::validate_entries(&self.plan)
-            .map_err(|invalid| places.error(invalid.entry, invalid.message))?;
-        limits::validate(self, places)?;
-        claims::validate(self, places)?;
-        for (hold, place) in self.holds.iter().zip(&places.holds) {
+            .map_err(|invalid| locations.error(invalid.entry, invalid.message))?;
+        limits::validate(self, locations)?;
+        claims::validate(self, locations)?;
+        for (hold, index) in self.holds.iter().zip(&locations.holds) {
             if hold.client > self.plan.clients {
-                return Err(in_table(place, "[[hold]]", "client").error(format!(
+                return Err(in_table(index, "[[hold]]", "client").error(format!(
                     "a hold names client {}; there are {} clients, numbered from 1",
                     hold.client, self.plan.clients
                 )));
             }
             if hold.at_us > self.plan.safety_us {
-                return Err(in_table(place, "[[hold]]", "at").error(format!(
+                return Err(in_table(index, "[[hold]]", "at").error(format!(
                     "the hold starts at {}, after the fault period ends at {}\nhint: start it \
                      earlier or increase `duration`",
                     duration_text(hold.at_us),
@@ -172,13 +172,13 @@ impl Scenario {
                 )));
             }
         }
-        for (workload, place) in self.workloads.iter().zip(&places.workloads) {
+        for (workload, index) in self.workloads.iter().zip(&locations.workloads) {
             if self.plan.clients == 0 {
-                let why = "a workload needs clients, but `clients` is 0";
-                return Err(in_table(place, "[[workload]]", "kind").error(why));
+                let reason = "a workload needs clients, but `clients` is 0";
+                return Err(in_table(index, "[[workload]]", "kind").error(reason));
             }
             if let Some(client) = workload.clients.iter().find(|c| **c > self.plan.clients) {
-                return Err(in_table(place, "[[workload]]", "clients").error(format!(
+                return Err(in_table(index, "[[workload]]", "clients").error(format!(
                     "a workload names client {client}; there are {} clients, numbered from 1",
                     self.plan.clients
                 )));
@@ -188,7 +188,10 @@ impl Scenario {
     }
 }
 
-fn listed<'a>(top: &Table<'a>, key: &'static str) -> Result<Vec<reader::Value<'a>>, FormatError> {
+fn optional_list<'a>(
+    top: &Table<'a>,
+    key: &'static str,
+) -> Result<Vec<reader::Value<'a>>, FormatError> {
     top.get(key).map_or(Ok(Vec::new()), |list| list.list())
 }
 
@@ -209,9 +212,9 @@ const GENERATED_KEYS: &[&str] = &[
 ];
 
 fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
-    let name = top.need("name")?;
+    let name = top.require("name")?;
     let mut expect = Expect::default();
-    let (ops, beliefs) = read_ops(top, &mut expect)?;
+    let (ops, op_claims) = read_ops(top, &mut expect)?;
     let defaults = Plan::of(3, 3);
     // Programs come before faults, which can name them.
     let programs = program::read(top)?;
@@ -242,7 +245,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         ..defaults
     };
     read_settings(top, SETTINGS, &mut plan)?;
-    let environment = top.either("environment", "climate")?;
+    let environment = top.get_with_alias("environment", "climate")?;
     if let Some(value) = environment {
         read_environment(value.table("[environment]")?, &mut plan)?;
     }
@@ -264,9 +267,9 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
                 .map(|(name, _)| (*name, *name))
                 .chain([("none", "calm")])
                 .collect();
-            let profile = table.need("profile")?.word(&words)?;
+            let profile = table.require("profile")?.word(&words)?;
             let whole = table
-                .either("generate_all", "whole")?
+                .get_with_alias("generate_all", "whole")?
                 .map_or(Ok(false), |v| v.bool())?;
             table.finish()?;
             let settings = SETTINGS.iter().map(|setting| setting.key);
@@ -287,7 +290,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         plan,
         workloads,
         holds: read_holds(top, &mut expect)?,
-        beliefs,
+        beliefs: op_claims,
         programs,
         random,
         whole,
@@ -308,7 +311,7 @@ fn has_only_programs(top: &Table<'_>) -> bool {
 /// signed.
 fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
     match value.is_str() {
-        true => parse_seed(value.str()?).map_err(|why| value.error(why)),
+        true => parse_seed(value.str()?).map_err(|reason| value.error(reason)),
         false => value.int(0, i64::MAX),
     }
 }
@@ -403,7 +406,7 @@ fn read_clients(value: &reader::Value<'_>) -> Result<Vec<u32>, FormatError> {
 fn read_bugs(value: &reader::Value<'_>) -> Result<InjectedBugs, FormatError> {
     let mut bugs = InjectedBugs::NONE;
     for name in value.list()? {
-        bugs = bugs.and(bug_named(name.str()?).map_err(|why| name.error(why))?);
+        bugs = bugs.and(bug_named(name.str()?).map_err(|reason| name.error(reason))?);
     }
     Ok(bugs)
 }
@@ -424,8 +427,8 @@ fn read_only(top: &Table<'_>, plan: &Plan) -> Result<(), FormatError> {
         return Ok(());
     };
     if !plan.ensemble.read_only_mode {
-        let why = "`read_only_clients` needs `read_only_mode = true`";
-        return Err(value.error(why));
+        let reason = "`read_only_clients` needs `read_only_mode = true`";
+        return Err(value.error(reason));
     }
     match plan.read_only_clients.iter().find(|c| **c > plan.clients) {
         Some(client) => Err(value.error(format!(
@@ -444,7 +447,7 @@ fn read_workload(table: Table<'_>) -> Result<Workload, FormatError> {
     let clients = table
         .get("clients")
         .map_or(Ok(Vec::new()), |v| read_clients(&v))?;
-    let defaults = Workload::of(table.need("kind")?.word(&kinds)?);
+    let defaults = Workload::of(table.require("kind")?.word(&kinds)?);
     let (think, every) = (table.get("think"), table.get("every"));
     if let (Some(_), Some(every)) = (&think, &every) {
         return Err(every.error("`think` and `every` cannot be used together"));
@@ -483,16 +486,16 @@ fn read_workload(table: Table<'_>) -> Result<Workload, FormatError> {
 
 fn read_holds(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Hold>, FormatError> {
     let mut holds = Vec::new();
-    for value in listed(top, "hold")? {
+    for value in optional_list(top, "hold")? {
         let table = value.table("[[hold]]")?;
         let words = Recipe::ALL.map(Recipe::word);
         let given: Vec<&str> = words.into_iter().filter(|word| table.has(word)).collect();
         let [recipe] = given[..] else {
-            return Err(table.not_one(&given, "recipe", &words));
+            return Err(table.exactly_one_error(&given, "recipe", &words));
         };
         let recipe = Recipe::ALL.into_iter().find(|known| known.word() == recipe);
         let recipe = recipe.expect("the key names a recipe");
-        let path = table.need(recipe.word())?;
+        let path = table.require(recipe.word())?;
         let text = path.str()?;
         if recipe == Recipe::Claim {
             claims::name(&path)?;
@@ -502,11 +505,11 @@ fn read_holds(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Hold>, FormatE
             ));
         }
         holds.push(Hold {
-            client: table.need("client")?.int(1, CLIENTS_MAX)?,
-            at_us: table.need("at")?.duration_us()?,
+            client: table.require("client")?.int(1, CLIENTS_MAX)?,
+            at_us: table.require("at")?.duration_us()?,
             recipe,
             path: path.str()?.to_string(),
-            for_us: table.need("for")?.duration_us()?,
+            for_us: table.require("for")?.duration_us()?,
         });
         if let Some(allowed) = expect::read_hold(&table)? {
             expect.holds.insert(holds.len() - 1, allowed);
@@ -529,12 +532,12 @@ fn read_faults(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Fault>, Forma
         let fault = Fault {
             label: named.map_or_else(|| format!("fault-{}", index + 1), String::from),
             trigger: trigger::read(&table)?,
-            action: action::read(table.need("do")?.table("`do`")?)?,
+            action: action::read(table.require("do")?.table("`do`")?)?,
             lasts_us: table.get("for").map(|v| v.duration_us()).transpose()?,
         };
         if labels.contains(&fault.label) {
-            let why = format!("two faults have the label \"{}\"", fault.label);
-            return Err(label.map_or_else(|| table.error(&why), |label| label.error(&why)));
+            let reason = format!("two faults have the label \"{}\"", fault.label);
+            return Err(label.map_or_else(|| table.error(&reason), |label| label.error(&reason)));
         }
         if let Trigger::After { label, .. }
         | Trigger::On {
@@ -561,27 +564,27 @@ fn read_ops(
     top: &Table<'_>,
     expect: &mut Expect,
 ) -> Result<(Vec<ScriptedOp>, BTreeMap<usize, Belief>), FormatError> {
-    let (mut ops, mut beliefs) = (Vec::new(), BTreeMap::new());
-    for value in listed(top, "op")? {
+    let (mut ops, mut op_claims) = (Vec::new(), BTreeMap::new());
+    for value in optional_list(top, "op")? {
         let table = value.table("[[op]]")?;
         let scripted = ScriptedOp {
-            client: table.need("client")?.int(1, CLIENTS_MAX)?,
+            client: table.require("client")?.int(1, CLIENTS_MAX)?,
             at: trigger::read(&table)?,
-            op: op::read(table.need("do")?.table("`do`")?)?,
+            op: op::read(table.require("do")?.table("`do`")?)?,
         };
         let allowed = table.get("expect");
         let allowed = allowed
             .map(|v| outcome::read(&v, &scripted.op))
             .transpose()?;
         expect.outcomes.push(allowed.unwrap_or_default());
-        let belief = claims::read(&table, &scripted.op)?;
-        if belief != Belief::default() {
-            beliefs.insert(ops.len(), belief);
+        let claim = claims::read(&table, &scripted.op)?;
+        if claim != Belief::default() {
+            op_claims.insert(ops.len(), claim);
         }
         table.finish()?;
         ops.push(scripted);
     }
-    Ok((ops, beliefs))
+    Ok((ops, op_claims))
 }
 
 #[cfg(test)]

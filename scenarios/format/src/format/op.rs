@@ -34,9 +34,9 @@ pub const OPS: &[&str] = &[
 pub(super) fn read(table: Table<'_>) -> Result<Op, FormatError> {
     let given: Vec<_> = OPS.iter().copied().filter(|name| table.has(name)).collect();
     let [name] = given[..] else {
-        return Err(table.not_one(&given, "operation", OPS));
+        return Err(table.exactly_one_error(&given, "operation", OPS));
     };
-    let value = table.need(name)?;
+    let value = table.require(name)?;
     let path = || -> Result<ZPath, FormatError> { value.str().map(Arc::from) };
     let version = || {
         table
@@ -85,20 +85,20 @@ pub(super) fn read(table: Table<'_>) -> Result<Op, FormatError> {
             version: version()?,
         },
         "multi" => Op::Multi {
-            ops: parts(&value, "a part of `multi`")?,
+            ops: read_multi_ops(&value, "a part of `multi`")?,
         },
         "multi_read" => Op::MultiRead {
-            ops: parts(&value, "a part of `multi_read`")?,
+            ops: read_multi_ops(&value, "a part of `multi_read`")?,
         },
         "get_acl" => Op::GetAcl { path: path()? },
         "set_acl" => Op::SetAcl {
             path: path()?,
-            acl: acl::read(Some(table.need("acl")?))?,
+            acl: acl::read(Some(table.require("acl")?))?,
             version: version()?,
         },
         "add_auth" => Op::AddAuth {
             scheme: path()?,
-            auth: table.need("auth")?.str()?.into(),
+            auth: table.require("auth")?.str()?.into(),
         },
         "add_watch" => Op::AddWatch {
             path: path()?,
@@ -125,7 +125,7 @@ pub(super) fn read(table: Table<'_>) -> Result<Op, FormatError> {
     Ok(op)
 }
 
-fn parts(value: &Value<'_>, what: &'static str) -> Result<Vec<Op>, FormatError> {
+fn read_multi_ops(value: &Value<'_>, what: &'static str) -> Result<Vec<Op>, FormatError> {
     let parts = value.list()?;
     parts.iter().map(|part| read(part.table(what)?)).collect()
 }
@@ -137,9 +137,11 @@ fn create_mode(table: &Table<'_>) -> Result<CreateMode, FormatError> {
         .map_or(Ok(CreateMode::Persistent), |v| v.word(&MODES))?;
     let ttl = table.get("ttl");
     let ttl_ms = || -> Result<i64, FormatError> {
-        let us = table.need("ttl")?.duration_us()?;
+        let us = table.require("ttl")?.duration_us()?;
         if us % 1_000 > 0 {
-            return Err(table.need("ttl")?.error("`ttl` must be whole milliseconds"));
+            return Err(table
+                .require("ttl")?
+                .error("`ttl` must be whole milliseconds"));
         }
         Ok((us / 1_000) as i64)
     };

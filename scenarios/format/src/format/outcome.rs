@@ -114,22 +114,22 @@ fn read_result(value: &Value<'_>, op: &Op) -> Result<Allowed, FormatError> {
 
 /// Formats the value of an `expect` key in the form that `read` accepts.
 pub(super) fn write(allowed: &[Allowed]) -> String {
-    let words: Vec<String> = allowed.iter().map(written).collect();
+    let words: Vec<String> = allowed.iter().map(format_allowed).collect();
     match words.as_slice() {
         [word] => word.clone(),
         words => format!("[{}]", words.join(", ")),
     }
 }
 
-fn written(allowed: &Allowed) -> String {
+fn format_allowed(allowed: &Allowed) -> String {
     match allowed {
         Allowed::Data(data) => format!("{{ data = {} }}", quoted(data)),
-        Allowed::Children(names) => format!("{{ children = {} }}", listed(names)),
+        Allowed::Children(names) => format!("{{ children = {} }}", format_names(names)),
         word => format!("\"{word}\""),
     }
 }
 
-fn listed(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     let names: Vec<String> = names.iter().map(|name| quoted(name)).collect();
     format!("[{}]", names.join(", "))
 }
@@ -139,7 +139,7 @@ impl fmt::Display for Allowed {
         match self {
             Allowed::Error(error) => f.write_str(error.name()),
             Allowed::Data(data) => write!(f, "data {}", quoted(data)),
-            Allowed::Children(names) => write!(f, "children {}", listed(names)),
+            Allowed::Children(names) => write!(f, "children {}", format_names(names)),
             word => {
                 let named = KEYWORDS.iter().find(|(_, known)| known == word);
                 f.write_str(named.map_or("", |(name, _)| *name))
@@ -171,7 +171,7 @@ impl Actual<'_> {
         }
     }
 
-    fn is(self, allowed: &Allowed) -> bool {
+    fn satisfies(self, allowed: &Allowed) -> bool {
         match (self, allowed) {
             (Actual::Ok(_), Allowed::Ok) | (Actual::Error(_), Allowed::Refused) => true,
             (Actual::Ok(Reply::Data { data, .. }), Allowed::Data(text)) => {
@@ -200,7 +200,7 @@ impl fmt::Display for Actual<'_> {
             Actual::Ok(Reply::Data { data, .. }) => write!(f, "data {}", text::data(data)),
             Actual::Ok(Reply::Children { names, .. }) => {
                 let names: Vec<String> = names.iter().map(|name| name.to_string()).collect();
-                write!(f, "children {}", listed(&names))
+                write!(f, "children {}", format_names(&names))
             }
             Actual::Ok(_) => f.write_str("ok"),
             Actual::Error(error) => f.write_str(error.name()),
@@ -231,8 +231,8 @@ pub fn wrong_outcomes(
     let mut calls = None;
     for (index, allowed) in stated.filter(|(_, allowed)| !allowed.is_empty()) {
         let calls = calls.get_or_insert_with(|| last_events(history));
-        let found = found(calls.get(&plan.op_call(index)).copied());
-        if allowed.iter().any(|a| found.is(a)) {
+        let found = actual_outcome(calls.get(&plan.op_call(index)).copied());
+        if allowed.iter().any(|a| found.satisfies(a)) {
             continue;
         }
         let allowed: Vec<String> = allowed.iter().map(Allowed::to_string).collect();
@@ -264,10 +264,10 @@ fn last_events(history: &[HistoryEvent]) -> BTreeMap<CallId, &HistoryKind> {
     last
 }
 
-fn found(last_event: Option<&HistoryKind>) -> Actual<'_> {
+fn actual_outcome(last_event: Option<&HistoryKind>) -> Actual<'_> {
     match last_event {
         None => Actual::NotInvoked,
-        Some(HistoryKind::Ok { result, .. }) => replied(result),
+        Some(HistoryKind::Ok { result, .. }) => reply_outcome(result),
         Some(HistoryKind::Fail { error, .. }) => Actual::Error(*error),
         Some(HistoryKind::Info {
             error, sent: true, ..
@@ -278,7 +278,7 @@ fn found(last_event: Option<&HistoryKind>) -> Actual<'_> {
 }
 
 /// Converts a reply to an outcome. A failed multi counts as the error of its failing operation.
-fn replied(reply: &Reply) -> Actual<'_> {
+fn reply_outcome(reply: &Reply) -> Actual<'_> {
     let Reply::MultiFailed { errors } = reply else {
         return Actual::Ok(reply);
     };

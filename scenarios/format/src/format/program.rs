@@ -1,7 +1,7 @@
 //! Reads and writes `[[program]]`, an unmodified program that runs in the simulator.
 
-use super::places::{Places, in_table};
 use super::reader::{FormatError, Table, Value};
+use super::source_locations::{SourceLocations, in_table};
 use super::{Scenario, action, duration_text, host, quoted};
 use std::collections::BTreeSet;
 use zabsim_simulator::plan::Action;
@@ -18,12 +18,12 @@ const RESTART_US_MIN: u64 = 100_000;
 pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
     let (mut programs, mut names) = (Vec::new(), BTreeSet::new());
     let mut budget = PatternBudget::default();
-    let entries = super::listed(top, "program")?;
+    let entries = super::optional_list(top, "program")?;
     for value in &entries {
         let table = value.table("[[program]]")?;
         let mut program = ProgramSpec {
-            name: read_name(&table.need("name")?)?,
-            run: read_run(&table.need("run")?)?,
+            name: read_name(&table.require("name")?)?,
+            run: read_run(&table.require("run")?)?,
             copies: table
                 .get("copies")
                 .map_or(Ok(1), |v| v.int(1, COPIES_MAX.into()))?,
@@ -58,16 +58,19 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
 
 /// Expands each program name in a fault to the names of its copies, and rejects unknown names. If
 /// the scenario has programs, `"any"` refers to them rather than to clients.
-pub(super) fn name_all(scenario: &mut Scenario, places: &Places<'_>) -> Result<(), FormatError> {
+pub(super) fn name_all(
+    scenario: &mut Scenario,
+    locations: &SourceLocations<'_>,
+) -> Result<(), FormatError> {
     let programs = &scenario.programs;
     let all = ProgramSpec::all_names(programs);
     for (index, fault) in scenario.plan.faults.iter_mut().enumerate() {
         // A generated client fault must still target clients when its scenario is read back. Expiry
         // is the exception, because it is generated only for programs.
-        let is_drawn = fault.label.starts_with(RANDOM_PREFIX)
+        let is_generated = fault.label.starts_with(RANDOM_PREFIX)
             && !matches!(fault.action, Action::ClientExpire { .. });
         if let Some(of_any) = action::of_any_program(&fault.action)
-            && !is_drawn
+            && !is_generated
             && !all.is_empty()
         {
             fault.action = of_any;
@@ -80,7 +83,7 @@ pub(super) fn name_all(scenario: &mut Scenario, places: &Places<'_>) -> Result<(
         };
         if named.is_empty() && all.is_empty() {
             let entry = PlanEntry::Fault(index, Part::Action);
-            return Err(places.error(
+            return Err(locations.error(
                 Some(entry),
                 "this fault targets programs, but the scenario has none".into(),
             ));
@@ -99,9 +102,9 @@ pub(super) fn name_all(scenario: &mut Scenario, places: &Places<'_>) -> Result<(
                         true => "the scenario has no programs".to_string(),
                         false => format!("allowed: {}", all.join(", ")),
                     };
-                    let why = format!("unknown program {}; {known}", quoted(name));
+                    let reason = format!("unknown program {}; {known}", quoted(name));
                     let entry = PlanEntry::Fault(index, Part::Action);
-                    return Err(places.error(Some(entry), why));
+                    return Err(locations.error(Some(entry), reason));
                 }
             }
         }
@@ -110,7 +113,7 @@ pub(super) fn name_all(scenario: &mut Scenario, places: &Places<'_>) -> Result<(
     for (index, fault) in scenario.plan.faults.iter().enumerate() {
         let entry = PlanEntry::Fault(index, Part::Action);
         validate_host_targets(&fault.action, programs)
-            .map_err(|why| places.error(Some(entry), why.to_string()))?;
+            .map_err(|reason| locations.error(Some(entry), reason.to_string()))?;
     }
     Ok(())
 }
@@ -118,7 +121,7 @@ pub(super) fn name_all(scenario: &mut Scenario, places: &Places<'_>) -> Result<(
 fn read_name(value: &Value<'_>) -> Result<String, FormatError> {
     let name = value.str()?;
     ProgramSpec::check_name(name)
-        .map_err(|why| value.error(format!("`name` is \"{name}\"; {why}")))?;
+        .map_err(|reason| value.error(format!("`name` is \"{name}\"; {reason}")))?;
     Ok(name.to_string())
 }
 
@@ -182,7 +185,7 @@ fn read_claims(
 fn read_claim(value: &Value<'_>, budget: &mut PatternBudget) -> Result<ClaimSpec, FormatError> {
     let table = value.table("`claims`")?;
     let what = table.get("what");
-    let from = table.need("from")?;
+    let from = table.require("from")?;
     let has_group = pattern_groups(&from, budget)?
         .iter()
         .any(|name| name == WHAT);
@@ -223,7 +226,7 @@ fn read_claim(value: &Value<'_>, budget: &mut PatternBudget) -> Result<ClaimSpec
         until: until
             .map(|until| until.str().map(String::from))
             .transpose()?,
-        lapse: read_lapse(&table)?,
+        lapse: read_expiry(&table)?,
         grace_us: table.get("grace").map(|v| v.duration_us()).transpose()?,
         within_us: within.map(|v| v.duration_us()).transpose()?,
     };
@@ -231,7 +234,7 @@ fn read_claim(value: &Value<'_>, budget: &mut PatternBudget) -> Result<ClaimSpec
     Ok(claim)
 }
 
-fn read_lapse(table: &Table<'_>) -> Result<Option<Lapse>, FormatError> {
+fn read_expiry(table: &Table<'_>) -> Result<Option<Lapse>, FormatError> {
     let with_session = table.get("with_session").map_or(Ok(false), |v| v.bool())?;
     let Some(lease) = table.get("for") else {
         return Ok(with_session.then_some(Lapse::WithSession));

@@ -149,7 +149,7 @@ impl<'a> Table<'a> {
 
     /// Returns the value of `key` or of `former`, its name in an earlier release. Fails if both are
     /// present.
-    pub(crate) fn either(
+    pub(crate) fn get_with_alias(
         &self,
         key: &'static str,
         former: &'static str,
@@ -164,7 +164,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    pub(crate) fn need(&self, key: &'static str) -> Result<Value<'a>, FormatError> {
+    pub(crate) fn require(&self, key: &'static str) -> Result<Value<'a>, FormatError> {
         self.get(key)
             .ok_or_else(|| self.error(format!("{} lacks the key `{key}`", self.what)))
     }
@@ -200,7 +200,12 @@ impl<'a> Table<'a> {
 
     /// Builds the error for a table that must have exactly one of the keys in `allowed`. Lists the
     /// ones that were `given`, or all of the table's keys if none was.
-    pub(crate) fn not_one(&self, given: &[&str], what: &str, allowed: &[&str]) -> FormatError {
+    pub(crate) fn exactly_one_error(
+        &self,
+        given: &[&str],
+        what: &str,
+        allowed: &[&str],
+    ) -> FormatError {
         let keys = self.table.keys().map(|key| format!("`{}`", key.get_ref()));
         let found: Vec<String> = match given {
             [] => keys.collect(),
@@ -480,7 +485,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_time_has_a_unit() {
+    fn a_duration_requires_a_unit() {
         assert_eq!(parse_time_us("250ms"), Some(250_000));
         assert_eq!(parse_time_us("7us"), Some(7));
         assert_eq!(parse_time_us("2m"), Some(120_000_000));

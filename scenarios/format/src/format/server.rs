@@ -19,9 +19,9 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<ForeignServer>, FormatError
     let program = match (table.get("zookeeper"), table.get("run")) {
         (Some(home), None) => match home.str()? {
             "" => {
-                let why = "`zookeeper` is empty\nhint: specify a release's directory or version, or \
+                let reason = "`zookeeper` is empty\nhint: specify a release's directory or version, or \
                      a class path";
-                return Err(home.error(why));
+                return Err(home.error(reason));
             }
             home => ServerProgram::ZooKeeper(home.to_string()),
         },
@@ -57,9 +57,9 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<ForeignServer>, FormatError
 /// Reads one entry of the server's configuration file.
 fn read_setting(key: &str, value: &Value<'_>) -> Result<String, FormatError> {
     if ["dataDir", "dataLogDir", "clientPort"].contains(&key) {
-        let why = "the simulator requires the data directory `data` and the client port 2181\nhint: \
+        let reason = "the simulator requires the data directory `data` and the client port 2181\nhint: \
          remove this setting";
-        return Err(value.error(why));
+        return Err(value.error(reason));
     }
     let text = match value.is_str() {
         true => value.str()?,

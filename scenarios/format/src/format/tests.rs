@@ -10,7 +10,7 @@ fn parse(rest: &str) -> Result<Scenario, FormatError> {
 }
 
 #[test]
-fn a_scenario_is_a_few_lines() {
+fn a_minimal_scenario_parses() {
     let scenario = parse(
         r#"
 servers = 5
@@ -408,14 +408,14 @@ fn every_trigger_and_operation_example_parses() {
         let text = format!("clients = 1\n[[op]]\nclient = 1\nat = \"1s\"\n{what}\n");
         parse(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     }
-    for (beside, _) in spelling::BESIDE_OPERATIONS {
-        let does = match beside {
+    for (extra_key, _) in spelling::BESIDE_OPERATIONS {
+        let does = match extra_key {
             text if text.contains("data") => r#"get = "/a""#,
             text if text.contains("children") => r#"children = "/a""#,
             _ => r#"create = "/a-", mode = "ephemeral_sequential""#,
         };
         let text = format!(
-            "[[hold]]\nclient = 1\nat = \"1s\"\nclaim = \"leadership\"\nfor = \"1s\"\n[[op]]\nclient = 1\nat = \"1s\"\ndo = {{ {does} }}\n{beside}\n"
+            "[[hold]]\nclient = 1\nat = \"1s\"\nclaim = \"leadership\"\nfor = \"1s\"\n[[op]]\nclient = 1\nat = \"1s\"\ndo = {{ {does} }}\n{extra_key}\n"
         );
         parse(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     }

@@ -44,8 +44,8 @@ pub(super) fn read(table: &Table<'_>) -> Result<Trigger, FormatError> {
 /// Returns the trigger's `after` value, for locating an error.
 pub(super) fn after<'a>(table: &Table<'a>) -> Result<Value<'a>, FormatError> {
     match table.get("when") {
-        Some(when) => when.table("`when`")?.need("after"),
-        None => table.need("after"),
+        Some(when) => when.table("`when`")?.require("after"),
+        None => table.require("after"),
     }
 }
 
@@ -61,7 +61,7 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
             EVENTS.join(", ")
         )));
     };
-    let value = table.need(kind)?;
+    let value = table.require(kind)?;
     let filter = |key| table.get(key).map(|v| target::read(&v)).transpose();
     let event = match kind {
         "send" | "receive" => {

@@ -66,7 +66,9 @@ impl Scenario {
         }
         line(format!("clients = {}", plan.clients));
         line(format!("duration = \"{}\"", duration_text(plan.safety_us)));
-        changed(SETTINGS, plan).into_iter().for_each(&mut line);
+        non_default_settings(SETTINGS, plan)
+            .into_iter()
+            .for_each(&mut line);
         if !plan.read_only_clients.is_empty() {
             line(format!("read_only_clients = {:?}", plan.read_only_clients));
         }
@@ -95,14 +97,14 @@ impl Scenario {
                 weights.collect::<Vec<_>>().join(", ")
             ));
         }
-        let environment = changed(ENVIRONMENT, plan);
+        let environment = non_default_settings(ENVIRONMENT, plan);
         if !environment.is_empty() {
             line(format!("\n[environment]\n{}", environment.join("\n")));
         }
         for workload in &self.workloads {
             out.push_str(&workload_toml(workload));
         }
-        for (place, hold) in self.holds.iter().enumerate() {
+        for (position, hold) in self.holds.iter().enumerate() {
             out.push_str(&format!(
                 "\n[[hold]]\nclient = {}\nat = \"{}\"\n{} = {}\nfor = \"{}\"\n",
                 hold.client,
@@ -111,7 +113,7 @@ impl Scenario {
                 quoted(&hold.path),
                 duration_text(hold.for_us)
             ));
-            self.expect.write_hold(place, out);
+            self.expect.write_hold(position, out);
         }
         let nothing = Vec::new();
         for (index, scripted) in plan.ops.iter().enumerate() {
@@ -122,16 +124,16 @@ impl Scenario {
             if !allowed.is_empty() {
                 out.push_str(&format!("expect = {}\n", outcome::write(allowed)));
             }
-            if let Some(belief) = self.beliefs.get(&index) {
-                claims::write(belief, out);
+            if let Some(claim) = self.beliefs.get(&index) {
+                claims::write(claim, out);
             }
         }
         for fault in &plan.faults {
             out.push_str(&format!("\n[[fault]]\nlabel = {}\n", quoted(&fault.label)));
             trigger::write(&fault.trigger, out);
             out.push_str(&format!("do = {}\n", action::write(&fault.action)));
-            if let Some(lasts_us) = fault.lasts_us {
-                out.push_str(&format!("for = \"{}\"\n", duration_text(lasts_us)));
+            if let Some(duration_us) = fault.lasts_us {
+                out.push_str(&format!("for = \"{}\"\n", duration_text(duration_us)));
             }
             self.expect.write_fault(&fault.label, out);
         }
@@ -147,7 +149,7 @@ impl Scenario {
 }
 
 /// Returns a line for each of `settings` that differs from its default.
-fn changed(settings: &[Setting], plan: &Plan) -> Vec<String> {
+fn non_default_settings(settings: &[Setting], plan: &Plan) -> Vec<String> {
     let (mut defaults, mut plan) = (Plan::of(plan.ensemble.voters, plan.clients), plan.clone());
     let line = |setting: &Setting| {
         let text = field::write(&(setting.of)(&mut plan));

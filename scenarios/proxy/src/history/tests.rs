@@ -18,19 +18,19 @@ impl Fixture<'_> {
     fn client_sends(&mut self, frame: &ClientFrame) {
         self.client.send(frame).expect("the frame can be encoded");
         let sent = self.client.take_output();
-        self.recorder.client_says(self.id, &sent);
+        self.recorder.on_client_bytes(self.id, &sent);
         self.server.receive(&sent);
         while let Some(event) = self.server.poll_event() {
             assert!(!matches!(event, Event::Closed(_)), "{event:?}");
         }
     }
 
-    fn answers(&mut self, frame: ServerFrame) {
+    fn server_sends(&mut self, frame: ServerFrame) {
         self.server.send(frame);
         while !self.server.output().is_empty() {
             let sent = self.server.output().to_vec();
             self.server.wrote(sent.len());
-            self.recorder.server_says(self.id, &sent);
+            self.recorder.on_server_bytes(self.id, &sent);
         }
     }
 
@@ -52,7 +52,7 @@ impl Fixture<'_> {
             read_only: false,
         }));
         assert!(self.recorder.is_attaching(self.id));
-        self.answers(ServerFrame::Connected(ConnectReply {
+        self.server_sends(ServerFrame::Connected(ConnectReply {
             timeout_ms: 4_000,
             session: granted,
             password: [5; 16],
@@ -102,7 +102,7 @@ fn recorded(data: &[u8]) -> Vec<u8> {
     let (path, stat) = ("/a".into(), None);
     let result = Ok(Reply::Created { path, stat });
     let zxid = Zxid(2);
-    fixture.answers(ServerFrame::Reply { xid, zxid, result });
+    fixture.server_sends(ServerFrame::Reply { xid, zxid, result });
     // Client libraries restart their xids at 1 on each connection.
     let (xid, op) = (Xid(2), create("/b"));
     fixture.client_sends(&ClientFrame::Request { xid, op });
@@ -121,7 +121,7 @@ fn recorded(data: &[u8]) -> Vec<u8> {
     };
     let data = Some(data.into());
     let result = Ok(Reply::Data { data, stat });
-    fixture.answers(ServerFrame::Reply { xid, zxid, result });
+    fixture.server_sends(ServerFrame::Reply { xid, zxid, result });
     let counts = fixture.recorder.end().expect("the write succeeds");
     assert_eq!(
         (counts.sessions, counts.requests, counts.answers),
@@ -173,7 +173,7 @@ fn a_write_on_an_abandoned_connection_may_use_a_zxid() {
     let (path, stat) = ("/a".into(), None);
     let result = Ok(Reply::Created { path, stat });
     let zxid = Zxid(3);
-    fixture.answers(ServerFrame::Reply { xid, zxid, result });
+    fixture.server_sends(ServerFrame::Reply { xid, zxid, result });
     let counts = fixture.recorder.end().expect("the write succeeds");
     assert_eq!((counts.requests, counts.answers), (2, 1));
     let settings = znode::Settings::default();
@@ -219,16 +219,16 @@ fn a_notification_may_lack_a_zxid() {
         let xid = Xid(xid);
         fixture.client_sends(&ClientFrame::Request { xid, op });
         let (zxid, result) = (Zxid(zxid), Ok(reply));
-        fixture.answers(ServerFrame::Reply { xid, zxid, result });
+        fixture.server_sends(ServerFrame::Reply { xid, zxid, result });
     };
-    let made = Reply::Created { path: path(), stat };
-    sent(&mut fixture, 1, create("/a"), 2, made);
+    let created = Reply::Created { path: path(), stat };
+    sent(&mut fixture, 1, create("/a"), 2, created);
     let (mode, version) = (AddWatchMode::Persistent, -1);
     let watch = Op::AddWatch { path: path(), mode };
     sent(&mut fixture, 2, watch, 2, Reply::WatchAdded);
     let (kind, of) = (WatchKind::NodeDeleted, path());
     let event = WatchEvent { kind, path: of };
-    fixture.answers(ServerFrame::Event { zxid: None, event });
+    fixture.server_sends(ServerFrame::Event { zxid: None, event });
     let delete = Op::Delete {
         path: path(),
         version,

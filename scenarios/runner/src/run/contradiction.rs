@@ -17,10 +17,13 @@ const EFFORT: u64 = 200_000;
 /// check supplied.
 const OPERATIONS_MAX: usize = 150_000;
 
-/// Adds the contradiction in the run's history to `picture`, if there is one. `write` serializes
-/// the history in its saved format.
-pub(crate) fn gather(picture: &mut Recording, write: &dyn Fn(&mut Vec<u8>) -> io::Result<()>) {
-    if picture.operations.len() > OPERATIONS_MAX {
+/// Adds the contradiction in the run's history to `run_recording`, if there is one. `write`
+/// serializes the history in its saved format.
+pub(crate) fn add_evidence(
+    run_recording: &mut Recording,
+    write: &dyn Fn(&mut Vec<u8>) -> io::Result<()>,
+) {
+    if run_recording.operations.len() > OPERATIONS_MAX {
         return;
     }
     let mut text = Vec::new();
@@ -36,22 +39,22 @@ pub(crate) fn gather(picture: &mut Recording, write: &dyn Fn(&mut Vec<u8>) -> io
     // If the checker fails or finds no conflict, the original violation is reported alone.
     if let Ok(Some(conflict)) = checked.map(|checked| checked.conflict) {
         let lines: Vec<&[u8]> = text.split(|byte| *byte == b'\n').collect();
-        picture.evidence = evidence(&conflict, picture, &lines);
-        picture.contradiction = Some(sentence(&conflict));
+        run_recording.evidence = evidence(&conflict, run_recording, &lines);
+        run_recording.contradiction = Some(sentence(&conflict));
     }
 }
 
-fn evidence(conflict: &Conflict, picture: &Recording, lines: &[&[u8]]) -> Vec<Evidence> {
+fn evidence(conflict: &Conflict, recording: &Recording, lines: &[&[u8]]) -> Vec<Evidence> {
     // Process 0 is not a client, so it has no lane in the diagram. The violation mentions it.
     let parts = conflict.parts.iter();
     let parts = parts.filter(|part| part.process != ProcessId(0));
     let parts = parts.map(|part| {
         let is_it = |id: u64| Some(id) == part.call;
-        let operation = (picture.operations.iter()).position(|operation| is_it(operation.id.0));
+        let operation = (recording.operations.iter()).position(|operation| is_it(operation.id.0));
         Evidence {
             at: time_of(lines, part.line.max(part.answer_line)),
             client: part.process,
-            operation: operation.map(|place| place as Place),
+            operation: operation.map(|index| index as Place),
             text: part.asked.clone(),
         }
     });
@@ -69,7 +72,7 @@ fn time_of(lines: &[&[u8]], line: u64) -> Time {
 fn sentence(conflict: &Conflict) -> String {
     match conflict.culprit {
         Some(culprit) if !conflict.differences.is_empty() => wrong_response(conflict, culprit),
-        _ => numbered(conflict),
+        _ => with_part_numbers(conflict),
     }
 }
 
@@ -85,14 +88,14 @@ fn wrong_response(conflict: &Conflict, culprit: usize) -> String {
     });
     let differences: Vec<String> = differences.collect();
     // Order the preceding operations by the zxids of their responses.
-    let zxid = |place: usize| conflict.parts[place].zxid;
+    let zxid = |index: usize| conflict.parts[index].zxid;
     let mut before: Vec<usize> = (0..conflict.parts.len())
-        .filter(|place| zxid(*place).is_some() && zxid(*place) < zxid(culprit))
+        .filter(|index| zxid(*index).is_some() && zxid(*index) < zxid(culprit))
         .collect();
-    before.sort_by_key(|place| zxid(*place));
+    before.sort_by_key(|index| zxid(*index));
     let before: Vec<String> = before
         .iter()
-        .map(|place| format!("({})", place + 1))
+        .map(|index| format!("({})", index + 1))
         .collect();
     let after = match before.as_slice() {
         [] => String::new(),
@@ -106,10 +109,10 @@ fn wrong_response(conflict: &Conflict, culprit: usize) -> String {
 }
 
 /// Returns the checker's message with line and call references replaced by part numbers.
-fn numbered(conflict: &Conflict) -> String {
+fn with_part_numbers(conflict: &Conflict) -> String {
     let mut text = conflict.sentence.clone();
-    for (place, part) in conflict.parts.iter().enumerate() {
-        let number = place + 1;
+    for (index, part) in conflict.parts.iter().enumerate() {
+        let number = index + 1;
         for line in [part.line, part.answer_line] {
             text = text.replace(
                 &format!(" {} ", phrases::line(line)),
@@ -133,7 +136,7 @@ mod tests {
     use zabsim_model::znode::Operation;
     use zabsim_types::{ProcessId, SessionId, Zxid};
 
-    fn operation(call: u64, counter: u32, asked: &str) -> Operation {
+    fn operation(call: u64, counter: u32, request: &str) -> Operation {
         Operation {
             line: 2 * call,
             answer_line: 2 * call + 1,
@@ -141,7 +144,7 @@ mod tests {
             process: ProcessId(2),
             session: SessionId(7),
             zxid: Some(Zxid::new(1, counter)),
-            asked: asked.to_string(),
+            asked: request.to_string(),
             answered: None,
         }
     }
@@ -161,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_are_called_by_their_numbers() {
+    fn messages_refer_to_operations_by_number() {
         let conflict =
             conflict("call 5 of client 2 ({ delete = \"/a\" }) came after call 4 of client 2");
         assert_eq!(

@@ -3,9 +3,9 @@
 //! No expectation is skipped silently. Each one is met, missed, or reported as not evaluated, and
 //! the last two make the run fail. A run with the verdict `pass` is therefore always as expected.
 
-use super::elements::{Processed, processed};
+use super::queue_duplicates::{Processed, processed};
 use super::subjects::Subject;
-use super::{holders, unmet};
+use super::{claim_checks, unmet_expectations};
 use zabsim_format::format::{Expect, FaultOutcome, HoldOutcome, Scenario, wrong_outcomes};
 use zabsim_format::library::{BUG_SCRIPTS, LIBRARY};
 use zabsim_model::holders::vacancy;
@@ -105,7 +105,7 @@ pub(super) fn evaluate(
         let missed = missed.filter(|subject| subject.fault().is_none());
         let notes = missed.map(|subject| subject.complaint().to_string());
         findings.notes.extend(notes);
-    } else if let keys @ [_, ..] = &configured(expect)[..] {
+    } else if let keys @ [_, ..] = &configured_kinds(expect)[..] {
         let keys = keys.join(", ");
         let note = format!("expectations skipped because the run had already failed: {keys}");
         findings.notes.push(note);
@@ -117,8 +117,8 @@ pub(super) fn evaluate(
 
 impl Findings {
     /// `key` identifies the expectation in fingerprints, and `what` names it in the message.
-    fn not_evaluated(&mut self, key: &str, what: &str, why: &str) {
-        let finding = diagnosis!("not-evaluated", "{what} was not evaluated: {why}");
+    fn not_evaluated(&mut self, key: &str, what: &str, reason: &str) {
+        let finding = diagnosis!("not-evaluated", "{what} was not evaluated: {reason}");
         self.unexercised.push(finding.with("key", key));
     }
 
@@ -136,7 +136,10 @@ impl Findings {
         report.unmet = self.wrong.into_iter().map(|found| found.message).collect();
         report.as_expected = report.unmet.is_empty();
         if let Some(first) = first.filter(|_| report.verdict == Verdict::Pass) {
-            let (end, message) = (Time::from_ms(report.virtual_ms), listed(&report.unmet));
+            let (end, message) = (
+                Time::from_ms(report.virtual_ms),
+                format_findings(&report.unmet),
+            );
             report.blame_with(check, end, first.map_message(|_| message), Verdict::Fail);
         }
         if !self.notes.is_empty() {
@@ -144,13 +147,13 @@ impl Findings {
                 name: NOT_EXERCISED.to_string(),
                 ok: true,
                 examined: 0,
-                detail: listed(&self.notes),
+                detail: format_findings(&self.notes),
             });
         }
     }
 }
 
-fn listed(findings: &[String]) -> String {
+fn format_findings(findings: &[String]) -> String {
     match findings.split_at_checked(LISTED_MAX) {
         Some((first, rest @ [_, ..])) => format!("{}; and {} more", first.join("; "), rest.len()),
         _ => findings.join("; "),
@@ -168,10 +171,10 @@ impl Run<'_> {
             || report.virtual_ms < self.generated.plan.safety_us / 1_000;
         let has_programs = !self.generated.programs.is_empty();
         (report.verdict != Verdict::Pass && is_halted)
-            || (has_programs && self.calm_period(outcome).is_none())
+            || (has_programs && self.fault_free_period(outcome).is_none())
     }
 
-    fn calm_period(&self, outcome: &RunOutcome) -> Option<(Time, Time)> {
+    fn fault_free_period(&self, outcome: &RunOutcome) -> Option<(Time, Time)> {
         let (programs, held) = (&self.generated.programs, &self.generated.expect.held);
         calm_period(programs, held, outcome.inputs.as_ref()?)
     }
@@ -185,7 +188,7 @@ impl Run<'_> {
             .iter()
             .flat_map(ProgramSpec::held)
             .collect();
-        let calm = self.calm_period(outcome);
+        let fault_free = self.fault_free_period(outcome);
         if ended_early {
             for held in generated.expect.held.iter().chain(&within) {
                 let what = format!("the holder of {}", quoted(&held.what));
@@ -194,10 +197,10 @@ impl Run<'_> {
         }
         let (history, report) = (&outcome.history, &mut outcome.report);
         let staleness = outcome.options.staleness.as_ref();
-        let unrest = staleness.map_or(&[][..], |staleness| &staleness.unrest);
-        let programs_end = calm.map_or(Time::ZERO, |(_, end)| end);
-        let timing = (!ended_early).then_some((unrest, programs_end));
-        let (found, unchecked) = holders::check_claims(generated, history, timing);
+        let disruptions = staleness.map_or(&[][..], |staleness| &staleness.unrest);
+        let programs_end = fault_free.map_or(Time::ZERO, |(_, end)| end);
+        let timing = (!ended_early).then_some((disruptions, programs_end));
+        let (found, unchecked) = claim_checks::check_claims(generated, history, timing);
         findings.unexercised.extend(unchecked);
         if report.verdict == Verdict::Pass {
             if let Some((at, first, verdict)) = found.into_iter().min_by_key(|(at, ..)| *at) {
@@ -213,9 +216,9 @@ impl Run<'_> {
         let others = found.into_iter().filter(|(.., is)| *is != report.verdict);
         findings.wrong.extend(others.map(|(_, other, _)| other));
         if report.verdict != Verdict::Fail && !ended_early {
-            let vacancies = within
-                .iter()
-                .filter_map(|held| vacancy(history, &held.what, held.within_us, calm.as_slice()));
+            let vacancies = within.iter().filter_map(|held| {
+                vacancy(history, &held.what, held.within_us, fault_free.as_slice())
+            });
             findings.wrong.extend(vacancies.map(|gap| gap.diagnosis()));
         }
     }
@@ -230,31 +233,35 @@ impl Run<'_> {
             return;
         };
         let waiting = self.script.beliefs.waiting();
-        if let Some(why) =
-            holders::waits_for_itself(&waiting, self.generated, &outcome.history, log)
+        if let Some(reason) =
+            claim_checks::waits_for_itself(&waiting, self.generated, &outcome.history, log)
         {
-            let deadlocked = why.cause.presentation().waiting;
+            let deadlocked = reason.cause.presentation().waiting;
             // The same client's other details add nothing to this explanation.
             violation.message = match (deadlocked.first(), stuck.waiting.first()) {
-                (Some(one), Some(other)) if one.who == other.who => why.message,
-                _ => format!("{}; {}", why.message, violation.message),
+                (Some(one), Some(other)) if one.who == other.who => reason.message,
+                _ => format!("{}; {}", reason.message, violation.message),
             };
             let mut checks = report.checks.iter_mut();
             if let Some(check) = checks.find(|check| check.name == violation.check) {
                 check.detail.clone_from(&violation.message);
             }
-            report.set_cause(why.cause.with_presentation(|shown| *shown = stuck));
+            report.set_cause(reason.cause.with_presentation(|shown| *shown = stuck));
         }
     }
 
     /// Evaluates the `expect` keys of faults, operations and holds.
     fn check_events(&self, outcome: &RunOutcome, findings: &mut Findings) {
         let (expect, plan) = (&self.scenario.expect, &self.generated.plan);
-        let (holds, courses) = (&self.scenario.holds, &self.script.holds);
+        let (holds, hold_records) = (&self.scenario.holds, &self.script.holds);
         let wrong = &mut findings.wrong;
-        wrong.extend(unmet::forbidden_faults(expect, plan, &outcome.report));
+        wrong.extend(unmet_expectations::forbidden_faults(
+            expect,
+            plan,
+            &outcome.report,
+        ));
         wrong.extend(wrong_outcomes(plan, &expect.outcomes, &outcome.history));
-        wrong.extend(unmet::by_holds(expect, holds, courses));
+        wrong.extend(unmet_expectations::by_holds(expect, holds, hold_records));
     }
 
     /// Evaluates the expectations that something ran: programs, triggers, `reach` and `examine`.
@@ -263,15 +270,17 @@ impl Run<'_> {
         // A program that zabsim cannot run must not satisfy `verdict = "crashed"`.
         let mut inputs = outcome.inputs.iter().flat_map(|inputs| &inputs.inputs);
         let unrunnable = inputs.find_map(|(_, input)| match input {
-            ExternalInput::Program(_, ProgramEvent::Ends(ProgramEnd::Failed(why))) => Some(why),
+            ExternalInput::Program(_, ProgramEvent::Ends(ProgramEnd::Failed(reason))) => {
+                Some(reason)
+            }
             _ => None,
         });
-        if let Some(why) = unrunnable {
-            findings.not_evaluated("verdict", "`verdict`", &format!("a program {why}"));
+        if let Some(reason) = unrunnable {
+            findings.not_evaluated("verdict", "`verdict`", &format!("a program {reason}"));
         }
         findings
             .unexercised
-            .extend(unmet::by_triggers(expect, report));
+            .extend(unmet_expectations::by_triggers(expect, report));
 
         let is_real = self.scenario.plan.ensemble.foreign.is_some();
         let is_reached = |mark: &&String| {
@@ -328,7 +337,11 @@ impl Run<'_> {
             }
             for (index, allowed) in &expect.holds {
                 // A hold that was cut off looks interrupted, or as if it had never been granted.
-                let spans = self.script.holds.get(*index).map(|course| course.spans());
+                let spans = self
+                    .script
+                    .holds
+                    .get(*index)
+                    .map(|hold_record| hold_record.spans());
                 let is_complete = spans.is_some_and(|spans| spans.is_complete);
                 if !is_complete && *allowed != [HoldOutcome::Held] {
                     findings.not_evaluated(
@@ -345,18 +358,24 @@ impl Run<'_> {
             Some(log) => Ok(log),
         };
         match log {
-            Ok(log) => (findings.wrong).extend(unmet::by_tree(expect, &outcome.history, log)),
-            Err(why) if !expect.tree.is_empty() => findings.not_evaluated("tree", "`tree`", why),
+            Ok(log) => {
+                (findings.wrong).extend(unmet_expectations::by_tree(expect, &outcome.history, log))
+            }
+            Err(reason) if !expect.tree.is_empty() => {
+                findings.not_evaluated("tree", "`tree`", reason)
+            }
             Err(_) => {}
         }
         if expect.worked_on_once {
             let (key, what) = ("worked_on_once", "`processed_once`");
             match log {
-                Err(why) => findings.not_evaluated(key, what, why),
+                Err(reason) => findings.not_evaluated(key, what, reason),
                 Ok(_) if processed.elements == 0 => {
                     findings.not_evaluated(key, what, "no client processed a queue element");
                 }
-                Ok(_) => findings.wrong.extend(unmet::by_elements(expect, processed)),
+                Ok(_) => findings
+                    .wrong
+                    .extend(unmet_expectations::by_elements(expect, processed)),
             }
         }
     }
@@ -377,7 +396,7 @@ fn has_built_in_coverage(scenario: &Scenario) -> bool {
 }
 
 /// Names the kinds of expectations that a scenario has, apart from the verdict.
-fn configured(expect: &Expect) -> Vec<&'static str> {
+fn configured_kinds(expect: &Expect) -> Vec<&'static str> {
     // No `..`: a new kind of expectation must not compile until this module handles it.
     let Expect {
         verdict: _,

@@ -11,7 +11,7 @@ mod tests {
     use zabsim_types::run::{TimelineEntry, Topic, Verdict};
 
     #[test]
-    fn the_phase_is_that_of_the_foremost_server() {
+    fn the_most_advanced_server_determines_the_phase() {
         let scenario = library::find("leader-crash").expect("in the library");
         let report = run_scenario(&scenario, "leader-crash", 1, false).report;
         assert_eq!(Fingerprint::of(&report), None, "it passes");
@@ -21,7 +21,7 @@ mod tests {
             found.expect("it happens in every run").at.as_ms()
         };
         let elected = first(Topic::Role, "is elected");
-        let (leads, dies) = (
+        let (leads, crashes) = (
             first(Topic::Leader, "leads"),
             first(Topic::Death, "crashes"),
         );
@@ -38,8 +38,8 @@ mod tests {
         assert_eq!(phase(elected - 1), Some(EnsemblePhase::Election));
         assert_eq!(phase(elected), Some(EnsemblePhase::Synchronization));
         assert_eq!(phase(leads), Some(EnsemblePhase::Broadcast));
-        assert_eq!(phase(dies - 1), Some(EnsemblePhase::Broadcast));
-        assert_eq!(phase(dies), Some(EnsemblePhase::Election));
+        assert_eq!(phase(crashes - 1), Some(EnsemblePhase::Broadcast));
+        assert_eq!(phase(crashes), Some(EnsemblePhase::Election));
         assert_eq!(phase(report.virtual_ms), Some(EnsemblePhase::Broadcast));
     }
 }

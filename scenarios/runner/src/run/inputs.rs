@@ -110,9 +110,9 @@ impl Line {
                 at_us,
                 connection: *connection,
             },
-            ExternalInput::Fault(action, lasts) => {
-                let lasts_us = lasts.map(Time::micros);
-                let fault = write_fault(action, lasts_us);
+            ExternalInput::Fault(action, duration) => {
+                let duration_us = duration.map(Time::micros);
+                let fault = write_fault(action, duration_us);
                 Line::Fault { at_us, fault }
             }
             ExternalInput::Expire(session) => Line::Expire {
@@ -177,18 +177,18 @@ pub(crate) fn write(out: &mut dyn Write, recorded: &RecordedInputs) -> io::Resul
 /// Reads an input file. Fails unless it has `count` inputs, the number in the run's report.
 pub fn read(file: &Path, count: u64) -> Result<RecordedInputs, String> {
     let name = file.display();
-    let text = read_bounded(file, BYTES_MAX, "input recording").map_err(|why| {
+    let text = read_bounded(file, BYTES_MAX, "input recording").map_err(|reason| {
         format!(
-            "{name}: {why}\n\
+            "{name}: {reason}\n\
              hint: the run had external input and needs this file, so copy the run's whole \
              directory"
         )
     })?;
-    parse(&text, count).map_err(|(line, why)| format!("{name}:{line}: {why}"))
+    parse(&text, count).map_err(|(line, reason)| format!("{name}:{line}: {reason}"))
 }
 
 /// Converts the text back to one object per line if another tool reformatted it.
-fn in_lines(text: &str) -> io::Result<Cow<'_, str>> {
+fn to_json_lines(text: &str) -> io::Result<Cow<'_, str>> {
     let mut lines = JsonLines::new(text.as_bytes());
     if !lines.is_changed()? {
         return Ok(Cow::Borrowed(text));
@@ -204,7 +204,7 @@ fn read_line(line: &str) -> serde_json::Result<Line> {
 }
 
 fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
-    let text = in_lines(text).map_err(|error| (0, error.to_string()))?;
+    let text = to_json_lines(text).map_err(|error| (0, error.to_string()))?;
     let mut lines = (1..)
         .zip(text.lines())
         .filter(|(_, line)| !is_around(line.as_bytes()));
@@ -216,16 +216,16 @@ fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
             )
         })?;
         let line = read_line(line).map_err(|error| {
-            let why = said_of_json(&error);
-            (number, format!("invalid recorded input: {why}"))
+            let reason = said_of_json(&error);
+            (number, format!("invalid recorded input: {reason}"))
         })?;
         Ok((number, line))
     };
     let settings = match next("a line of type `settings`")? {
         (_, Line::Settings { schema, settings }) if schema == SCHEMA => settings,
         (number, Line::Settings { schema, .. }) => {
-            let why = format!("written with schema {schema}; this build reads schema {SCHEMA}");
-            return Err((number, why));
+            let reason = format!("written with schema {schema}; this build reads schema {SCHEMA}");
+            return Err((number, reason));
         }
         (number, _) => {
             return Err((
@@ -246,10 +246,10 @@ fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
             } => (at_us, ExternalInput::Frame(connection, frame)),
             Line::Close { at_us, connection } => (at_us, ExternalInput::Close(connection)),
             Line::Fault { at_us, fault } => {
-                let (action, lasts_us) =
+                let (action, duration_us) =
                     read_fault(&fault).map_err(|error| (number, error.to_string()))?;
-                let lasts = lasts_us.map(Duration::from_micros);
-                (at_us, ExternalInput::Fault(action, lasts))
+                let duration = duration_us.map(Duration::from_micros);
+                (at_us, ExternalInput::Fault(action, duration))
             }
             Line::Expire { at_us, session } => (at_us, ExternalInput::Expire(session)),
             Line::Note { at_us, text } => (at_us, ExternalInput::Note(text)),
@@ -294,10 +294,10 @@ fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
             }
             Line::End { .. } => {
                 let found = inputs.len();
-                let why = format!(
+                let reason = format!(
                     "the file belongs to another run: it has {found} inputs, expected {count}"
                 );
-                return Err((number, why));
+                return Err((number, reason));
             }
             Line::Settings { .. } => {
                 return Err((
@@ -401,18 +401,18 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_cut_off_or_is_of_another_run_is_refused() {
+    fn truncated_or_mismatched_inputs_are_rejected() {
         let text = text_of(&recorded());
-        let (_, why) = parse(&text, 5).expect_err("another count");
-        assert!(why.contains("9 inputs, expected 5"), "{why}");
+        let (_, reason) = parse(&text, 5).expect_err("another count");
+        assert!(reason.contains("9 inputs, expected 5"), "{reason}");
         let cut = text
             .rsplit_once("{\"type\":\"end\"")
             .expect("its last line")
             .0;
-        let (line, why) = parse(cut, 9).expect_err("no end");
+        let (line, reason) = parse(cut, 9).expect_err("no end");
         assert_eq!(line, 10);
-        assert!(why.contains("truncated"), "{why}");
-        let (_, why) = parse("", 0).expect_err("nothing");
-        assert!(why.contains("`settings`"), "{why}");
+        assert!(reason.contains("truncated"), "{reason}");
+        let (_, reason) = parse("", 0).expect_err("nothing");
+        assert!(reason.contains("`settings`"), "{reason}");
     }
 }

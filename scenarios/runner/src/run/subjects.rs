@@ -71,8 +71,8 @@ impl Subject {
             add(Kind::Hold(hold.clone()), complaint);
         }
         let mut names: BTreeMap<&String, Vec<CallId>> = BTreeMap::new();
-        for (op, belief) in &scenario.beliefs {
-            if let Some(claim) = &belief.claims {
+        for (op, op_claim) in &scenario.beliefs {
+            if let Some(claim) = &op_claim.claims {
                 let queued = claim.in_turn.then(|| scenario.plan.op_call(*op));
                 names.entry(&claim.what).or_default().extend(queued);
             }
@@ -126,7 +126,7 @@ impl Subject {
         if all.is_empty() {
             return Vec::new();
         }
-        let seen = Seen::of(history);
+        let seen = HistoryIndex::of(history);
         let untriggered: BTreeSet<&String> = report.untriggered.iter().collect();
         let is_missed = |subject: &Subject| match &subject.kind {
             Kind::Fault(label) => untriggered.contains(label),
@@ -155,7 +155,7 @@ impl Subject {
 
 /// An index of a history.
 #[derive(Default)]
-struct Seen<'a> {
+struct HistoryIndex<'a> {
     calls: BTreeSet<CallId>,
     succeeded: BTreeSet<CallId>,
     /// Claimed names, each with the claiming client.
@@ -164,9 +164,9 @@ struct Seen<'a> {
     requests: BTreeMap<(&'a str, u32), Time>,
 }
 
-impl<'a> Seen<'a> {
-    fn of(history: &'a [HistoryEvent]) -> Seen<'a> {
-        let mut seen = Seen::default();
+impl<'a> HistoryIndex<'a> {
+    fn of(history: &'a [HistoryEvent]) -> HistoryIndex<'a> {
+        let mut seen = HistoryIndex::default();
         for event in history {
             let client = event.process.0;
             match &event.kind {

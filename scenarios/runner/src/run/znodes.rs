@@ -51,11 +51,11 @@ impl Tree {
             TxnKind::CloseSession => {
                 let nodes = &mut self.nodes;
                 self.alive.retain(|_, node| {
-                    let goes = nodes[*node].owner == Some(session);
-                    if goes {
+                    let is_owned = nodes[*node].owner == Some(session);
+                    if is_owned {
                         nodes[*node].deleted = Some(zxid);
                     }
-                    !goes
+                    !is_owned
                 });
             }
             TxnKind::Multi { parts } => {

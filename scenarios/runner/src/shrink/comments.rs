@@ -34,7 +34,10 @@ pub fn text(shrunk: &Shrunk) -> String {
             phase.word()
         ),
     };
-    remark(format!("{shows}: {}.", brief(&in_words(violation))));
+    remark(format!(
+        "{shows}: {}.",
+        shorten_message(&in_words(violation))
+    ));
     remark(format!("Fingerprint {}.", shrunk.fingerprint.id()));
     remark(format!("{CAUSE_REMARK}{}.", shrunk.fingerprint.shape));
     remark(format!(
@@ -63,7 +66,7 @@ pub fn text(shrunk: &Shrunk) -> String {
     });
     let mut scenario = shrunk.scenario.clone();
     scenario.plan.name = name(shrunk);
-    scenario.plan.about = about(shrunk);
+    scenario.plan.about = describe(shrunk);
     let is_listed = zabsim_simulator::checks()
         .iter()
         .any(|(name, _)| name == check);
@@ -84,7 +87,7 @@ pub fn said_fingerprint(text: &str) -> Option<&str> {
 /// client.
 const MESSAGE_CHARS_MAX: usize = 200;
 
-fn brief(message: &str) -> String {
+fn shorten_message(message: &str) -> String {
     match message.split_once(';') {
         _ if message.chars().count() <= MESSAGE_CHARS_MAX => message.to_string(),
         Some((clause, _)) if clause.chars().count() <= MESSAGE_CHARS_MAX => clause.to_string(),
@@ -105,7 +108,7 @@ pub fn name(shrunk: &Shrunk) -> String {
     )
 }
 
-fn about(shrunk: &Shrunk) -> String {
+fn describe(shrunk: &Shrunk) -> String {
     format!(
         "A shrunk scenario that violates {}.",
         shrunk.fingerprint.check
@@ -115,9 +118,9 @@ fn about(shrunk: &Shrunk) -> String {
 /// Describes the size of a scenario, as in `3 servers, 1 client, 2 operations, 1 fault, 500 ms`.
 pub fn sizes(scenario: &Scenario) -> String {
     let plan = &scenario.plan;
-    let count = |number: usize, thing: &str| match number {
-        1 => format!("1 {thing}"),
-        more => format!("{more} {thing}s"),
+    let count = |number: usize, noun: &str| match number {
+        1 => format!("1 {noun}"),
+        more => format!("{more} {noun}s"),
     };
     let mut parts = vec![count(plan.ensemble.servers() as usize, "server")];
     let copies = scenario.programs.iter().map(|program| program.copies);

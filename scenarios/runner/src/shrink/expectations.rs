@@ -9,10 +9,10 @@ use zabsim_format::format::{Expect, FaultOutcome, Scenario};
 ///
 /// `held` stays because it can produce a violation. If the failure is itself a missed expectation,
 /// all expectations about results stay, and the search then removes the irrelevant ones.
-pub(super) fn relevant(drawn: &Scenario, failure: &Fingerprint) -> Scenario {
+pub(super) fn relevant(generated: &Scenario, failure: &Fingerprint) -> Scenario {
     let mut expect = Expect {
-        outcomes: vec![Vec::new(); drawn.plan.ops.len()],
-        held: drawn.expect.held.clone(),
+        outcomes: vec![Vec::new(); generated.plan.ops.len()],
+        held: generated.expect.held.clone(),
         ..Expect::default()
     };
     if failure.check == EXPECTATION {
@@ -20,13 +20,13 @@ pub(super) fn relevant(drawn: &Scenario, failure: &Fingerprint) -> Scenario {
             reach: Vec::new(),
             examine: Vec::new(),
             every_trigger: false,
-            ..drawn.expect.clone()
+            ..generated.expect.clone()
         };
         (expect.faults).retain(|_, outcome| *outcome == FaultOutcome::Never);
     }
     Scenario {
         expect,
-        ..drawn.clone()
+        ..generated.clone()
     }
 }
 

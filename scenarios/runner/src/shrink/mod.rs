@@ -42,8 +42,8 @@ mod explicit;
 mod output_file;
 mod runner;
 mod search;
-mod shorter;
-mod simpler;
+mod shorten;
+mod simplify;
 #[cfg(test)]
 mod tests;
 
@@ -61,7 +61,7 @@ pub use runner::{Attempt as Tried, FailingRun as Shown, Runner as Hands};
 
 use crate::run::fingerprint::Fingerprint;
 use search::{Found, Search};
-use simpler::Change;
+use simplify::Change;
 use std::cell::RefCell;
 use zabsim_format::edit::remove;
 use zabsim_format::format::Scenario;
@@ -219,15 +219,15 @@ fn survivable(scenario: &Scenario) -> Option<Scenario> {
     Some(out)
 }
 
-/// Returns the first candidate that fails with `seed` and the fingerprint `wanted`.
+/// Returns the first candidate that fails with `seed` and the fingerprint `target`.
 pub fn first_failing<'a>(
     candidates: &'a [Scenario],
     seed: u64,
-    wanted: &Fingerprint,
+    target: &Fingerprint,
     runner: &dyn Runner,
 ) -> Option<&'a Scenario> {
     let runs = candidates.len() as u64;
-    let mut search = Search::new(runner, wanted.clone(), seed, runs);
+    let mut search = Search::new(runner, target.clone(), seed, runs);
     let found = search.first(candidates, seed, 1)?;
     Some(&candidates[found.at])
 }
@@ -247,14 +247,14 @@ impl Shrinker<'_> {
         self.remove_chunks(|_| 1, expectations::count, expectations::without);
         // If data loss is allowed, a few wiped disks can imitate any bug. Most failures do not need
         // that permission, so try to remove it before the search can exploit it.
-        self.each(SEEDS, |best, at| {
+        self.try_candidates(SEEDS, |best, at| {
             (at == 0).then(|| survivable(&best.scenario))
         });
         // Runs are expensive while the scenario is large, so use few seeds. Later rounds retry
         // whatever remains.
-        while self.changes(Shrinker::coarse) {}
+        while self.improves(Shrinker::coarse_round) {}
         // A round that changes nothing has tried every candidate.
-        while self.changes(Shrinker::fine) {}
+        while self.improves(Shrinker::fine_round) {}
         self.best.state = match (self.search.is_stopped, self.search.is_spent()) {
             (true, _) => State::UnderWay,
             (false, true) => State::Spent,
@@ -264,23 +264,23 @@ impl Shrinker<'_> {
     }
 
     /// Runs one round. Returns true if it improved the scenario and runs remain.
-    fn changes(&mut self, round: fn(&mut Self)) -> bool {
+    fn improves(&mut self, round: fn(&mut Self)) -> bool {
         let before = self.best.scenario.clone();
         round(self);
         self.best.scenario != before && !self.search.is_spent()
     }
 
-    fn coarse(&mut self) {
-        self.cut(SEEDS_FOR_SIMPLER);
+    fn coarse_round(&mut self) {
+        self.cut_fault_period(SEEDS_FOR_SIMPLER);
         self.make_explicit();
         self.remove_parts(|candidates| (COARSE_RUNS / candidates.max(1) as u64).clamp(1, SEEDS));
-        self.each(SEEDS_FOR_SIMPLER, |best, at| {
-            (at == 0).then(|| shorter::at_half_time(&best.scenario))
+        self.try_candidates(SEEDS_FOR_SIMPLER, |best, at| {
+            (at == 0).then(|| shorten::at_half_time(&best.scenario))
         });
     }
 
-    fn fine(&mut self) {
-        self.cut(SEEDS);
+    fn fine_round(&mut self) {
+        self.cut_fault_period(SEEDS);
         self.make_explicit();
         self.remove_parts(|_| SEEDS);
         self.shorter();
@@ -288,13 +288,13 @@ impl Shrinker<'_> {
     }
 
     /// Tries to end the fault period just after the violation, or at half its length.
-    fn cut(&mut self, seeds: u64) {
-        self.each(seeds, |best, at| match at {
-            0 => Some(shorter::ended_at(
+    fn cut_fault_period(&mut self, seeds: u64) {
+        self.try_candidates(seeds, |best, at| match at {
+            0 => Some(shorten::ended_at(
                 &best.scenario,
                 (best.violation.at_ms + 1) * 1_000,
             )),
-            1 => Some(shorter::ended_at(
+            1 => Some(shorten::ended_at(
                 &best.scenario,
                 best.scenario.plan.safety_us / 2,
             )),
@@ -306,7 +306,7 @@ impl Shrinker<'_> {
     fn make_explicit(&mut self) {
         let mut written = explicit::explicit_candidates(&self.best.scenario, &self.history);
         if let Some(found) = self.search.first(&written, self.best.seed, SEEDS) {
-            self.take(written.swap_remove(found.at), found);
+            self.accept(written.swap_remove(found.at), found);
         }
     }
 
@@ -315,19 +315,19 @@ impl Shrinker<'_> {
     fn remove_parts(&mut self, seeds: fn(usize) -> u64) {
         self.remove_chunks(seeds, |s| s.plan.faults.len(), remove::without_faults);
         self.remove_chunks(seeds, |s| s.plan.clients as usize, remove::without_clients);
-        self.each(seeds(1), |best, at| {
+        self.try_candidates(seeds(1), |best, at| {
             remove::with_fewer_copies(&best.scenario, at)
         });
-        self.each(seeds(1), |best, at| {
+        self.try_candidates(seeds(1), |best, at| {
             let workloads = best.scenario.workloads.len();
             (at < workloads).then(|| Some(remove::without_workload(&best.scenario, at)))
         });
-        self.each(seeds(1), |best, at| {
+        self.try_candidates(seeds(1), |best, at| {
             let sizes = remove::fewer_servers(&best.scenario.plan);
             let size = *sizes.get(at)?;
             Some(Some(remove::with_servers(&best.scenario, size)))
         });
-        self.each(seeds(1), |best, at| {
+        self.try_candidates(seeds(1), |best, at| {
             (at == 0).then(|| remove::with_fewer_joiners(&best.scenario))
         });
         self.remove_chunks(seeds, |s| s.plan.ops.len(), remove::without_ops);
@@ -335,37 +335,37 @@ impl Shrinker<'_> {
         // A fault that waits for the nth event keeps n operations alive, so reduce n along with
         // them.
         self.remove_chunks(seeds, |s| s.plan.ops.len(), remove::without_ops_and_events);
-        self.each(seeds(1), |best, at| {
+        self.try_candidates(seeds(1), |best, at| {
             remove::handed_over(&best.scenario, at).map(Some)
         });
     }
 
     fn shorter(&mut self) {
-        self.each(SEEDS, |best, at| {
-            (at == 0).then(|| shorter::at_half_time(&best.scenario))
+        self.try_candidates(SEEDS, |best, at| {
+            (at == 0).then(|| shorten::at_half_time(&best.scenario))
         });
-        self.each(SEEDS, |best, at| {
-            let points = shorter::points(&best.scenario).len();
-            (at < points).then(|| shorter::sooner(&best.scenario, at))
+        self.try_candidates(SEEDS, |best, at| {
+            let points = shorten::scheduled_times(&best.scenario).len();
+            (at < points).then(|| shorten::halve_gap(&best.scenario, at))
         });
-        self.each(SEEDS, |best, at| {
-            let durations = shorter::durations(&best.scenario);
-            (at < durations).then(|| shorter::halved(&best.scenario, at))
+        self.try_candidates(SEEDS, |best, at| {
+            let durations = shorten::durations(&best.scenario);
+            (at < durations).then(|| shorten::halved(&best.scenario, at))
         });
-        self.each(SEEDS_FOR_ROUNDER, |best, at| {
-            let ways = shorter::roundings(&best.scenario);
-            (at < ways).then(|| shorter::rounded(&best.scenario, at))
+        self.try_candidates(SEEDS_FOR_ROUNDER, |best, at| {
+            let roundings = shorten::roundings(&best.scenario);
+            (at < roundings).then(|| shorten::rounded(&best.scenario, at))
         });
     }
 
     fn simpler(&mut self) {
         // Cache the list of changes until the best scenario changes, because most attempts fail.
         let changes: RefCell<Option<(u64, Vec<Change>)>> = RefCell::new(None);
-        self.each(SEEDS_FOR_SIMPLER, |best, at| {
+        self.try_candidates(SEEDS_FOR_SIMPLER, |best, at| {
             let mut changes = changes.borrow_mut();
             let (_, changes) = match &mut *changes {
                 Some(changes) if changes.0 == best.runs => changes,
-                outdated => outdated.insert((best.runs, simpler::simpler(&best.scenario))),
+                outdated => outdated.insert((best.runs, simplify::simpler(&best.scenario))),
             };
             let change = changes.get(at)?;
             let mut scenario = best.scenario.clone();
@@ -384,7 +384,7 @@ impl Shrinker<'_> {
         let mut chunk = length(&self.best.scenario);
         while chunk > 0 {
             let candidates = length(&self.best.scenario).div_ceil(chunk);
-            self.each(seeds(candidates), |best, at| {
+            self.try_candidates(seeds(candidates), |best, at| {
                 let (first, all) = (at * chunk, length(&best.scenario));
                 let last = all.min(first + chunk);
                 (first < all).then(|| Some(without(&best.scenario, first..last)))
@@ -399,7 +399,7 @@ impl Shrinker<'_> {
     /// Tries `candidate(best, 0)`, `candidate(best, 1)` and so on. `None` ends the sequence, and
     /// `Some(None)` skips an index. After a success, continues at the same index with the new best
     /// scenario. Returns whether any candidate succeeded.
-    fn each(
+    fn try_candidates(
         &mut self,
         seeds: u64,
         candidate: impl Fn(&Shrunk, usize) -> Option<Option<Scenario>>,
@@ -423,7 +423,7 @@ impl Shrinker<'_> {
                 Some(found) => {
                     at = places[found.at];
                     found_any = true;
-                    self.take(batch.swap_remove(found.at), found);
+                    self.accept(batch.swap_remove(found.at), found);
                 }
                 None if is_last => break,
                 None => {}
@@ -441,7 +441,7 @@ impl Shrinker<'_> {
         is_other && zabsim_simulator::validate(&new.plan).is_ok()
     }
 
-    fn take(&mut self, scenario: Scenario, found: Found) {
+    fn accept(&mut self, scenario: Scenario, found: Found) {
         self.best.scenario = scenario;
         self.best.scenario.seed = Some(found.seed);
         self.best.seed = found.seed;

@@ -16,13 +16,13 @@ pub trait Runner: Sync {
     fn count(&self) -> usize;
 
     /// Runs `candidate` with `seed` in slot `worker`, which is less than [`Runner::count`]. Only a
-    /// failure with the fingerprint `wanted` counts, or any failure if that is `None`.
+    /// failure with the fingerprint `target` counts, or any failure if that is `None`.
     fn attempt(
         &self,
         worker: usize,
         candidate: &Scenario,
         seed: u64,
-        wanted: Option<&Fingerprint>,
+        target: Option<&Fingerprint>,
     ) -> Attempt;
 
     /// Whether the search must stop, for example after a signal or a deadline.
@@ -57,7 +57,7 @@ pub struct FailingRun {
 }
 
 /// Runs `candidate` with `seed` in the current process. See [`Runner::attempt`].
-pub fn attempt(candidate: &Scenario, seed: u64, wanted: Option<&Fingerprint>) -> Attempt {
+pub fn attempt(candidate: &Scenario, seed: u64, target: Option<&Fingerprint>) -> Attempt {
     let finished = run_scenario(candidate, &candidate.plan.name, seed, false);
     let report = finished.report;
     // An empty scenario also misses a coverage mark or an expected violation, so shrinking such a
@@ -71,7 +71,7 @@ pub fn attempt(candidate: &Scenario, seed: u64, wanted: Option<&Fingerprint>) ->
         let unmet = (!report.unmet.is_empty()).then(|| report.unmet.join("; "));
         return Attempt::Otherwise(unmet);
     };
-    if wanted.is_some_and(|wanted| *wanted != fingerprint) {
+    if target.is_some_and(|target| *target != fingerprint) {
         return Attempt::Otherwise(None);
     }
     let history = match finished.drawn.workloads.is_empty() {
@@ -99,8 +99,8 @@ impl Runner for Threads {
         _worker: usize,
         candidate: &Scenario,
         seed: u64,
-        wanted: Option<&Fingerprint>,
+        target: Option<&Fingerprint>,
     ) -> Attempt {
-        attempt(candidate, seed, wanted)
+        attempt(candidate, seed, target)
     }
 }

@@ -91,10 +91,10 @@ impl<'a> Search<'a> {
                 }
                 let candidate = &candidates[job / seeds.len()];
                 let seed = seeds[job % seeds.len()];
-                let tried = self
+                let attempt = self
                     .runner
                     .attempt(worker, candidate, seed, Some(&self.wanted));
-                let Attempt::Shows(failure) = tried else {
+                let Attempt::Shows(failure) = attempt else {
                     continue;
                 };
                 // Compare and replace under one lock, so that the earlier of two concurrent

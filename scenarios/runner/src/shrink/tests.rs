@@ -1,6 +1,6 @@
 //! Tests each kind of reduction on scenarios parsed from TOML.
 
-use super::{explicit, shorter, simpler};
+use super::{explicit, shorten, simplify};
 use crate::run::run_scenario;
 use zabsim_format::edit::remove;
 use zabsim_format::format::Scenario;
@@ -69,7 +69,7 @@ fn values_of(scenario: &Scenario, key: &str) -> Vec<String> {
 
 /// Asserts that the scenario is valid and survives a round trip through TOML.
 fn assert_valid(scenario: &Scenario) {
-    zabsim_simulator::validate(&scenario.plan).unwrap_or_else(|why| panic!("{why}"));
+    zabsim_simulator::validate(&scenario.plan).unwrap_or_else(|reason| panic!("{reason}"));
     assert_eq!(parsed(&scenario.to_toml()), *scenario);
 }
 
@@ -201,28 +201,28 @@ fn operations_move_to_lower_numbered_clients() {
 #[test]
 fn shortening_a_gap_moves_later_events_up() {
     assert_eq!(
-        shorter::points(&scenario()),
+        shorten::scheduled_times(&scenario()),
         [1_000_000, 2_000_000, 3_000_000, 10_000_000]
     );
-    let sooner = shorter::sooner(&scenario(), 1).expect("there is a second before it");
-    assert_valid(&sooner);
+    let earlier = shorten::halve_gap(&scenario(), 1).expect("there is a second before it");
+    assert_valid(&earlier);
     assert_eq!(
-        shorter::points(&sooner),
+        shorten::scheduled_times(&earlier),
         [1_000_000, 1_500_000, 2_500_000, 9_500_000]
     );
-    let half = shorter::at_half_time(&scenario()).expect("it is long enough");
+    let half = shorten::at_half_time(&scenario()).expect("it is long enough");
     assert_eq!(
-        shorter::points(&half),
+        shorten::scheduled_times(&half),
         [500_000, 1_000_000, 1_500_000, 5_000_000]
     );
 
-    let ended = shorter::ended_at(&scenario(), 2_000_000).expect("it is longer");
+    let ended = shorten::ended_at(&scenario(), 2_000_000).expect("it is longer");
     assert_valid(&ended);
     assert_eq!(
         (values_of(&ended, "duration"), ended.plan.ops.len()),
         (vec![r#""2s""#.into()], 2)
     );
-    assert_eq!(shorter::ended_at(&ended, 2_000_000), None);
+    assert_eq!(shorten::ended_at(&ended, 2_000_000), None);
 }
 
 #[test]
@@ -230,9 +230,9 @@ fn halving_and_rounding_terminate() {
     let mut scenario = scenario();
     let mut steps = 0;
     let next = |scenario: &Scenario| {
-        let halved = (0..shorter::durations(scenario)).find_map(|at| shorter::halved(scenario, at));
-        let roundings = 0..shorter::roundings(scenario);
-        let rounded = || roundings.filter_map(|at| shorter::rounded(scenario, at));
+        let halved = (0..shorten::durations(scenario)).find_map(|at| shorten::halved(scenario, at));
+        let roundings = 0..shorten::roundings(scenario);
+        let rounded = || roundings.filter_map(|at| shorten::rounded(scenario, at));
         halved
             .or_else(|| rounded().find(|rounded| zabsim_simulator::validate(&rounded.plan).is_ok()))
     };
@@ -251,7 +251,7 @@ fn simplifying_terminates_with_named_servers_and_plain_operations() {
     scenario.plan.ensemble.snap_count = 77;
     let mut steps = 0;
     loop {
-        let candidates = simpler::simpler(&scenario).into_iter().map(|change| {
+        let candidates = simplify::simpler(&scenario).into_iter().map(|change| {
             let mut out = scenario.clone();
             change(&mut out);
             out
@@ -267,14 +267,14 @@ fn simplifying_terminates_with_named_servers_and_plain_operations() {
     }
     assert_valid(&scenario);
     let text = scenario.to_toml();
-    for gone in [
+    for removed in [
         "random-",
         "version = ",
         "watch = ",
         "snap_count = 77",
         "nth = ",
     ] {
-        assert!(!text.contains(gone), "{gone} in {text}");
+        assert!(!text.contains(removed), "{removed} in {text}");
     }
 }
 
@@ -319,10 +319,10 @@ fn assert_same_requests_when_explicit(scenario: &Scenario, least: usize) -> Vec<
             .collect()
     };
     let first = run_scenario(scenario, "as programs", 3, false);
-    let mut drawn = first.drawn;
+    let mut generated = first.drawn;
     // The runner derives this setting for the operator, and the file format does not store it.
-    drawn.plan.ensemble.rules.first_configuration = None;
-    let written = explicit::explicit_candidates(&drawn, &first.history);
+    generated.plan.ensemble.rules.first_configuration = None;
+    let written = explicit::explicit_candidates(&generated, &first.history);
     let [written] = written.as_slice() else {
         panic!("expected one candidate for a scenario without recipes")
     };
@@ -394,7 +394,7 @@ fn a_recipe_may_stay_when_other_workloads_become_explicit() {
     let of_1 = held.holds.iter().filter(|hold| hold.client == 1).count();
     assert!(of_1 > 0);
     assert_eq!(without_1.holds.len(), count - of_1);
-    assert_valid(&shorter::at_half_time(held).expect("it can be shorter"));
+    assert_valid(&shorten::at_half_time(held).expect("it can be shorter"));
 }
 
 /// Faults that name a removed copy are dropped, and a renamed copy is renamed in its faults.

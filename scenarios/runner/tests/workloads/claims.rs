@@ -75,7 +75,7 @@ fn an_operation_begins_and_ends_a_claim() {
 /// The leader's clock jumps and expires a session early. The client learns of it half a second
 /// later.
 #[test]
-fn a_session_that_ends_early_is_no_fault_of_its_client() {
+fn a_client_is_not_blamed_for_an_early_session_end() {
     let report = run_all_of(
         r#"
             name = "early"
@@ -185,8 +185,8 @@ fn a_client_behind_its_own_node_is_diagnosed() {
         assert!(report.as_expected, "seed {seed}: {:?}", report.unmet);
         let (_, check, message) = violation(&report);
         assert_eq!(check, "liveness");
-        let why = "c1 has waited since 10.";
-        assert!(message.starts_with(why), "{message}");
+        let reason = "c1 has waited since 10.";
+        assert!(message.starts_with(reason), "{message}");
         let node = "its own node /lock/n-0000000000 to be deleted; it requested that node at \
             3.000s and lost the response, so it also created /lock/n-0000000001";
         assert!(message.contains(node), "{message}");

@@ -12,7 +12,7 @@ fn assert_reached(name: &str, predicate: impl Fn(&Finished) -> bool) {
     let swarm = library::find(library::GENERATOR).expect("the library has it");
     let situation = all().iter().find(|one| one.plan.name == name).expect(name);
     let starts_from_it = |seed: &u64| {
-        draw(&swarm, *seed).is_some_and(|drawn| drawn.plan.about == situation.plan.about)
+        draw(&swarm, *seed).is_some_and(|generated| generated.plan.about == situation.plan.about)
     };
     let seeds = (1..).filter(starts_from_it).take(share(situation) as usize);
     let per_mille = seeds
@@ -37,7 +37,7 @@ fn max_concurrent(
     is_of_kind: fn(&Op) -> bool,
     group: fn(ProcessId) -> u32,
 ) -> usize {
-    let (mut open, mut most) = (BTreeMap::<u32, BTreeSet<CallId>>::new(), 0);
+    let (mut open, mut peak) = (BTreeMap::<u32, BTreeSet<CallId>>::new(), 0);
     for event in &run.history {
         let open = open.entry(group(event.process)).or_default();
         match &event.kind {
@@ -51,9 +51,9 @@ fn max_concurrent(
             }
             _ => {}
         }
-        most = most.max(open.len());
+        peak = peak.max(open.len());
     }
-    most
+    peak
 }
 
 /// The server would ignore a misspelled quota. The node count quota is never reached, so any

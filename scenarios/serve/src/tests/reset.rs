@@ -100,13 +100,13 @@ fn every_test_starts_with_the_same_tree() {
     let run = serve_tree_in_steps(nodes(tree, FRAME_BYTES_MAX), change, 1, |served| {
         let mut seen = Vec::new();
         for _ in 0..3 {
-            let verdict = tested(served, "test", || {
+            let verdict = run_test(served, "test", || {
                 let mut client = TestClient::new(served);
                 seen.push((describe(&mut client, "/"), change_everything(&mut client)));
             });
             assert_eq!(verdict, expected("pass", "", false));
             reset(served);
-            done(served, "crash = \"all\"\nfor = \"10ms\"");
+            assert_done(served, "crash = \"all\"\nfor = \"10ms\"");
             assert!(wait(served, "wait calm")["done"].is_string());
         }
         assert_eq!(seen[0].0.len(), 13, "{:?}", seen[0].0);

@@ -1,8 +1,8 @@
 //! `zabsim bugs adopt`: turns runs that detected a bug into scripts.
 
 use super::super::{MEMORY_MIB, Output, cores, require_directory};
-use super::named;
-use crate::bug_catalog::homes;
+use super::resolve_names;
+use crate::bug_catalog::home_scenarios;
 use crate::bug_catalog::make_script::{ExposingRun, Script, script};
 use crate::bug_catalog::results::{FILE, Measurement, Results};
 use crate::bug_catalog::scripts::{self, with_bugs};
@@ -44,7 +44,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let mut bugs = named(&arguments.bugs)?;
+    let mut bugs = resolve_names(&arguments.bugs)?;
     let mut results = Results::read(&arguments.results)?;
     if arguments.bugs.is_empty() {
         bugs.retain(|bug| results.of(*bug).scenario.is_none());
@@ -66,14 +66,14 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let mut without = Vec::new();
     for bug in bugs {
         let found = results.of(bug);
-        let made = adopt_one(arguments, bug, &found, &shrink_runs, output)?;
-        if let Some(why) = shrink_runs.broken() {
-            return Err(why.to_string());
+        let adopted = adopt_one(arguments, bug, &found, &shrink_runs, output)?;
+        if let Some(reason) = shrink_runs.broken() {
+            return Err(reason.to_string());
         }
         if stop.is_set() {
             break;
         }
-        let Some((script, check)) = made else {
+        let Some((script, check)) = adopted else {
             without.push(bug.entry().id);
             continue;
         };
@@ -107,10 +107,10 @@ fn adopt_one(
     runner: &dyn Runner,
     output: &mut Output<'_>,
 ) -> Result<Option<(Script, String)>, String> {
-    for (exposing, check) in exposing(arguments, bug, found, runner)? {
+    for (exposing, check) in exposing_runs(arguments, bug, found, runner)? {
         match script(bug, &check, &exposing, arguments.budget, runner) {
             Ok(script) => return Ok(Some((script, check))),
-            Err(why) => output.warning(&format!("{bug}: {why}")),
+            Err(reason) => output.warning(&format!("{bug}: {reason}")),
         }
         if runner.is_over() {
             break;
@@ -121,7 +121,7 @@ fn adopt_one(
 
 /// Returns runs that expose the bug, each with the check that it fails. The hunt's runs come first,
 /// smallest first, followed by library scenarios.
-fn exposing(
+fn exposing_runs(
     arguments: &Arguments,
     bug: Bug,
     found: &Measurement,
@@ -133,7 +133,7 @@ fn exposing(
             .into_iter()
             .collect());
     }
-    let home = homes::of(bug).map_err(|error| error.to_string())?;
+    let home = home_scenarios::of(bug).map_err(|error| error.to_string())?;
     // Keep the runs that fail the check named in the table. Fewer events mean a smaller run.
     let mut catches = found.catches.clone();
     let detected_by = found.detected_by();
@@ -142,7 +142,7 @@ fn exposing(
     let caught = catches.into_iter().map(|catch| {
         let exposing = ExposingRun {
             scenario: home.clone(),
-            named: homes::name(bug).to_string(),
+            named: home_scenarios::name(bug).to_string(),
             seed: catch.seed,
         };
         (exposing, catch.check)

@@ -1,7 +1,7 @@
 //! `zabsim bugs check`: verifies that each script fails with its bug and passes without it.
 
 use super::super::{Output, cores};
-use super::{named, results};
+use super::{resolve_names, results};
 use crate::bug_catalog::scripts::{self, MUST_FAIL, SEEDS, check_of, is_reached, verify};
 use std::path::PathBuf;
 use zab::Bug;
@@ -33,7 +33,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let bugs = named(&arguments.bugs)?;
+    let bugs = resolve_names(&arguments.bugs)?;
     let results = results(arguments.results.as_deref())?;
     let seeds = parse_seeds(&arguments.seeds)?;
     let count = seeds.end() - seeds.start() + 1;
@@ -58,7 +58,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                 verification.problems(&check, must_fail)
             }
             None if arguments.scripted => continue,
-            None => unscripted(bug, &mut without)?,
+            None => check_unscripted(bug, &mut without)?,
         };
         match problems.is_empty() {
             true => verified += 1,
@@ -76,7 +76,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
 
 /// Verifies that some run reaches the injection point of a bug without a script. Returns the
 /// problems, and increments `without` if there are none.
-fn unscripted(bug: Bug, without: &mut u64) -> Result<Vec<String>, String> {
+fn check_unscripted(bug: Bug, without: &mut u64) -> Result<Vec<String>, String> {
     if is_reached(bug)? {
         *without += 1;
         return Ok(Vec::new());

@@ -1,8 +1,8 @@
 //! `zabsim bugs hunt`: measures how many seeds it takes to detect each injected bug.
 
 use super::super::{MEMORY_MIB, Output, cores, require_directory};
-use super::named;
-use crate::bug_catalog::homes;
+use super::resolve_names;
+use crate::bug_catalog::home_scenarios;
 use crate::bug_catalog::results::{FILE, Measurement, Results};
 use crate::bug_catalog::scripts::with_bugs;
 use std::path::{Path, PathBuf};
@@ -64,16 +64,16 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let bugs = named(&arguments.bugs)?;
+    let bugs = resolve_names(&arguments.bugs)?;
     let mut results = Results::read(&arguments.out)?;
-    let place = arguments.out.parent();
-    if let Some(place) = place.filter(|place| *place != Path::new("")) {
-        require_directory(place, "a file with --out")?;
+    let out_dir = arguments.out.parent();
+    if let Some(out_dir) = out_dir.filter(|out_dir| *out_dir != Path::new("")) {
+        require_directory(out_dir, "a file with --out")?;
     }
     let seeds = arguments.seeds / RANGES;
     let is_wanted = |bug: &Bug| {
         let known = results.of(*bug);
-        let quick = |most| known.seeds_median.is_some_and(|median| median <= most);
+        let quick = |max_seeds| known.seeds_median.is_some_and(|median| median <= max_seeds);
         let is_done = known.commit == COMMIT && known.seeds == seeds * RANGES;
         arguments.max_median.is_none_or(quick) && !(arguments.resume && is_done)
     };
@@ -87,7 +87,7 @@ pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     }
     let stop = Stop::on_signals()?;
     if arguments.first {
-        return first(arguments, &bugs, seeds, &stop, output);
+        return hunt_first_detection(arguments, &bugs, seeds, &stop, output);
     }
     let (mut done, mut caught, mut lost) = (0, 0, Vec::new());
     for bug in &bugs {
@@ -126,7 +126,7 @@ pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
 
 /// Implements `--first`: checks that each bug is still detected, at about a ninth of the cost of
 /// measuring its median.
-fn first(
+fn hunt_first_detection(
     arguments: &Arguments,
     bugs: &[Bug],
     seeds: u64,
@@ -175,10 +175,10 @@ fn hunt_one(
     stop: &Stop,
     output: &mut Output<'_>,
 ) -> Result<Option<Vec<Catch>>, String> {
-    let home = homes::of(bug).map_err(|error| error.to_string())?;
+    let home = home_scenarios::of(bug).map_err(|error| error.to_string())?;
     let hunt = Hunt {
         subject: CampaignScenario {
-            name: homes::name(bug).to_string(),
+            name: home_scenarios::name(bug).to_string(),
             toml: with_bugs(&home, InjectedBugs::of(&[bug])).to_toml(),
         },
         from: arguments.from.unwrap_or(1),

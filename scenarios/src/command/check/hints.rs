@@ -103,14 +103,14 @@ pub(super) fn warning(calls: &Calls, object: Object) -> Option<&'static str> {
     if succeeded.peek().is_none() {
         return Some(NO_SUCCESS);
     }
-    let is_blind = succeeded.all(|call| match call.f.as_str() {
+    let observes_nothing = succeeded.all(|call| match call.f.as_str() {
         "add" | "remove" if object == Object::Set => !call.result.is_boolean(),
         f => matches!(
             f,
             "write" | "put" | "append" | "add" | "inc" | "dec" | "enqueue" | "transfer"
         ),
     });
-    is_blind.then_some("no read succeeded, so the effects of the updates were not checked")
+    observes_nothing.then_some("no read succeeded, so the effects of the updates were not checked")
 }
 
 /// The initial state that the check assumed because `--initial` was not passed. `None` if it

@@ -30,7 +30,7 @@ pub(super) fn of_object(
             .collect::<BTreeSet<usize>>()
     };
     let (core, named, is_plain) = match verdict {
-        Verdict::Illegal(why) => (indices(&why.shown), indices(&why.named), why.is_plain),
+        Verdict::Illegal(cause) => (indices(&cause.shown), indices(&cause.named), cause.is_plain),
         _ => Default::default(),
     };
     let mut selected = &core | &named;
@@ -39,9 +39,9 @@ pub(super) fn of_object(
     } else if !is_plain {
         // Add the operations nearest to the end of the counterexample, preferring updates to reads.
         let last = core.iter().map(|at| all[*at].call).max().unwrap_or(0);
-        let is_about = |at: &usize| core.iter().any(|of| all[*of].key == all[*at].key);
+        let shares_key = |at: &usize| core.iter().any(|of| all[*of].key == all[*at].key);
         let happened =
-            |at: &usize| !core.contains(at) && all[*at].fate != Fate::Refused && is_about(at);
+            |at: &usize| !core.contains(at) && all[*at].fate != Fate::Refused && shares_key(at);
         let is_read = |at: usize| matches!(all[at].f.as_str(), "read" | "get" | "contains");
         let mut others: Vec<usize> = (0..all.len()).filter(happened).collect();
         others.sort_by_key(|at| (is_read(*at), all[*at].call.abs_diff(last)));
@@ -66,10 +66,10 @@ pub(super) fn of_object(
             "Linearizable".to_owned(),
             "A sequential order of the operations explains every result",
         ),
-        Verdict::Illegal(why) => (
+        Verdict::Illegal(cause) => (
             Tone::Bad,
             format!("Not linearizable{of_part}"),
-            why.reason.as_str(),
+            cause.reason.as_str(),
         ),
         Verdict::Unknown { .. } => (
             Tone::Doubt,
@@ -78,12 +78,12 @@ pub(super) fn of_object(
         ),
     };
     let (mut remarks, mut steps) = (Vec::new(), &[][..]);
-    if let Verdict::Illegal(why) = verdict {
-        steps = &why.steps;
-        if why.shown.len() < why.calls.len() {
+    if let Verdict::Illegal(cause) = verdict {
+        steps = &cause.steps;
+        if cause.shown.len() < cause.calls.len() {
             remarks.push(format!(
                 "The full counterexample has {} operations; --json lists them.",
-                why.calls.len()
+                cause.calls.len()
             ));
         }
     }
@@ -122,8 +122,8 @@ pub(super) fn of_znodes(
     let conflict = result.conflict.as_ref();
     let bar = |operation: &Operation| {
         let mut text = operation.asked.clone();
-        if let Some(answered) = &operation.answered {
-            text = format!("{text} → {answered}");
+        if let Some(response) = &operation.answered {
+            text = format!("{text} → {response}");
         }
         if let Some(zxid) = operation.zxid {
             text = format!("{text} at {zxid}");

@@ -66,10 +66,10 @@ pub(super) fn check(
     let effort = arguments.effort.map_or_else(Effort::default, Effort);
     let found = bound.decide(&history.calls, effort);
     let hint = match &found {
-        Verdict::Illegal(why) => hints::alternative(
+        Verdict::Illegal(reason) => hints::alternative(
             &history.calls,
             (history.model, model.is_none()),
-            why,
+            reason,
             effort,
         ),
         _ => None,
@@ -114,7 +114,7 @@ pub(super) fn check(
             // The diagram already shows which registers are involved.
             _ if history.object == Object::MultiRegister => "",
             Verdict::Legal { .. } => "",
-            Verdict::Illegal(why) => &why.part,
+            Verdict::Illegal(reason) => &reason.part,
             Verdict::Unknown { part, .. } => part,
         };
         html::of_object(
@@ -164,13 +164,16 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         };
         let begins = first_line(&input);
         let mut source = Source::new(input.into_read()).map_err(at(file))?;
-        let mut entries = Entries::new(&mut source).map_err(|why| fault(why, false))?;
+        let mut entries = Entries::new(&mut source).map_err(|reason| fault(reason, false))?;
         let mut progress = Progress::new(file, output);
         let (mut is_begun, mut latest) = (false, i64::MIN);
         if !is_one {
             calls.begin_file(file);
         }
-        while let Some(entry) = entries.read_next().map_err(|why| fault(why, is_begun))? {
+        while let Some(entry) = entries
+            .read_next()
+            .map_err(|reason| fault(reason, is_begun))?
+        {
             is_begun = true;
             progress.read(entries.read());
             if is_one || entry.whole.is_some() {
@@ -225,7 +228,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
             calls.notes
         ));
     }
-    let (object, why) = match model {
+    let (object, reason) = match model {
         // The history has only nemesis entries.
         None if calls.calls.is_empty() => (
             Object::Register,
@@ -245,7 +248,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         marks_end,
         model: model.unwrap_or(Model::Object(object)),
         object,
-        why,
+        why: reason,
         counts: calls.counts(),
         calls,
     })

@@ -1,9 +1,11 @@
 //! Reports on a campaign. The HTML report shows the summary, the minimal scenarios and the trend
 //! over earlier campaigns, and links to a report of each saved run.
 
-use super::{Format, below, dir_of, may_replace, page::page as page_of_run, tables};
-use crate::command::saved::excerpt;
-use crate::command::saved::{Reopened, SavedRun, lacks_report};
+use super::{
+    Format, dir_of, may_replace, page::page as page_of_run, resolve_within, sqlite_export,
+};
+use crate::command::saved_run::excerpt;
+use crate::command::saved_run::{Reopened, SavedRun, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
@@ -28,7 +30,7 @@ pub(super) fn write(journal: &Path, format: Format, file: &Path) -> Result<Vec<S
             let written = fs::write(file, text);
             written.map(|()| remarks).map_err(|error| error.to_string())
         }
-        Format::Sqlite => tables::of_campaign(journal, file),
+        Format::Sqlite => sqlite_export::of_campaign(journal, file),
         Format::Chrome | Format::Shiviz | Format::Svg => Err("this format requires a single run\n\
              hint: pass one of the saved runs in the campaign's failures/ directory"
             .to_string()),
@@ -36,8 +38,8 @@ pub(super) fn write(journal: &Path, format: Format, file: &Path) -> Result<Vec<S
 }
 
 fn page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String, String> {
-    let home = dir_of(journal);
-    let summary = match home.join(SUMMARY) {
+    let campaign_dir = dir_of(journal);
+    let summary = match campaign_dir.join(SUMMARY) {
         file if file.exists() => read_summary(&file)?,
         // The campaign is still running or was killed, so compute the summary from the journal.
         _ => {
@@ -46,9 +48,9 @@ fn page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String
             merged.summary
         }
     };
-    let place = home
+    let canonical_dir = campaign_dir
         .canonicalize()
-        .map_err(|error| format!("{}: {error}", home.display()))?;
+        .map_err(|error| format!("{}: {error}", campaign_dir.display()))?;
     let name = |dir: &Path| {
         dir.file_name()
             .unwrap_or_default()
@@ -56,19 +58,22 @@ fn page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String
             .into_owned()
     };
     let minimal = summary.failures.iter().filter_map(|failure| {
-        let text = minimal(home, failure.minimal.as_deref()?)?;
+        let text = read_minimal(campaign_dir, failure.minimal.as_deref()?)?;
         Some((failure.fingerprint.clone(), text))
     });
     // Links to the runs' reports are relative, so they work only from the campaign's directory.
-    let drawn = match dir_of(file).canonicalize().is_ok_and(|dir| dir == place) {
-        true => write_run_reports(home, &summary, remarks),
+    let rendered = match dir_of(file)
+        .canonicalize()
+        .is_ok_and(|dir| dir == canonical_dir)
+    {
+        true => write_run_reports(campaign_dir, &summary, remarks),
         false => BTreeSet::new(),
     };
     Ok(campaign_page(&CampaignPage {
-        name: &name(&place),
+        name: &name(&canonical_dir),
         minimal: &minimal.collect(),
-        drawn: &drawn,
-        earlier: &earlier(&place)
+        drawn: &rendered,
+        earlier: &earlier_campaigns(&canonical_dir)
             .iter()
             .filter_map(|dir| Some((name(dir), read_summary(&dir.join(SUMMARY)).ok()?)))
             .collect::<Vec<_>>(),
@@ -79,18 +84,21 @@ fn page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String
 /// Writes an HTML report into the directory of each saved run and returns their fingerprints. Adds
 /// a remark for each report that fails.
 fn write_run_reports(
-    home: &Path,
+    campaign_dir: &Path,
     summary: &Summary,
     remarks: &mut Vec<String>,
 ) -> BTreeSet<String> {
-    let mut drawn = BTreeSet::new();
+    let mut rendered = BTreeSet::new();
     for failure in &summary.failures {
-        let dir = failure.saved.as_deref().and_then(|dir| below(home, dir));
+        let dir = failure
+            .saved
+            .as_deref()
+            .and_then(|dir| resolve_within(campaign_dir, dir));
         let Some(dir) = dir.filter(|dir| !lacks_report(dir)) else {
             continue;
         };
         let file = dir.join(Format::Html.file());
-        let made = may_replace(&file, Format::Html).and_then(|()| {
+        let written = may_replace(&file, Format::Html).and_then(|()| {
             let saved = SavedRun::read(&dir)?;
             let focus = excerpt::focus(&saved.report);
             let (Reopened { finished, remark }, window) =
@@ -98,30 +106,32 @@ fn write_run_reports(
             remarks.extend(remark);
             replace(&file, &page_of_run(&saved, finished, window)?)
         });
-        match made {
+        match written {
             Ok(()) => {
-                drawn.insert(failure.fingerprint.clone());
+                rendered.insert(failure.fingerprint.clone());
             }
-            Err(why) => remarks.push(format!("skipped the report of a saved run: {why}")),
+            Err(reason) => remarks.push(format!("skipped the report of a saved run: {reason}")),
         }
     }
-    drawn
+    rendered
 }
 
 /// Reads a minimal scenario that the summary names. Returns `None` for any other file.
-fn minimal(home: &Path, named: &str) -> Option<String> {
-    let file = below(home, named)?;
-    let is_ours = file.file_name().is_some_and(|name| name == MINIMAL);
-    is_ours.then(|| read_bounded(&file, BYTES_MAX, "scenario").ok())?
+fn read_minimal(campaign_dir: &Path, named: &str) -> Option<String> {
+    let file = resolve_within(campaign_dir, named)?;
+    let is_minimal = file.file_name().is_some_and(|name| name == MINIMAL);
+    is_minimal.then(|| read_bounded(&file, BYTES_MAX, "scenario").ok())?
 }
 
-/// Returns the sibling campaign directories whose names sort before `place`, oldest first.
-fn earlier(place: &Path) -> Vec<PathBuf> {
-    let siblings = place.parent().and_then(|parent| fs::read_dir(parent).ok());
+/// Returns the sibling campaign directories whose names sort before `canonical_dir`, oldest first.
+fn earlier_campaigns(canonical_dir: &Path) -> Vec<PathBuf> {
+    let siblings = canonical_dir
+        .parent()
+        .and_then(|parent| fs::read_dir(parent).ok());
     let entries = siblings.into_iter().flatten().flatten();
     let mut dirs: Vec<PathBuf> = entries
         .map(|entry| entry.path())
-        .filter(|dir| natural_order(dir, place).is_lt() && dir.join(SUMMARY).is_file())
+        .filter(|dir| natural_order(dir, canonical_dir).is_lt() && dir.join(SUMMARY).is_file())
         .collect();
     dirs.sort_by(|one, other| natural_order(one, other));
     dirs.split_off(dirs.len().saturating_sub(EARLIER_MAX))
@@ -188,19 +198,19 @@ mod tests {
 
     #[test]
     fn a_summary_cannot_name_files_outside_its_directory() {
-        let home = tempfile::tempdir().expect("a directory");
-        let below = home.path().join("night");
+        let campaign_dir = tempfile::tempdir().expect("a directory");
+        let below = campaign_dir.path().join("night");
         fs::create_dir_all(below.join("failures/a")).expect("the directory is created");
         for file in [
             "night/failures/a/minimal.toml",
             "minimal.toml",
             "night/failures/a/secret",
         ] {
-            fs::write(home.path().join(file), file).expect("writes");
+            fs::write(campaign_dir.path().join(file), file).expect("writes");
         }
-        let found = |named| minimal(&below, named);
+        let found = |named| read_minimal(&below, named);
         assert!(found("failures/a/minimal.toml").is_some());
-        let absolute = home.path().join("minimal.toml");
+        let absolute = campaign_dir.path().join("minimal.toml");
         for other in [
             "../minimal.toml",
             "failures/a/secret",

@@ -1,7 +1,7 @@
 //! Assembles the HTML report of one saved run.
 
-use crate::command::saved::excerpt::window_note;
-use crate::command::saved::{SavedRun, picture, promise, writes};
+use crate::command::saved_run::excerpt::window_note;
+use crate::command::saved_run::{SavedRun, describe_writes, recording_of, violated_guarantee};
 use zabsim_campaign::MINIMAL;
 use zabsim_format::library::read_bounded;
 use zabsim_reports::{RunPage, partial_run_page, run_page, trim_recording};
@@ -20,12 +20,12 @@ pub(super) fn page(
         true => Some(read_bounded(&minimal, SCRIPT_BYTES_MAX, "script")?),
         false => None,
     };
-    let writes = writes(&finished);
+    let writes = describe_writes(&finished);
     trim(&mut finished, window);
     let page = RunPage {
         report: &finished.report,
-        picture: picture(&finished)?,
-        promise: promise(&finished.report),
+        picture: recording_of(&finished)?,
+        promise: violated_guarantee(&finished.report),
         writes: &writes,
         minimal: minimal.as_deref(),
     };

@@ -2,9 +2,9 @@
 //! recover them.
 
 use super::page::{page, trim};
-use super::{Arguments, Format, tables};
-use crate::command::saved::excerpt;
-use crate::command::saved::{Reopened, SavedRun, picture};
+use super::{Arguments, Format, sqlite_export};
+use crate::command::saved_run::excerpt;
+use crate::command::saved_run::{Reopened, SavedRun, recording_of};
 use std::fs;
 use std::path::Path;
 use zabsim_reports::{change_of_leader, chrome_trace, shiviz};
@@ -39,22 +39,22 @@ pub(super) fn write(
     let text = match format {
         Format::Html => page(saved, finished, window)?,
         Format::Sqlite => {
-            return tables::of_run(&finished, window, file).map(|()| remark.or(partial));
+            return sqlite_export::of_run(&finished, window, file).map(|()| remark.or(partial));
         }
         Format::Chrome => {
             trim(&mut finished, window);
-            chrome_trace(picture(&finished)?)?
+            chrome_trace(recording_of(&finished)?)?
         }
         Format::Shiviz => match remark {
-            Some(why) => {
+            Some(reason) => {
                 return Err(format!(
-                    "cannot export to ShiViz, which needs the messages between servers: {why}\n\
+                    "cannot export to ShiViz, which needs the messages between servers: {reason}\n\
                      hint: use --format html, or the build that saved the run"
                 ));
             }
-            None => shiviz(picture(&finished)?),
+            None => shiviz(recording_of(&finished)?),
         },
-        Format::Svg => change_of_leader(picture(&finished)?, arguments.phase)?,
+        Format::Svg => change_of_leader(recording_of(&finished)?, arguments.phase)?,
     };
     fs::write(file, text).map_err(|error| error.to_string())?;
     Ok(remark.or(partial))

@@ -26,23 +26,23 @@ use zabsim_types::{
 };
 use zabsim_wire::ClientConnection;
 
-/// Runs one server with `bounds` while `act` uses it, and asserts that the run passes. Returns the
+/// Runs one server with `limits` while `act` uses it, and asserts that the run passes. Returns the
 /// warning about too many connections, if any.
-fn serving(bounds: ConnectionLimits, act: impl FnOnce(SocketAddr)) -> Option<String> {
-    serving_with_control(bounds, |address, _| act(address))
+fn with_server(limits: ConnectionLimits, act: impl FnOnce(SocketAddr)) -> Option<String> {
+    with_server_and_control(limits, |address, _| act(address))
 }
 
-/// Like [`serving`], but also passes the control address to `act`.
-fn serving_with_control(
-    bounds: ConnectionLimits,
+/// Like [`with_server`], but also passes the control address to `act`.
+fn with_server_and_control(
+    limits: ConnectionLimits,
     act: impl FnOnce(SocketAddr, SocketAddr),
 ) -> Option<String> {
     let any = SocketAddr::from(([127, 0, 0, 1], 0));
     let mut sockets = Sockets::open(&[any], any).expect("there are free ports");
-    sockets.bounds = bounds;
+    sockets.bounds = limits;
     let (sender, too_many) = channel();
-    sockets.on_too_many = Some(Box::new(move |why| {
-        sender.send(why).expect("the receiver is alive")
+    sockets.on_too_many = Some(Box::new(move |reason| {
+        sender.send(reason).expect("the receiver is alive")
     }));
     let address = sockets.addresses().expect("the server is listening")[0];
     let control = sockets.control().expect("the server is listening");
@@ -96,11 +96,11 @@ struct Client {
 
 impl Client {
     fn new(address: SocketAddr) -> Client {
-        Client::within(address, 30_000)
+        Client::with_timeout(address, 30_000)
     }
 
     /// Connects with a session timeout of `timeout_ms`.
-    fn within(address: SocketAddr, timeout_ms: u32) -> Client {
+    fn with_timeout(address: SocketAddr, timeout_ms: u32) -> Client {
         let mut client = Client {
             socket: socket(address),
             wire: ClientConnection::new(ServerId(1)),
@@ -170,7 +170,7 @@ fn read(path: &str) -> Op {
 
 #[test]
 fn idle_and_malformed_connections_do_not_affect_others() {
-    serving(ConnectionLimits::default(), |address| {
+    with_server(ConnectionLimits::default(), |address| {
         let mut client = Client::new(address);
         let silent: Vec<TcpStream> = (0..200).map(|_| socket(address)).collect();
         // One client sends half a handshake, and another disconnects immediately.
@@ -201,7 +201,7 @@ fn idle_and_malformed_connections_do_not_affect_others() {
 /// This needs more file descriptors than the default soft limit allows.
 #[test]
 fn a_thousand_clients_are_served_concurrently() {
-    serving(ConnectionLimits::of_this_process(), |address| {
+    with_server(ConnectionLimits::of_this_process(), |address| {
         let mut clients: Vec<Client> = (0..1_000).map(|_| Client::new(address)).collect();
         clients[0]
             .call(create("/a", 1))
@@ -217,7 +217,7 @@ fn a_thousand_clients_are_served_concurrently() {
 /// instead of buffering the responses.
 #[test]
 fn a_client_that_does_not_read_blocks_only_itself() {
-    serving(ConnectionLimits::default(), |address| {
+    with_server(ConnectionLimits::default(), |address| {
         let mut client = Client::new(address);
         client.call(create("/large", 100_000)).expect("creates");
         let mut busy = Client::new(address);
@@ -236,8 +236,8 @@ fn a_client_that_does_not_read_blocks_only_itself() {
 /// A client that always has requests and responses pending must not starve the others.
 #[test]
 fn a_busy_client_does_not_starve_others() {
-    serving(ConnectionLimits::default(), |address| {
-        let mut client = Client::within(address, 4_000);
+    with_server(ConnectionLimits::default(), |address| {
+        let mut client = Client::with_timeout(address, 4_000);
         client
             .call(create("/a", 1))
             .expect("the request is accepted");
@@ -274,11 +274,11 @@ fn a_busy_client_does_not_starve_others() {
 /// produces another event.
 #[test]
 fn a_closing_connection_that_does_not_read_is_dropped() {
-    let bounds = ConnectionLimits {
+    let limits = ConnectionLimits {
         closing: Duration::ZERO,
         ..ConnectionLimits::default()
     };
-    serving(bounds, |address| {
+    with_server(limits, |address| {
         let mut gone = Client::new(address);
         gone.call(create("/large", 1_000_000)).expect("creates");
         // More data than both socket buffers hold.
@@ -308,8 +308,8 @@ fn a_closing_connection_that_does_not_read_is_dropped() {
 /// connection.
 #[test]
 fn an_idle_connection_closes_when_its_session_expires() {
-    serving(ConnectionLimits::default(), |address| {
-        let (client, mut other) = (Client::within(address, 1_000), Client::new(address));
+    with_server(ConnectionLimits::default(), |address| {
+        let (client, mut other) = (Client::with_timeout(address, 1_000), Client::new(address));
         assert!(is_closed(client.socket));
         other
             .call(create("/a", 1))
@@ -318,12 +318,12 @@ fn an_idle_connection_closes_when_its_session_expires() {
 }
 
 #[test]
-fn one_connection_too_many_is_closed_and_room_is_made_again() {
-    let bounds = ConnectionLimits {
+fn excess_connections_are_closed_until_a_slot_is_free() {
+    let limits = ConnectionLimits {
         connections: 2,
         ..ConnectionLimits::default()
     };
-    let received = serving(bounds, |address| {
+    let received = with_server(limits, |address| {
         let (mut client, second) = (Client::new(address), socket(address));
         assert!(
             is_closed(socket(address)),
@@ -347,11 +347,11 @@ fn one_connection_too_many_is_closed_and_room_is_made_again() {
 
 #[test]
 fn handshakes_and_commands_time_out() {
-    let bounds = ConnectionLimits {
+    let limits = ConnectionLimits {
         handshake: Duration::ZERO,
         ..ConnectionLimits::default()
     };
-    serving_with_control(bounds, |address, control| {
+    with_server_and_control(limits, |address, control| {
         assert!(is_closed(socket(address)), "an idle connection times out");
         assert!(is_closed(socket(control)), "an idle connection times out");
     });
@@ -359,7 +359,7 @@ fn handshakes_and_commands_time_out() {
 
 #[test]
 fn excess_control_connections_are_closed() {
-    serving_with_control(ConnectionLimits::default(), |_, control| {
+    with_server_and_control(ConnectionLimits::default(), |_, control| {
         let mut silent: Vec<TcpStream> = (0..CLIENTS_MAX).map(|_| socket(control)).collect();
         assert!(
             is_closed(socket(control)),
@@ -379,7 +379,7 @@ fn excess_control_connections_are_closed() {
 
 /// The arguments of `zabsim serve`.
 #[derive(Parser)]
-struct Line {
+struct CommandLine {
     #[command(flatten)]
     arguments: Arguments,
 }
@@ -406,9 +406,9 @@ fn advertised_addresses_are_validated() {
 }
 
 /// A writer that sends each write to a channel.
-struct Lines(Sender<String>);
+struct ChannelWriter(Sender<String>);
 
-impl Write for Lines {
+impl Write for ChannelWriter {
     fn write(&mut self, text: &[u8]) -> io::Result<usize> {
         let _ = self.0.send(String::from_utf8_lossy(text).into_owned());
         Ok(text.len())
@@ -421,16 +421,20 @@ impl Write for Lines {
 
 /// Runs `serve` with `options` while `act` uses it, and saves the run to `out`. `act` receives the
 /// JSON line with the addresses, and the stderr messages. Returns the exit code and the report.
-fn served(options: &[&str], out: &Path, act: impl FnOnce(&Value, Receiver<String>)) -> (u8, Value) {
+fn run_serve(
+    options: &[&str],
+    out: &Path,
+    act: impl FnOnce(&Value, Receiver<String>),
+) -> (u8, Value) {
     let line = ["serve", "--port", "0", "--json", "--out"].map(OsStr::new);
     let options = options.iter().map(OsStr::new);
-    let line = Line::parse_from(line.into_iter().chain([out.as_os_str()]).chain(options));
+    let line = CommandLine::parse_from(line.into_iter().chain([out.as_os_str()]).chain(options));
     let (stop, (sender, received), (stderr_sender, stderr)) =
         (Stop::default(), channel(), channel());
     let code = std::thread::scope(|scope| {
         let served = scope.spawn(|| {
-            let (mut text, mut remarks) = (Lines(sender), Lines(stderr_sender));
-            let output = &mut Output::new(&mut text, &mut remarks);
+            let (mut text, mut diagnostics) = (ChannelWriter(sender), ChannelWriter(stderr_sender));
+            let output = &mut Output::new(&mut text, &mut diagnostics);
             serve_until(&stop, &line.arguments, output)
         });
         let ready = received.recv().expect("the ensemble starts");
@@ -455,17 +459,19 @@ fn address(text: &Value) -> SocketAddr {
 /// When the recording is full, the command reports it, saves the checked part and keeps serving.
 #[test]
 fn clients_are_served_when_their_record_is_full() {
-    let home = tempfile::tempdir().expect("a directory");
-    let out = home.path().join("out");
-    let (code, report) = served(&["--record", "1"], &out, |ready, stderr| {
+    let temp_dir = tempfile::tempdir().expect("a directory");
+    let out = temp_dir.path().join("out");
+    let (code, report) = run_serve(&["--record", "1"], &out, |ready, stderr| {
         let mut client = Client::new(address(&ready["servers"][0]));
         for number in 0..2_000 {
             let create = create(&format!("/{number}"), 1);
             client.call(create).expect("the server responds");
         }
-        let mut remarks = stderr.iter().map(|remark| remark + "\n");
+        let mut diagnostics = stderr.iter().map(|diagnostic| diagnostic + "\n");
         let mut until = |word: &str| {
-            let mut found = remarks.by_ref().skip_while(|remark| !remark.contains(word));
+            let mut found = diagnostics
+                .by_ref()
+                .skip_while(|diagnostic| !diagnostic.contains(word));
             found.next().expect("the message is printed")
         };
         assert!(until("reached its limit of 1 MiB").contains("no longer checked"));
@@ -482,8 +488,8 @@ fn clients_are_served_when_their_record_is_full() {
     assert!(out.join("inputs.jsonl").exists() && out.join("history.jsonl").exists());
 
     // The session cannot be regenerated from its seed, so overwriting it requires `--force`.
-    let place = out.to_str().expect("the name is text");
-    let again = ["serve", "--port", "0", "--for", "1ms", "--out", place];
+    let out_dir = out.to_str().expect("the name is text");
+    let again = ["serve", "--port", "0", "--for", "1ms", "--out", out_dir];
     let mut stderr = Vec::new();
     let code = run_with(
         std::iter::once("zabsim").chain(again).map(Into::into),
@@ -497,9 +503,9 @@ fn clients_are_served_when_their_record_is_full() {
 /// `explain` describes the violation and does not suggest `shrink`, which rejects such a run.
 #[test]
 fn two_holders_are_explained() {
-    let home = tempfile::tempdir().expect("a directory");
-    let out = home.path().join("out");
-    let (code, report) = served(&[], &out, |ready, _| {
+    let temp_dir = tempfile::tempdir().expect("a directory");
+    let out = temp_dir.path().join("out");
+    let (code, report) = run_serve(&[], &out, |ready, _| {
         for claim in ["claim office one", "claim office two"] {
             let mut control = socket(address(&ready["control"]));
             let length = claim.len();
@@ -521,8 +527,8 @@ fn two_holders_are_explained() {
     assert_eq!(code, 1);
     assert_eq!(report["violation"]["check"], "one-holder");
     let stdout_of = |command: &str, code: u8| {
-        let (mut text, mut remarks) = (Vec::new(), Vec::new());
-        let output = &mut Output::new(&mut text, &mut remarks);
+        let (mut text, mut diagnostics) = (Vec::new(), Vec::new());
+        let output = &mut Output::new(&mut text, &mut diagnostics);
         let command = [
             "zabsim".into(),
             command.into(),

@@ -74,14 +74,14 @@ async fn put(actor: &mut Actor, root: &str) -> Result<(), SessionOver> {
         format!("{root}/source/e-"),
         CreateMode::PersistentSequential,
     );
-    let made = actor.client.create(path, element.to_string(), mode).await;
-    if let Err(ClientError::Service(ErrorCode::NoNode)) = made {
+    let created = actor.client.create(path, element.to_string(), mode).await;
+    if let Err(ClientError::Service(ErrorCode::NoNode)) = created {
         let source = format!("{root}/source");
-        let made = actor.client.ensure_path(&source).await;
-        actor.unless_session_over(made)?;
+        let created = actor.client.ensure_path(&source).await;
+        actor.unless_session_over(created)?;
         return Ok(());
     }
-    actor.unless_session_over(made)?;
+    actor.unless_session_over(created)?;
     Ok(())
 }
 
@@ -142,8 +142,8 @@ impl Sink {
                 window_ms: WINDOW_MS,
             };
             let mode = CreateMode::Persistent;
-            let made = actor.client.create(path, begin.to_string(), mode).await;
-            actor.unless_session_over(made)?;
+            let created = actor.client.create(path, begin.to_string(), mode).await;
+            actor.unless_session_over(created)?;
             return Ok(Progress::Unknown);
         };
         let Some(mut checkpoint) = Checkpoint::parse(data.as_deref().unwrap_or_default()) else {

@@ -78,7 +78,7 @@ impl History {
                     self.of_part(part)
                 )
             }
-            Verdict::Illegal(why) => self.contradiction(why),
+            Verdict::Illegal(reason) => self.contradiction(reason),
         }
     }
 
@@ -125,24 +125,24 @@ impl History {
         })
     }
 
-    fn contradiction(&self, why: &Counterexample) -> String {
+    fn contradiction(&self, reason: &Counterexample) -> String {
         let mut text = format!(
             "  NOT LINEARIZABLE{}: {}\n",
-            self.of_part(&why.part),
-            why.reason
+            self.of_part(&reason.part),
+            reason.reason
         );
-        for step in &why.steps {
+        for step in &reason.steps {
             let _ = writeln!(text, "    – {step}");
         }
-        for at in &why.shown {
+        for at in &reason.shown {
             let _ = writeln!(text, "    {}", self.call(*at));
         }
-        let core = match (why.is_minimal, why.shown == why.calls) {
+        let core = match (reason.is_minimal, reason.shown == reason.calls) {
             (true, true) => "This counterexample is minimal.".to_owned(),
             (false, true) => "This counterexample may not be minimal.".to_owned(),
             (is_minimal, false) => format!(
                 "The full counterexample has {} operations (listed by --json) and {}.",
-                why.calls.len(),
+                reason.calls.len(),
                 match is_minimal {
                     true => "is minimal",
                     false => "may not be minimal",
@@ -151,12 +151,12 @@ impl History {
         };
         let _ = write!(text, "  {core}");
         // Omit the prefix if the explanation is about a different violation than the earliest.
-        let next = why.prefix.next;
-        if why.is_plain && !why.calls.contains(&next) && !why.named.contains(&next) {
+        let next = reason.prefix.next;
+        if reason.is_plain && !reason.calls.contains(&next) && !reason.named.contains(&next) {
             return text;
         }
-        let _ = write!(text, " {}", self.prefix(&why.prefix));
-        let order_end = end_of(&why.prefix.order);
+        let _ = write!(text, " {}", self.prefix(&reason.prefix));
+        let order_end = end_of(&reason.prefix.order);
         if !order_end.is_empty() {
             text.push_str("\n  One linearization of that prefix ends with:");
             for at in order_end {
@@ -243,22 +243,22 @@ impl History {
                     Limit::Memory => "memory",
                 },
             }),
-            Verdict::Illegal(why) => {
+            Verdict::Illegal(reason) => {
                 let one = |at: u32| {
                     let call = self.call(at);
                     json!({ "line": call.line, "process": call.process, "says": call.to_string() })
                 };
                 let all =
                     |calls: &[u32]| -> Vec<Value> { calls.iter().copied().map(one).collect() };
-                let prefix = &why.prefix;
+                let prefix = &reason.prefix;
                 json!({
-                    "part": why.part,
-                    "detail": match why.steps.is_empty() {
-                        true => why.reason.clone(),
-                        false => format!("{}: {}", why.reason, why.steps.join("; ")),
+                    "part": reason.part,
+                    "detail": match reason.steps.is_empty() {
+                        true => reason.reason.clone(),
+                        false => format!("{}: {}", reason.reason, reason.steps.join("; ")),
                     },
-                    "operations_in_conflict": all(&why.calls),
-                    "is_minimal": why.is_minimal,
+                    "operations_in_conflict": all(&reason.calls),
+                    "is_minimal": reason.is_minimal,
                     // The number of completed operations in the prefix. A lower bound unless
                     // `is_longest`.
                     "longest_prefix": prefix.returned,

@@ -49,8 +49,8 @@ pub(super) async fn follow(host: &mut Host) -> Result<(), SessionOver> {
                 select(news, host.client.sleep(WAIT_TIMEOUT)).await;
             }
             None => {
-                let made = host.client.create(CONFIG, "1", CreateMode::Persistent);
-                unless_session_over(made.await)?;
+                let created = host.client.create(CONFIG, "1", CreateMode::Persistent);
+                unless_session_over(created.await)?;
                 host.think().await;
             }
         }

@@ -154,8 +154,8 @@ impl Host {
         };
         unless_session_over(self.client.ensure_path(ROOT).await)?;
         let mode = CreateMode::Persistent;
-        let made = self.client.create(path.clone(), workflow.to_string(), mode);
-        unless_session_over(made.await)?;
+        let created = self.client.create(path.clone(), workflow.to_string(), mode);
+        unless_session_over(created.await)?;
         Ok(None)
     }
 }

@@ -22,8 +22,8 @@ const WAITING: &str = "waiting";
 const QUEUED: &str = "queued";
 pub(super) const DONE: &str = "done";
 
-/// The base time at which hosts enter the election. Each host is `ELECTION_STAGGER` later than the previous
-/// one.
+/// The base time at which hosts enter the election. Each host is `ELECTION_STAGGER` later than the
+/// previous one.
 const ELECTION_START: Duration = Duration::from_secs(1);
 const ELECTION_STAGGER: Duration = Duration::from_millis(100);
 
@@ -163,12 +163,12 @@ async fn advance(host: &Host, run: &ZPath, workflow: &Workflow) -> Result<bool, 
 /// harmless. In the opposite order, a crash would lose the task.
 async fn queue(host: &Host, task: &ZPath, version: i32) -> Result<(), SessionOver> {
     let queue = Queue::new(&host.client, QUEUE);
-    let says_first = !host.bugs.queues_before_marking();
-    if says_first {
+    let marks_first = !host.bugs.queues_before_marking();
+    if marks_first {
         unless_session_over(host.client.set_data(task.clone(), QUEUED, version).await)?;
     }
     let is_queued = unless_session_over(queue.put(task.as_bytes()).await)?.is_some();
-    if is_queued && !says_first {
+    if is_queued && !marks_first {
         // A version conflict means that a worker has already finished the task.
         unless_session_over(host.client.set_data(task.clone(), QUEUED, version).await)?;
     }

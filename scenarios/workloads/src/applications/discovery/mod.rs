@@ -21,7 +21,7 @@ mod metrics;
 mod release;
 
 use crate::applications::bugs::BreakableRules;
-use crate::follow::listen;
+use crate::cache_listener::listen;
 use crate::{Actor, SessionOver, boxed, unless_session_over};
 use metrics::Metrics;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -143,11 +143,11 @@ async fn call(process: &mut Process) -> Result<(), SessionOver> {
     let mut seen: Option<Time> = None;
     loop {
         let now = process.client.now();
-        let is_sure = seen.is_some_and(|seen| {
+        let is_certain = seen.is_some_and(|seen| {
             now < seen.plus(VIEW_AGE_MAX.as_micros() as u64)
                 || !process.bugs.calls_only_recently_seen()
         });
-        if !is_sure {
+        if !is_certain {
             seen = unless_session_over(instances.refresh().await)?.map(|()| now);
             if seen.is_none() {
                 process.think().await;

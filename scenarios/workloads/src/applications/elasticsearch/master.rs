@@ -45,8 +45,8 @@ async fn update_routing(node: &Node, members: &mut Members) -> Result<(), Sessio
         return Ok(());
     };
     let before = Routing::parse(data.as_deref().unwrap_or_default()).unwrap_or_default();
-    let has_come = || nodes.iter().any(|node| !before.nodes.contains(node));
-    if before.nodes != nodes && (node.bugs.reassigns_lost_shards() || has_come()) {
+    let has_new_node = || nodes.iter().any(|node| !before.nodes.contains(node));
+    if before.nodes != nodes && (node.bugs.reassigns_lost_shards() || has_new_node()) {
         let table = match node.bugs.moves_few_shards() {
             true => rebalanced(&before, nodes, node.shards),
             false => round_robin(nodes, node.shards),
@@ -75,25 +75,25 @@ fn rebalanced(before: &Routing, nodes: Vec<u32>, shards: u32) -> Routing {
         let nodes = nodes.filter_map(|node| node.parse().ok());
         nodes.min_by_key(|node| table.load(*node))
     };
-    let nobody = 0;
-    table.shards.resize(shards as usize, nobody);
+    let unassigned = 0;
+    table.shards.resize(shards as usize, unassigned);
     for shard in 0..table.shards.len() {
         if !table.nodes.contains(&table.shards[shard]) {
-            table.shards[shard] = nobody;
+            table.shards[shard] = unassigned;
         }
     }
     for shard in 0..table.shards.len() {
-        if table.shards[shard] == nobody {
-            table.shards[shard] = least_loaded(&table, shard).unwrap_or(nobody);
+        if table.shards[shard] == unassigned {
+            table.shards[shard] = least_loaded(&table, shard).unwrap_or(unassigned);
         }
     }
     loop {
         let loads = table.nodes.iter().map(|node| (table.load(*node), *node));
-        let most = loads.max().unwrap_or_default();
-        let shard = table.shards.iter().position(|node| *node == most.1);
+        let max_load = loads.max().unwrap_or_default();
+        let shard = table.shards.iter().position(|node| *node == max_load.1);
         let Some(shard) = shard else { return table };
         match least_loaded(&table, shard) {
-            Some(to) if table.load(to) + 1 < most.0 => table.shards[shard] = to,
+            Some(to) if table.load(to) + 1 < max_load.0 => table.shards[shard] = to,
             _ => return table,
         }
     }

@@ -48,7 +48,7 @@ const NODES: &str = "/elasticsearch/nodes";
 const ROUTING: &str = "/elasticsearch/routing";
 
 /// Few documents, so that their changes conflict.
-const DOCUMENTS_OF_A_SHARD: u64 = 3;
+const DOCUMENTS_PER_SHARD: u64 = 3;
 
 /// The member data of a node that has stopped submitting changes.
 const LEAVING: &str = "leaving";
@@ -121,7 +121,7 @@ impl Node {
     }
 
     /// Whether the last known routing table assigns `shard` to this node.
-    fn has(&self, shard: u32) -> bool {
+    fn owns_shard(&self, shard: u32) -> bool {
         let routing = self.routing.lock().unwrap_or_else(PoisonError::into_inner);
         routing.shards.get(shard as usize) == Some(&self.number)
     }
@@ -137,8 +137,8 @@ async fn join(node: &mut Node) -> Result<(), SessionOver> {
             None => node.think().await,
         }
     };
-    let farewell = mark_leaving(node.client.clone(), node.stopping.clone(), &member);
-    let (Either::First(over) | Either::Second(over)) = select(farewell, follow(node)).await;
+    let leave = mark_leaving(node.client.clone(), node.stopping.clone(), &member);
+    let (Either::First(over) | Either::Second(over)) = select(leave, follow(node)).await;
     over
 }
 
@@ -172,7 +172,7 @@ async fn follow(node: &mut Node) -> Result<(), SessionOver> {
 async fn write(node: &mut Node) -> Result<(), SessionOver> {
     while !node.stopping.is_set() {
         let shard = node.stream.below(u64::from(node.shards));
-        let document = node.stream.below(DOCUMENTS_OF_A_SHARD);
+        let document = node.stream.below(DOCUMENTS_PER_SHARD);
         let what = if node.stream.per_mille(300) {
             DELETE
         } else {

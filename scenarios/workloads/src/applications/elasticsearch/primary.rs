@@ -21,7 +21,7 @@ pub(super) async fn serve(node: &mut Node, shard: u32) -> Result<(), SessionOver
     let lock = Lock::new(&node.client, format!("{ROOT}/primary-{shard}"));
     let queue = LockingQueue::new(&node.client, format!("{ROOT}/shard-{shard}"));
     loop {
-        if !node.has(shard) {
+        if !node.owns_shard(shard) {
             node.client.sleep(POLL_INTERVAL).await;
             continue;
         }
@@ -49,7 +49,7 @@ async fn apply_changes(
     seed: u64,
 ) -> Result<(), SessionOver> {
     let mut stream = Stream::new(seed, streams::PRIMARY, 0);
-    while node.has(shard) && guard.is_certain() {
+    while node.owns_shard(shard) && guard.is_certain() {
         let claimed = match select(queue.claim(), node.client.sleep(WAIT_TIMEOUT)).await {
             Either::First(claimed) => unless_session_over(claimed)?,
             Either::Second(()) => None,
@@ -86,9 +86,9 @@ fn known(change: &Claimed) -> (ZPath, Zxid) {
 
 /// Applies a change. Returns false if the store rejected the primary's term as stale.
 fn store(node: &Node, lock: &Lock, guard: &Guard, change: (ZPath, Zxid)) -> bool {
-    let anyway = !node.bugs.compares_document_versions();
+    let ignore_version = !node.bugs.compares_document_versions();
     let term = (lock.path(), guard.token());
     node.store
-        .change(&node.client, term, change, anyway)
+        .change(&node.client, term, change, ignore_version)
         .is_ok()
 }

@@ -19,21 +19,21 @@ struct Contents {
 }
 
 impl Store {
-    /// Applies a change if it is newer than the stored version, or regardless if `anyway` is set.
-    /// Fails if `term` is stale.
+    /// Applies a change if it is newer than the stored version, or regardless if `ignore_version`
+    /// is set. Fails if `term` is stale.
     pub(super) fn change(
         &self,
         client: &Client,
         (lock, term): (&ZPath, Zxid),
         (document, version): (ZPath, Zxid),
-        anyway: bool,
+        ignore_version: bool,
     ) -> Result<(), StaleToken> {
         let mut contents = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let shard = contents.shards.entry(lock.clone());
         let shard = shard.or_insert_with(|| FencedResource::new(lock.clone()));
         shard.write(client, term)?;
         let newest = contents.versions.entry(document.clone()).or_default();
-        if version > *newest || anyway {
+        if version > *newest || ignore_version {
             *newest = version;
             client.record(RecipeEvent {
                 object: document,

@@ -23,7 +23,7 @@
 mod tables;
 
 use crate::applications::bugs::BreakableRules;
-use crate::follow::listen;
+use crate::cache_listener::listen;
 use crate::{Actor, SessionOver, unless_session_over};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -153,8 +153,8 @@ impl Database {
         let path = write.path.clone();
         match &write.op {
             WriteOp::Create { data } => {
-                let made = self.client.create(path, data, CreateMode::Persistent);
-                made.await.map(drop)
+                let created = self.client.create(path, data, CreateMode::Persistent);
+                created.await.map(drop)
             }
             WriteOp::Delete { version } => self.client.delete(path, *version).await,
             WriteOp::Set { data, version } => {

@@ -33,9 +33,9 @@ mod tests {
     #[test]
     fn every_recipe_and_application_bug_is_detected_in_its_scenario() {
         let results = Results::embedded().expect("right");
-        let slips = Bug::ALL.iter().copied();
-        let slips: Vec<Bug> = slips.filter(|bug| bug.entry().kind == Kind::Slip).collect();
-        let missed = spread(&slips, JOBS, |bug| {
+        let bugs = Bug::ALL.iter().copied();
+        let bugs: Vec<Bug> = bugs.filter(|bug| bug.entry().kind == Kind::Slip).collect();
+        let missed = spread(&bugs, JOBS, |bug| {
             let home = with_bugs(
                 &of(*bug).expect("in the library"),
                 InjectedBugs::of(&[*bug]),

@@ -14,14 +14,14 @@ use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Reply, SessionId, Time}
 use zabsim_workloads::Waiting;
 
 /// Returns the first period in which the resource lacked a holder for longer than allowed. Fails if
-/// no fault-free period in `calm` is long enough to evaluate that.
+/// no fault-free period in `fault_free` is long enough to evaluate that.
 fn first_vacancy(
     held: &HeldInCalm,
     history: &[HistoryEvent],
-    calm: &[(Time, Time)],
+    fault_free: &[(Time, Time)],
 ) -> Result<Option<Vacancy>, Diagnosis> {
     let within_us = held.within_us;
-    if calm
+    if fault_free
         .iter()
         .all(|(from, until)| until.since(*from) < within_us)
     {
@@ -33,7 +33,7 @@ fn first_vacancy(
         )
         .with("claim", &held.what));
     }
-    Ok(vacancy(history, &held.what, within_us, calm))
+    Ok(vacancy(history, &held.what, within_us, fault_free))
 }
 
 /// Returns a violation if operation `op` succeeded although another client had taken over `what`.
@@ -109,16 +109,16 @@ pub(crate) fn check_claims(
 ) -> (Vec<(Time, Diagnosis, Verdict)>, Vec<Diagnosis>) {
     let mut unchecked = Vec::new();
     let mut found: Vec<(Time, Diagnosis, Verdict)> = Vec::new();
-    for (op, belief) in &generated.beliefs {
-        let Some(what) = &belief.as_holder_of else {
+    for (op, claim) in &generated.beliefs {
+        let Some(what) = &claim.as_holder_of else {
             continue;
         };
         match stale_write(generated, *op, what, history) {
-            Ok(stale) => found.extend(stale.map(|(at, why)| (at, why, Verdict::Fail))),
-            Err(why) => unchecked.push(why),
+            Ok(stale) => found.extend(stale.map(|(at, reason)| (at, reason, Verdict::Fail))),
+            Err(reason) => unchecked.push(reason),
         }
     }
-    let Some((unrest, end)) = timing else {
+    let Some((disruptions, end)) = timing else {
         return (found, unchecked);
     };
     for held in &generated.expect.held {
@@ -132,9 +132,9 @@ pub(crate) fn check_claims(
             true => end,
             false => Time(generated.plan.safety_us),
         };
-        match first_vacancy(held, history, &calm(unrest, end)) {
+        match first_vacancy(held, history, &calm(disruptions, end)) {
             Ok(gap) => found.extend(gap.map(|gap| (gap.due, gap.diagnosis(), Verdict::Stuck))),
-            Err(why) => unchecked.push(why),
+            Err(reason) => unchecked.push(reason),
         }
     }
     (found, unchecked)
@@ -168,14 +168,14 @@ pub(crate) fn waits_for_itself(
         let lost = create_without_response(generated, *client, before, history);
         // A lost reply is a different failure than queueing twice.
         let reply = if lost.is_some() { "lost" } else { "received" };
-        let why = match lost {
+        let reason = match lost {
             Some(at) => format!(
                 "it requested that node at {at} and lost the response, so it also created {own}"
             ),
             None => format!("its other node, {own}, is queued behind that one"),
         };
         let what = format!("has waited since {since} for its own node {before} to be deleted");
-        let found = diagnosis!("waits-for-own-node", "c{client} {what}; {why}");
+        let found = diagnosis!("waits-for-own-node", "c{client} {what}; {reason}");
         let waiting = WaitingClient::new(format!("c{client}"), Some(*since), what);
         Some(
             found
@@ -220,8 +220,9 @@ mod tests {
             what: "office".to_string(),
             within_us: 10_000_000,
         };
-        let calm = [(Time(0), Time(9_999_999))];
-        let why = first_vacancy(&held, &[], &calm).expect_err("no fault-free period of 10 s");
-        assert!(why.message.contains("increase `duration`"), "{why:?}");
+        let fault_free = [(Time(0), Time(9_999_999))];
+        let reason =
+            first_vacancy(&held, &[], &fault_free).expect_err("no fault-free period of 10 s");
+        assert!(reason.message.contains("increase `duration`"), "{reason:?}");
     }
 }

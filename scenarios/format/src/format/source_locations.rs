@@ -7,7 +7,7 @@ use super::trigger::EVENTS;
 use zabsim_simulator::{Part, PlanEntry};
 
 /// The source locations of a scenario's parsed list entries.
-pub(super) struct Places<'a> {
+pub(super) struct SourceLocations<'a> {
     pub(super) file: &'a str,
     pub(super) faults: Vec<Value<'a>>,
     pub(super) ops: Vec<Value<'a>>,
@@ -15,11 +15,11 @@ pub(super) struct Places<'a> {
     pub(super) holds: Vec<Value<'a>>,
 }
 
-impl<'a> Places<'a> {
+impl<'a> SourceLocations<'a> {
     /// Builds an error located at the given part of an entry, or without a line if `entry` is
     /// `None`.
     pub(super) fn error(&self, entry: Option<PlanEntry>, message: String) -> FormatError {
-        let place = entry.and_then(|entry| match entry {
+        let location = entry.and_then(|entry| match entry {
             PlanEntry::Fault(index, part) => {
                 let fault = self.faults.get(index)?;
                 Some(part_of(fault, "[[fault]]", part).unwrap_or(*fault))
@@ -29,8 +29,8 @@ impl<'a> Places<'a> {
                 Some(part_of(op, "[[op]]", part).unwrap_or(*op))
             }
         });
-        match place {
-            Some(place) => place.error(message),
+        match location {
+            Some(location) => location.error(message),
             None => FormatError {
                 file: self.file.into(),
                 line: 0,

@@ -117,11 +117,11 @@ fn rank(target: &Target) -> usize {
 fn targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
     let servers = scenario.plan.ensemble.voters + scenario.plan.ensemble.observers;
     let mut all = Vec::new();
-    let mut place = 0;
+    let mut index = 0;
     each_target(&mut scenario.plan.faults[fault].clone(), &mut |target| {
-        let mut instead = vec![Target::Leader];
-        instead.extend((1..=servers.min(SERVERS_TRIED)).map(|n| Target::Server(ServerId(n))));
-        instead.push(Target::AnyFollower);
+        let mut replacements = vec![Target::Leader];
+        replacements.extend((1..=servers.min(SERVERS_TRIED)).map(|n| Target::Server(ServerId(n))));
+        replacements.push(Target::AnyFollower);
         if target
             .members()
             .iter()
@@ -135,33 +135,34 @@ fn targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
             let names = exposed
                 .flat_map(|program| program.names())
                 .take(SERVERS_TRIED.into());
-            instead = names.map(|name| HostTarget::Program(name).into()).collect();
+            replacements = names.map(|name| HostTarget::Program(name).into()).collect();
         }
         if let (Target::Several(members), None) = (&*target, target.as_hosts()) {
-            instead.extend(members.iter().cloned());
-            for gone in 0..members.len() {
+            replacements.extend(members.iter().cloned());
+            for removed in 0..members.len() {
                 let mut fewer = members.clone();
-                fewer.remove(gone);
-                instead.push(Target::Several(fewer));
+                fewer.remove(removed);
+                replacements.push(Target::Several(fewer));
             }
         }
         if let Target::Random(n) = target {
-            instead.extend((1..*n).map(Target::Random));
+            replacements.extend((1..*n).map(Target::Random));
         }
-        instead.retain(|other| rank(other) < rank(target) && *other != Target::Several(vec![]));
-        all.extend(instead.into_iter().map(|other| (place, other)));
-        place += 1;
+        replacements
+            .retain(|other| rank(other) < rank(target) && *other != Target::Several(vec![]));
+        all.extend(replacements.into_iter().map(|other| (index, other)));
+        index += 1;
     });
     all
 }
 
-fn replace_target(scenario: &mut Scenario, fault: usize, (which, instead): &(usize, Target)) {
-    let mut place = 0;
+fn replace_target(scenario: &mut Scenario, fault: usize, (which, replacements): &(usize, Target)) {
+    let mut index = 0;
     each_target(&mut scenario.plan.faults[fault], &mut |target| {
-        if place == *which {
-            *target = instead.clone();
+        if index == *which {
+            *target = replacements.clone();
         }
-        place += 1;
+        index += 1;
     });
 }
 
@@ -199,10 +200,10 @@ fn fault(scenario: &Scenario, index: usize, all: &mut Changes) {
 
 /// Resets one optional field of an action to its default. Targets are simplified by [`rank`]
 /// instead.
-fn simpler_field(action: &mut Action, place: usize) {
+fn simpler_field(action: &mut Action, index: usize) {
     let mut blank = action.blank();
-    let default = blank.fields().swap_remove(place);
-    match action.fields().swap_remove(place).field {
+    let default = blank.fields().swap_remove(index);
+    match action.fields().swap_remove(index).field {
         // Losing all unsynced data is simpler than the default, which is random.
         Field::Unsynced(fate @ (Unsynced::Drawn | Unsynced::Torn)) => *fate = Unsynced::Lost,
         Field::Unsynced(_) | Field::OtherEnd(_) | Field::MaybeServers(_) => {}
@@ -251,11 +252,11 @@ fn clients(scenario: &Scenario, index: usize, all: &mut Changes) {
     if named < 2 {
         return;
     }
-    for gone in 0..named {
+    for removed in 0..named {
         all.add(move |out| {
             let action = &mut out.plan.faults[index].action;
             each_client_list(action, &mut |clients| {
-                clients.remove(gone);
+                clients.remove(removed);
             });
         });
     }
@@ -266,10 +267,10 @@ fn programs(scenario: &Scenario, index: usize, all: &mut Changes) {
     let Action::Program { programs, .. } = &scenario.plan.faults[index].action else {
         return;
     };
-    for gone in (0..programs.len()).filter(|_| programs.len() > 1) {
+    for removed in (0..programs.len()).filter(|_| programs.len() > 1) {
         all.add(move |out| {
             if let Action::Program { programs, .. } = &mut out.plan.faults[index].action {
-                programs.remove(gone);
+                programs.remove(removed);
             }
         });
     }
@@ -299,12 +300,12 @@ fn simpler_ops(op: &Op) -> Vec<Op> {
         } => (*watch, *with_stat) = (false, false),
         Op::Sync { mode, .. } => *mode = SyncMode::Leader,
         Op::Multi { ops } => {
-            let alone = ops.iter().filter(|op| !matches!(op, Op::Check { .. }));
-            let mut fewer: Vec<Op> = alone.cloned().collect();
+            let standalone = ops.iter().filter(|op| !matches!(op, Op::Check { .. }));
+            let mut fewer: Vec<Op> = standalone.cloned().collect();
             if ops.len() > 1 {
-                fewer.extend((0..ops.len()).map(|gone| {
+                fewer.extend((0..ops.len()).map(|removed| {
                     let mut ops = ops.clone();
-                    ops.remove(gone);
+                    ops.remove(removed);
                     Op::Multi { ops }
                 }));
             }
@@ -341,10 +342,10 @@ fn workload(index: usize, all: &mut Changes) {
     });
     all.add(move |out| out.workloads[index].ops.clear());
     all.add(move |out| {
-        let everybody: Vec<u32> = (1..=out.plan.clients).collect();
+        let all_clients: Vec<u32> = (1..=out.plan.clients).collect();
         let clients = &mut out.workloads[index].clients;
         let named = if clients.is_empty() {
-            everybody
+            all_clients
         } else {
             clients.clone()
         };

@@ -38,13 +38,13 @@ pub(crate) fn terms(recording: &Recording) -> Vec<Term> {
             .filter(|later| recording.roles[*later].server == role.server);
         let left = later.find(|later| !leads(*later));
         let left = left.map(|left| recording.roles[left].at);
-        let mut lives = recording.lives.iter();
-        let crash = lives.find(|life| {
-            life.lane == Lane::Server(role.server)
-                && life.state == Liveness::Down
-                && life.at >= role.at
+        let mut liveness_spans = recording.lives.iter();
+        let crash = liveness_spans.find(|liveness| {
+            liveness.lane == Lane::Server(role.server)
+                && liveness.state == Liveness::Down
+                && liveness.at >= role.at
         });
-        let crash = crash.map(|life| life.at);
+        let crash = crash.map(|liveness| liveness.at);
         terms.push(Term {
             server: role.server,
             epoch: role.epoch,
@@ -69,7 +69,10 @@ pub(crate) fn describe(report: &RunReport, recording: &Recording) -> Vec<String>
         epoch = epoch.max(term.epoch);
         let after = match last {
             Some((_, until)) if until.as_ms() < term.since.as_ms() => {
-                format!(", after {} without a leader", lasted(until, term.since))
+                format!(
+                    ", after {} without a leader",
+                    format_duration(until, term.since)
+                )
             }
             Some((server, until)) if until > term.since => {
                 format!(", while {server} still acted as leader")
@@ -78,7 +81,7 @@ pub(crate) fn describe(report: &RunReport, recording: &Recording) -> Vec<String>
         };
         let end = match term.until {
             None => "until the end of the run".to_string(),
-            Some(until) => format!("until {until}, when it {}", ended(report, term, until)),
+            Some(until) => format!("until {until}, when it {}", end_reason(report, term, until)),
         };
         lines.push(format!(
             "epoch {}: {} led from {}{after}, {end}",
@@ -116,7 +119,7 @@ fn skipped_epochs(last: u32, next: u32, recording: &Recording) -> Option<String>
 }
 
 /// Describes why a term ended, as a phrase that follows "when it".
-fn ended(report: &RunReport, term: &Term, until: Time) -> String {
+fn end_reason(report: &RunReport, term: &Term, until: Time) -> String {
     if term.crashed {
         return "crashed".to_string();
     }
@@ -131,7 +134,7 @@ fn ended(report: &RunReport, term: &Term, until: Time) -> String {
     }
 }
 
-fn lasted(since: Time, until: Time) -> String {
+fn format_duration(since: Time, until: Time) -> String {
     match until.since(since) / 1_000 {
         ms @ 0..1_000 => format!("{ms} ms"),
         ms => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),

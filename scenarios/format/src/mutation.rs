@@ -115,7 +115,7 @@ fn mutate_fault(fault: &mut Fault, tick_us: u64, stream: &mut Stream) {
             (Action::Crash { after_effects, .. }, _) if stream.per_mille(500) => {
                 *after_effects = stream.below(8) as u32;
             }
-            (_, Some(lasts_us)) => *lasts_us = times(*lasts_us, stream).max(1_000),
+            (_, Some(duration_us)) => *duration_us = times(*duration_us, stream).max(1_000),
             _ => {}
         },
     }

@@ -7,14 +7,14 @@ use zabsim_format::format::Scenario;
 use zabsim_simulator::plan::Trigger;
 
 /// Lower bound for halving a duration. Anything shorter is on the scale of simulated latency.
-const LEAST_US: u64 = 1_000;
+const DURATION_MIN_US: u64 = 1_000;
 
 /// The units that times are rounded down to, coarsest first.
 const ROUND_US: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 
 /// Ends the fault period at `end_us` and removes everything scheduled later.
 pub(super) fn ended_at(scenario: &Scenario, end_us: u64) -> Option<Scenario> {
-    let end_us = end_us.max(LEAST_US);
+    let end_us = end_us.max(DURATION_MIN_US);
     if end_us >= scenario.plan.safety_us {
         return None;
     }
@@ -36,11 +36,11 @@ pub(super) fn ended_at(scenario: &Scenario, end_us: u64) -> Option<Scenario> {
 pub(super) fn at_half_time(scenario: &Scenario) -> Option<Scenario> {
     let mut out = scenario.clone();
     each_time(&mut out, &mut |at| *at /= 2);
-    (out.plan.safety_us >= LEAST_US).then_some(out)
+    (out.plan.safety_us >= DURATION_MIN_US).then_some(out)
 }
 
 /// Returns the distinct scheduled times in microseconds, in ascending order.
-pub(super) fn points(scenario: &Scenario) -> Vec<u64> {
+pub(super) fn scheduled_times(scenario: &Scenario) -> Vec<u64> {
     let mut points = Vec::new();
     each_time(&mut scenario.clone(), &mut |at| points.push(*at));
     points.sort_unstable();
@@ -49,15 +49,15 @@ pub(super) fn points(scenario: &Scenario) -> Vec<u64> {
 }
 
 /// Halves the gap before the time with index `point`, and moves all later events up.
-pub(super) fn sooner(scenario: &Scenario, point: usize) -> Option<Scenario> {
-    let points = points(scenario);
+pub(super) fn halve_gap(scenario: &Scenario, point: usize) -> Option<Scenario> {
+    let points = scheduled_times(scenario);
     let at = *points.get(point)?;
     let before = match point {
         0 => 0,
         _ => points[point - 1],
     };
     let gap_us = (at - before) / 2;
-    if gap_us < LEAST_US {
+    if gap_us < DURATION_MIN_US {
         return None;
     }
     let mut out = scenario.clone();
@@ -81,7 +81,7 @@ pub(super) fn halved(scenario: &Scenario, which: usize) -> Option<Scenario> {
     let mut out = scenario.clone();
     let (mut place, mut is_shorter) = (0, false);
     each_duration(&mut out, &mut |ends| {
-        if place == which && ends.iter().any(|end| **end >= 2 * LEAST_US) {
+        if place == which && ends.iter().any(|end| **end >= 2 * DURATION_MIN_US) {
             is_shorter = true;
             ends.iter_mut().for_each(|end| **end /= 2);
         }
@@ -105,7 +105,7 @@ pub(super) fn rounded(scenario: &Scenario, which: usize) -> Option<Scenario> {
     let mut round = |ends: &mut [&mut u64]| {
         if place == which {
             // Only the finest unit may round a value down to zero.
-            let is_large = |end: &u64| *end >= unit || unit == LEAST_US;
+            let is_large = |end: &u64| *end >= unit || unit == DURATION_MIN_US;
             for end in ends.iter_mut().filter(|end| is_large(end)) {
                 is_rounder |= !end.is_multiple_of(unit);
                 **end -= **end % unit;

@@ -41,8 +41,8 @@ pub(super) async fn listen(
     pause: Duration,
 ) -> Result<(), SessionOver> {
     let mut end = pin!(client.sleep(pause));
-    while let Either::First(news) = select(what.changed(), &mut end).await {
-        if unless_session_over(news)?.is_none() {
+    while let Either::First(change) = select(what.changed(), &mut end).await {
+        if unless_session_over(change)?.is_none() {
             end.await;
             break;
         }

@@ -2,7 +2,7 @@
 //!
 //! Details that the files do not store are recovered by executing the run again. A different build
 //! may produce a different run from the same scenario and seed, or only a different trace hash for
-//! the same run. [`SavedRun::again`] distinguishes these cases by comparing the client histories.
+//! the same run. [`SavedRun::rerun`] distinguishes these cases by comparing the client histories.
 //! If the run differs, commands show the stored data and print a remark.
 
 pub(super) mod excerpt;
@@ -109,10 +109,10 @@ impl SavedRun {
         let scenario = Scenario::parse(&format!("{name} (its scenario)"), &toml).map_err(
             |error| match report.version == build() {
                 true => error.to_string(),
-                false => format!("{error}\nnote: the run was {}", builds(&report)),
+                false => format!("{error}\nnote: the run was {}", describe_builds(&report)),
             },
         )?;
-        let seed = parse_seed(&report.seed).map_err(|why| format!("{name}: {why}"))?;
+        let seed = parse_seed(&report.seed).map_err(|reason| format!("{name}: {reason}"))?;
         let inputs = match report.inputs {
             Some(count) => Some(inputs::read(&file.with_file_name(inputs::FILE), count)?),
             None => None,
@@ -133,17 +133,17 @@ impl SavedRun {
 
     /// Executes the run again and compares the results. Replays the recorded external input unless
     /// `how.outside` is set.
-    pub(super) fn again(&self, how: How<'_>) -> Rerun {
+    pub(super) fn rerun(&self, options: How<'_>) -> Rerun {
         let recorded = || self.inputs.clone().map(Outside::Recorded);
-        let how = How {
-            outside: how.outside.or_else(recorded),
-            ..how
+        let options = How {
+            outside: options.outside.or_else(recorded),
+            ..options
         };
         let finished = run_as(
             &self.pinned_scenario(),
             &self.report.scenario,
             self.seed,
-            how,
+            options,
         );
         let mut finished = Box::new(finished);
         // The pinned environment belongs to this machine, not to the scenario.
@@ -155,7 +155,12 @@ impl SavedRun {
         }
         let by = match self.compare(&finished) {
             Ok(by) => by,
-            Err(why) => return Rerun::Other { finished, why },
+            Err(reason) => {
+                return Rerun::Other {
+                    finished,
+                    why: reason,
+                };
+            }
         };
         // Keep the identifiers of the saved run, because journals refer to it by them.
         let (saved, current) = (&self.report, &mut finished.report);
@@ -192,22 +197,25 @@ impl SavedRun {
     }
 
     /// Reproduces the run for display, falling back to the data in its files.
-    pub(super) fn reopen(&self, how: How<'_>) -> Reopened {
+    pub(super) fn reopen(&self, options: How<'_>) -> Reopened {
         if self.is_from_test() {
             return Reopened {
                 finished: self.load_from_files(None),
                 remark: None,
             };
         }
-        match self.again(how) {
+        match self.rerun(options) {
             Rerun::Same { finished, .. } => Reopened {
                 finished: *finished,
                 remark: None,
             },
-            Rerun::Other { why, finished } => {
+            Rerun::Other {
+                why: reason,
+                finished,
+            } => {
                 // Free its memory before loading the saved history.
                 drop(finished);
-                let remark = format!("{why}. Showing the saved data instead");
+                let remark = format!("{reason}. Showing the saved data instead");
                 Reopened {
                     finished: self.load_from_files(Some(&remark)),
                     remark: Some(format!("{}: {remark}", self.file.display())),
@@ -247,7 +255,7 @@ impl SavedRun {
                 "the run diverged ({hashes}), although this build saved it"
             ));
         }
-        let builds = builds(&self.report);
+        let builds = describe_builds(&self.report);
         let other =
             format!("{builds}, which produces a different run from the same scenario and seed");
         // Compare the counters too, because the client history may be short or empty.
@@ -261,10 +269,10 @@ impl SavedRun {
         if !self.history_file().exists() {
             return counts().map(|()| Evidence::Counts);
         }
-        let history = self.history().map_err(|why| {
+        let history = self.history().map_err(|reason| {
             format!(
                 "{builds}: their trace hashes differ, and the clients' histories cannot be \
-                 compared: {why}"
+                 compared: {reason}"
             )
         })?;
         let mut text = Vec::new();
@@ -296,7 +304,7 @@ impl SavedRun {
     /// Reads the client history and the transaction log from `history.jsonl`.
     fn history(&self) -> Result<znode::Recording, String> {
         let file = self.history_file();
-        let wrong = |why: &dyn std::fmt::Display| format!("{}: {why}", file.display());
+        let wrong = |reason: &dyn std::fmt::Display| format!("{}: {reason}", file.display());
         let opened = File::open(&file).map_err(|error| wrong(&error))?;
         znode::read(opened, &mut |_| {}).map_err(|fault| wrong(&fault))
     }
@@ -308,12 +316,12 @@ impl SavedRun {
         events_max: usize,
         focus: Time,
     ) -> (Reopened, Option<StepWindow>) {
-        let how = How {
+        let options = How {
             draw: true,
             ..How::default()
         };
         let capture = Capture::default().steps(events_max, focus);
-        let (reopened, captured) = capture.during(|| self.reopen(how));
+        let (reopened, captured) = capture.during(|| self.reopen(options));
         let window = captured.window.filter(|_| reopened.remark.is_none());
         (reopened, window)
     }
@@ -337,10 +345,10 @@ impl SavedRun {
         if let Some(remark) = remark {
             report.about = format!("{} ({remark}.)", report.about);
         }
-        let drawn = self.saved_recording();
-        let mut picture = drawn.unwrap_or_else(|| picture_of_saved(&report, &history));
+        let saved = self.saved_recording();
+        let mut recording = saved.unwrap_or_else(|| picture_of_saved(&report, &history));
         if let Some(log) = &log {
-            picture.znodes = znodes(log);
+            recording.znodes = znodes(log);
         }
         Finished {
             report,
@@ -351,7 +359,7 @@ impl SavedRun {
             },
             log,
             trace: None,
-            picture: Some(picture),
+            picture: Some(recording),
             left: BTreeMap::new(),
             drawn: self.scenario.clone(),
             inputs: self.inputs.clone(),
@@ -360,7 +368,7 @@ impl SavedRun {
 }
 
 /// Names the build that saved the run and the current build.
-fn builds(report: &RunReport) -> String {
+fn describe_builds(report: &RunReport) -> String {
     format!(
         "saved by zabsim {}, and this is {}",
         report.version,
@@ -406,8 +414,8 @@ pub(super) fn reject_campaign(dir: &Path) -> Result<(), String> {
 
 fn read_report(file: &Path) -> Result<RunReport, String> {
     let name = file.display();
-    let text =
-        read_bounded(file, RUN_BYTES_MAX, "saved run").map_err(|why| format!("{name}: {why}"))?;
+    let text = read_bounded(file, RUN_BYTES_MAX, "saved run")
+        .map_err(|reason| format!("{name}: {reason}"))?;
     let value = json::document(&text).map_err(|error| {
         let cut = if error.is_eof() {
             " (the file seems truncated)"
@@ -430,13 +438,13 @@ fn read_report(file: &Path) -> Result<RunReport, String> {
 }
 
 /// Returns the recording of a run from [`SavedRun::recorded`].
-pub(super) fn picture(finished: &Finished) -> Result<&Recording, String> {
-    let picture = finished.picture.as_ref();
-    picture.ok_or_else(|| "the run has no recording".to_string())
+pub(super) fn recording_of(finished: &Finished) -> Result<&Recording, String> {
+    let recording = finished.picture.as_ref();
+    recording.ok_or_else(|| "the run has no recording".to_string())
 }
 
 /// Returns the one-sentence description of the violated check, if any.
-pub(super) fn promise(report: &RunReport) -> Option<&'static str> {
+pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
     let violation = report.violation.as_ref()?;
     let mut checks = zabsim_simulator::checks().into_iter();
     checks.find_map(|(name, about)| (name == violation.check).then_some(about))
@@ -447,16 +455,16 @@ const WRITES_MAX: usize = 3;
 
 /// Describes the transactions that the violation mentions and that match no known client write:
 /// session transactions, writes without a response, and proposals that were never committed.
-pub(super) fn writes(finished: &Finished) -> Vec<String> {
-    let (Some(violation), Some(picture)) = (&finished.report.violation, &finished.picture) else {
+pub(super) fn describe_writes(finished: &Finished) -> Vec<String> {
+    let (Some(violation), Some(recording)) = (&finished.report.violation, &finished.picture) else {
         return Vec::new();
     };
     let message = &violation.message;
-    let known = picture.writes_named(message).into_iter();
+    let known = recording.writes_named(message).into_iter();
     let known: BTreeSet<Option<Zxid>> = known
-        .map(|place| picture.operations[place as usize].zxid)
+        .map(|place| recording.operations[place as usize].zxid)
         .collect();
-    let clients: BTreeMap<SessionId, ProcessId> = (picture.connections.iter())
+    let clients: BTreeMap<SessionId, ProcessId> = (recording.connections.iter())
         .map(|connection| (connection.session, connection.client))
         .collect();
     let named = |zxid: Zxid| match known.contains(&Some(zxid)) {
@@ -473,7 +481,7 @@ pub(super) fn writes(finished: &Finished) -> Vec<String> {
             descriptions.insert(place, format!("{}: {}{who}.", txn.zxid, txn.what));
         }
     }
-    for proposal in (picture.messages.iter()).filter(|message| message.kind == "PROPOSAL") {
+    for proposal in (recording.messages.iter()).filter(|message| message.kind == "PROPOSAL") {
         if let Some(zxid) = proposal.zxid
             && let Some(place) = named(zxid)
         {

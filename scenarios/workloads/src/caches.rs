@@ -3,7 +3,7 @@
 
 use super::applications::discovery::Memory;
 use super::applications::superset::Database;
-use super::follow::Follow;
+use super::cache_listener::Follow;
 use super::{Actor, SessionOver};
 use std::sync::Mutex;
 use std::time::Duration;
@@ -101,12 +101,12 @@ pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
             0 => actor.client.delete(path, -1).await,
             1 => actor.client.set_data(path, value, -1).await.map(drop),
             2 => {
-                let made = actor.client.create(path, value, CreateMode::Ephemeral);
-                made.await.map(drop)
+                let created = actor.client.create(path, value, CreateMode::Ephemeral);
+                created.await.map(drop)
             }
             _ => {
-                let made = actor.client.create(path, value, CreateMode::Persistent);
-                made.await.map(drop)
+                let created = actor.client.create(path, value, CreateMode::Persistent);
+                created.await.map(drop)
             }
         };
         actor.unless_session_over(outcome)?;

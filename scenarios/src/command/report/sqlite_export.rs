@@ -1,9 +1,9 @@
 //! Exports a saved run or a campaign to SQLite. Every run gets a row, and saved runs also get their
 //! individual events.
 
-use super::below;
-use crate::command::saved::excerpt;
-use crate::command::saved::{Reopened, SavedRun};
+use super::resolve_within;
+use crate::command::saved_run::excerpt;
+use crate::command::saved_run::{Reopened, SavedRun};
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_campaign::{
@@ -31,7 +31,7 @@ pub(super) fn of_run(
 /// Exports every run of a campaign. Returns remarks about damaged journal lines and saved runs that
 /// could not be read or reproduced.
 pub(super) fn of_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, String> {
-    let home = journal.parent().unwrap_or(Path::new(""));
+    let campaign_dir = journal.parent().unwrap_or(Path::new(""));
     let mut remarks = Vec::new();
     sqlite(file, |tables| {
         let mut header_index: Option<HeaderIndex> = None;
@@ -46,7 +46,7 @@ pub(super) fn of_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, St
                     return Err("a run precedes the journal's header".to_string());
                 }
                 (Line::Run(line), Some(header_index)) => {
-                    let row = row_of_line(&line, header_index, home)?;
+                    let row = row_of_line(&line, header_index, campaign_dir)?;
                     let run = tables.add_run(&row)?;
                     runs += 1;
                     if line.failure.is_some() {
@@ -58,14 +58,17 @@ pub(super) fn of_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, St
         })?;
         remarks.extend(extent.damaged);
         if runs == 0 {
-            let why = format!("{} contains no runs to report", journal.display());
-            return Err(without_runs(&why, &remarks));
+            let reason = format!("{} contains no runs to report", journal.display());
+            return Err(without_runs(&reason, &remarks));
         }
-        if !home.join(SUMMARY).exists() {
+        if !campaign_dir.join(SUMMARY).exists() {
             return Ok(());
         }
-        for failure in read_summary(&home.join(SUMMARY))?.failures {
-            let Some(dir) = failure.saved.and_then(|dir| below(home, &dir)) else {
+        for failure in read_summary(&campaign_dir.join(SUMMARY))?.failures {
+            let Some(dir) = failure
+                .saved
+                .and_then(|dir| resolve_within(campaign_dir, &dir))
+            else {
                 continue;
             };
             let (finished, window) = match SavedRun::read(&dir) {
@@ -78,9 +81,9 @@ pub(super) fn of_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, St
                     remarks.extend(partial.map(|note| format!("{}: {note}", dir.display())));
                     (finished, window)
                 }
-                Err(why) => {
+                Err(reason) => {
                     remarks.push(format!(
-                        "omitted the operations, znodes and events of a saved run: {why}"
+                        "omitted the operations, znodes and events of a saved run: {reason}"
                     ));
                     continue;
                 }
@@ -106,7 +109,7 @@ fn add_events(
         tables.add_window(run, window.from, window.until)?;
     }
     match &finished.picture {
-        Some(picture) => tables.add_picture(run, picture),
+        Some(recording) => tables.add_picture(run, recording),
         None => Ok(()),
     }
 }
@@ -145,7 +148,11 @@ fn source_of(version: &str) -> String {
     }
 }
 
-fn row_of_line(line: &RunLine, header_index: &HeaderIndex, home: &Path) -> Result<RunRow, String> {
+fn row_of_line(
+    line: &RunLine,
+    header_index: &HeaderIndex,
+    campaign_dir: &Path,
+) -> Result<RunRow, String> {
     let mark = |(place, count): &(u16, u64)| {
         let name = header_index.marks.get(usize::from(*place));
         let name = name.ok_or_else(|| format!("mark {place} is not in the journal's header"))?;
@@ -164,7 +171,9 @@ fn row_of_line(line: &RunLine, header_index: &HeaderIndex, home: &Path) -> Resul
         virtual_ms: line.virtual_ms,
         wall_ms: line.wall_ms as f64,
         ops: line.measures.ops,
-        reproduce: header_index.reproduce(line, home).unwrap_or_default(),
+        reproduce: header_index
+            .reproduce(line, campaign_dir)
+            .unwrap_or_default(),
         violation: line.failure.clone().map(violation),
         probes: line.marks.iter().map(mark).collect::<Result<_, String>>()?,
         waits: waits(&line.measures),

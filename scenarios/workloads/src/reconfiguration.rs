@@ -71,7 +71,7 @@ fn line(id: u32, votes: bool) -> String {
 /// Returns a random incremental reconfiguration.
 fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
     let members = || current.voters.iter().chain(&current.observers);
-    let strangers: Vec<u32> = (1..=actor.servers)
+    let non_members: Vec<u32> = (1..=actor.servers)
         .filter(|id| !members().any(|member| member == id))
         .collect();
     let members: Vec<u32> = members().copied().collect();
@@ -87,12 +87,12 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
         some(stream, &current.voters),
         some(stream, &current.observers),
     );
-    let (stranger, member) = (some(stream, &strangers), some(stream, &members));
-    match (stream.below(6), stranger, voter, observer) {
-        (0 | 1, Some(stranger), _, _) => change.join(&line(stranger, votes)),
-        (2, Some(stranger), Some(voter), _) => {
-            change.leave(&voter.to_string()).join(&line(stranger, true))
-        }
+    let (non_member, member) = (some(stream, &non_members), some(stream, &members));
+    match (stream.below(6), non_member, voter, observer) {
+        (0 | 1, Some(non_member), _, _) => change.join(&line(non_member, votes)),
+        (2, Some(non_member), Some(voter), _) => change
+            .leave(&voter.to_string())
+            .join(&line(non_member, true)),
         (3, _, _, Some(observer)) => change.join(&line(observer, true)),
         (4, _, Some(voter), _) if spare => change.join(&line(voter, false)),
         (_, _, Some(voter), _) if spare => change.leave(&voter.to_string()),
@@ -114,8 +114,8 @@ fn bulk_reconfig(actor: &mut Actor) -> Reconfig {
     let mut servers: Vec<u32> = (1..=actor.servers).collect();
     let stream = &mut actor.stream;
     stream.shuffle(&mut servers);
-    let most = servers.len() as u64;
-    let voters = stream.range((most.min(3), most)) as usize;
+    let max_count = servers.len() as u64;
+    let voters = stream.range((max_count.min(3), max_count)) as usize;
     let (voters, rest) = servers.split_at(voters);
     let mut change = Reconfig::new();
     for id in voters {

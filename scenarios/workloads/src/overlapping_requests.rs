@@ -1,7 +1,7 @@
 //! Workloads with overlapping requests: directories that are deleted while in use, and pipelined
 //! requests.
 
-use super::mixed::still_open;
+use super::mixed::require_session;
 use super::{Actor, SessionOver};
 use std::time::Duration;
 use zabsim_client::{Multi, join_all};
@@ -14,7 +14,7 @@ pub(super) async fn directories(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let request = request(actor);
         let outcome = actor.client.submit(request).await;
-        still_open(&outcome)?;
+        require_session(&outcome)?;
         actor.think().await;
     }
     Ok(())
@@ -84,7 +84,10 @@ pub(super) async fn pipelined(actor: &mut Actor) -> Result<(), SessionOver> {
             });
             after += Duration::from_micros(actor.stream.range(actor.workload.think_us));
         }
-        join_all(responses).await.iter().try_for_each(still_open)?;
+        join_all(responses)
+            .await
+            .iter()
+            .try_for_each(require_session)?;
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Describes the expectations that a run did not meet. These include faults that never fired,
 //! because a run that misses its schedule proves nothing.
 
-use super::elements::Processed;
+use super::queue_duplicates::Processed;
 use super::znodes::znodes;
 use zabsim_format::format::{Expect, FaultOutcome, HoldOutcome, NodeInTheEnd};
 use zabsim_model::CommittedLog;
@@ -64,9 +64,9 @@ pub(crate) fn forbidden_faults(expect: &Expect, plan: &Plan, report: &RunReport)
 }
 
 /// Describes the holds whose outcome is not allowed.
-pub(crate) fn by_holds(expect: &Expect, holds: &[Hold], courses: &[Course]) -> Vec<Diagnosis> {
+pub(crate) fn by_holds(expect: &Expect, holds: &[Hold], hold_records: &[Course]) -> Vec<Diagnosis> {
     let wrong = expect.holds.iter().filter_map(|(place, allowed)| {
-        let (hold, spans) = (holds.get(*place)?, courses.get(*place)?.spans());
+        let (hold, spans) = (holds.get(*place)?, hold_records.get(*place)?.spans());
         let found = HoldOutcome::of(&spans);
         if allowed.contains(&found) {
             return None;
@@ -130,8 +130,8 @@ pub(crate) fn by_tree(
             }
             _ => {}
         }
-        let mut lives = nodes.iter().rev().filter(|node| *node.path == **path);
-        let last = lives.next();
+        let mut incarnations = nodes.iter().rev().filter(|node| *node.path == **path);
+        let last = incarnations.next();
         let existing = last.filter(|node| node.deleted.is_none());
         let (value, found) = match (expected, existing) {
             (NodeInTheEnd::There, Some(_)) | (NodeInTheEnd::Gone, None) => return None,
@@ -150,7 +150,8 @@ pub(crate) fn by_tree(
             NodeInTheEnd::With(_) => quoted(value),
             _ => value.to_string(),
         };
-        // Without this field, the shrinker could replace a lost node with one that no client creates.
+        // Without this field, the shrinker could replace a lost node with one that no client
+        // creates.
         let state = match (found, last) {
             (Some(_), _) => "present",
             (None, Some(_)) => "deleted",
@@ -159,12 +160,16 @@ pub(crate) fn by_tree(
         let found = match (found, last) {
             (Some(node), _) => {
                 let (zxid, data) = node.values.last()?;
-                format!("has {}{}", text::data(data), author(*zxid, history))
+                format!(
+                    "has {}{}",
+                    text::data(data),
+                    describe_writer(*zxid, history)
+                )
             }
             (None, Some(node)) => {
                 let by = node
                     .deleted
-                    .map_or(String::new(), |zxid| author(zxid, history));
+                    .map_or(String::new(), |zxid| describe_writer(zxid, history));
                 format!("was deleted{by}")
             }
             (None, None) => "was never created".to_string(),
@@ -182,7 +187,7 @@ pub(crate) fn by_tree(
 }
 
 /// Names the client that wrote `zxid` and the time of its response. Empty if there is none.
-fn author(zxid: Zxid, history: &[HistoryEvent]) -> String {
+fn describe_writer(zxid: Zxid, history: &[HistoryEvent]) -> String {
     let mut responses = history.iter().filter_map(|event| match &event.kind {
         HistoryKind::Ok { id, zxid: at, .. } if *at == zxid => Some((event, *id)),
         _ => None,
