@@ -31,6 +31,22 @@
 #include <time.h>
 #include <unistd.h>
 
+#ifndef __GLIBC__
+// musl lacks these functions.
+#define close_range(first, last, flags) syscall(436, first, last, flags)
+#define NAMED(error) case error: return #error;
+static const char *strerrorname_np(int error) {
+    switch (error) {
+        NAMED(E2BIG) NAMED(EACCES) NAMED(EADDRINUSE) NAMED(EAFNOSUPPORT) NAMED(EAGAIN) NAMED(EBADF)
+        NAMED(ECHILD) NAMED(ECONNREFUSED) NAMED(ECONNRESET) NAMED(EDESTADDRREQ) NAMED(EEXIST)
+        NAMED(EFAULT) NAMED(EFBIG) NAMED(EINPROGRESS) NAMED(EINTR) NAMED(EINVAL) NAMED(EISCONN)
+        NAMED(EMFILE) NAMED(ENOENT) NAMED(ENOMSG) NAMED(ENOTCONN) NAMED(ENOTSOCK) NAMED(ENXIO)
+        NAMED(EOWNERDEAD) NAMED(EPERM) NAMED(EPIPE) NAMED(ESPIPE) NAMED(ESRCH) NAMED(ETIMEDOUT)
+    }
+    return strerror(error);
+}
+#endif
+
 // Prints a call with its result or error.
 #define SHOW(call) do { errno = 0; long r_ = (long)(call); \
     if (r_ < 0) printf("%s = %s\n", #call, strerrorname_np(errno)); else printf("%s = %ld\n", #call, r_); } while (0)

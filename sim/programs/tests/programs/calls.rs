@@ -17,15 +17,19 @@ fn recorded(name: &str) -> String {
     format!("{}/tests/calls/{name}.txt", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Compares the recording with runs of several seeds, linked dynamically and statically.
-fn matches_linux(name: &str) {
+/// Pairs of a suffix for [`compiled`] and a number of seeds.
+type Linkages = [(&'static str, usize)];
+
+const GLIBC: &Linkages = &[("", 8), (".static", 2), (".static-pie", 2)];
+const MUSL: &Linkages = &[(".musl", 2), (".musl-static", 2)];
+
+/// Compares the recording with runs of several seeds.
+fn matches_linux(name: &str, linkages: &Linkages) {
     let expected = std::fs::read_to_string(recorded(name)).expect("the recording exists");
-    for seed in 0..12 {
-        let linkage = match seed {
-            0..8 => "",
-            8..10 => ".static",
-            _ => ".static-pie",
-        };
+    let linkages = linkages
+        .iter()
+        .flat_map(|(suffix, seeds)| std::iter::repeat_n(suffix, *seeds));
+    for (seed, linkage) in (0..).zip(linkages) {
         let program = compiled(&format!("{name}{linkage}"));
         let directory = tempfile::tempdir().expect("a temporary directory");
         let launch = Launch {
@@ -45,7 +49,7 @@ fn matches_linux(name: &str) {
         assert_eq!(
             lines(&text(&step.outputs, 1), &end).join("\n"),
             expected.trim_end(),
-            "{name} with seed {seed}"
+            "{name}{linkage} with seed {seed}"
         );
     }
 }
@@ -65,11 +69,20 @@ fn record_native(name: &str) {
     std::fs::write(recorded(name), lines).expect("the file is writable");
 }
 
+/// The other programs depend on glibc's signal numbers, structures or `makecontext`.
+#[test]
+#[ignore = "needs musl-gcc"]
+fn musl() {
+    for name in "pipes sockets epoll events threads processes files timers ipc watches".split(' ') {
+        matches_linux(name, MUSL);
+    }
+}
+
 macro_rules! programs {
     ($($name:ident)*) => {
         $(#[test]
         fn $name() {
-            matches_linux(stringify!($name));
+            matches_linux(stringify!($name), GLIBC);
         })*
 
         #[test]

@@ -11,7 +11,7 @@ use zabsim_programs::{End, Input, Launch, Output, Program, Step};
 pub const LATENCY_NS: u64 = 1_000_000;
 
 /// Compiles a program in `tests/calls` and returns its path. The suffix `.static` or `.static-pie`
-/// selects static linking.
+/// selects static linking, and `.musl` or `.musl-static` selects musl.
 pub fn compiled(name: &str) -> String {
     // Concurrent tests share one build.
     static DONE: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
@@ -25,17 +25,26 @@ pub fn compiled(name: &str) -> String {
     // Do not rebuild a current executable, because another test process may be running it.
     let written = |file: &Path| file.metadata().and_then(|file| file.modified()).ok();
     if written(&program) < written(&source).max(written(&sources.join("show.h"))) {
-        let status = Command::new("cc")
+        let (compiler, flags): (_, &[&str]) = match name.split_once('.').unwrap_or_default().1 {
+            "static" => ("cc", &["-static"]),
+            "static-pie" => ("cc", &["-static-pie"]),
+            "musl" => ("musl-gcc", &[]),
+            "musl-static" => ("musl-gcc", &["-static"]),
+            _ => ("cc", &[]),
+        };
+        let status = Command::new(compiler)
             .args(["-O1", "-pthread", "-w", "-o"])
             .arg(&program)
             .arg(&source)
-            .args(
-                name.split_once('.')
-                    .map(|(_, linkage)| format!("-{linkage}")),
-            )
+            .args(flags)
+            // musl comes without Linux's headers.
+            .args([
+                "-idirafter/usr/include",
+                "-idirafter/usr/include/x86_64-linux-gnu",
+            ])
             .status();
         assert!(
-            status.expect("cc is installed").success(),
+            status.expect("the compiler is installed").success(),
             "{} does not compile",
             source.display()
         );

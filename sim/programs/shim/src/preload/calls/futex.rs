@@ -125,29 +125,42 @@ impl Task {
         }
     }
 
-    fn lock_pi(self, at: usize, futex: Location, deadline: Option<Deadline>) -> SysResult {
+    fn lock_pi(mut self, at: usize, futex: Location, deadline: Option<Deadline>) -> SysResult {
         match self.try_lock_pi(at, futex) {
-            Err(EAGAIN) => match self.block(Wait::Futex(futex, ANY), deadline) {
-                Woken::Event => Ok(0),
-                Woken::Timeout => Err(ETIMEDOUT),
-                Woken::Signal => Err(ALWAYS_RESTART),
-            },
-            result => result,
+            Err(EAGAIN) => {}
+            result => return result,
+        }
+        let owner = || user::read::<u32>(at).map(|word| (word & FUTEX_TID_MASK) as Pid);
+        self.thread().pi_owner = Some(owner()?);
+        let woken = self.block(Wait::Futex(futex, ANY), deadline);
+        let awaited = self.thread().pi_owner.take();
+        match woken {
+            Woken::Timeout => Err(ETIMEDOUT),
+            Woken::Event if owner()? == self.tid => Ok(0),
+            // The owner has exited, and its robust list did not release the futex.
+            Woken::Event if Some(owner()?) == awaited => {
+                user::write(at, FUTEX_OWNER_DIED | FUTEX_WAITERS | self.tid as u32)
+            }
+            Woken::Event | Woken::Signal => Err(ALWAYS_RESTART),
         }
     }
 
     /// Makes the first waiter the owner.
-    fn hand_over_pi(self, at: usize, futex: Location, flags: u32) -> SysResult {
-        let next = self
-            .futex_waiters(futex, ANY)
-            .first()
-            .map_or(0, |tid| *tid as u32 | FUTEX_WAITERS);
+    fn hand_over_pi(mut self, at: usize, futex: Location, flags: u32) -> SysResult {
+        let waiters = self.futex_waiters(futex, ANY);
+        let next = waiters.first().copied();
+        for tid in &waiters {
+            if let Some(Some(owner)) = self.threads.get_mut(tid).map(|thread| &mut thread.pi_owner)
+            {
+                *owner = waiters[0];
+            }
+        }
         self.wake_futex(futex, 1, ANY);
-        user::write(at, next | flags)
+        user::write(at, next.map_or(0, |tid| tid as u32 | FUTEX_WAITERS) | flags)
     }
 
     /// Releases the robust mutexes of an exiting thread of this process, and wakes its joiner.
-    pub fn release_futexes(self, tid: Pid) {
+    pub fn release_futexes(mut self, tid: Pid) {
         let (list, clear_tid) = (self.threads[&tid].robust_list, self.threads[&tid].clear_tid);
         if let Ok(Some([first, offset, pending])) = user::read_optional::<[usize; 3]>(list) {
             // The lowest bit of an entry marks a priority-inheritance futex.
@@ -157,6 +170,13 @@ impl Task {
                 .take(ROBUST_LIST_LIMIT);
             for entry in entries.chain([pending]).filter(|entry| *entry != 0) {
                 let _ = self.abandon_mutex((entry & !1).wrapping_add(offset), tid, entry & 1 != 0);
+            }
+        }
+        // Linux passes on a contended priority-inheritance futex even if no robust list has it.
+        // musl relies on that.
+        for thread in self.threads.values_mut() {
+            if thread.pi_owner == Some(tid) {
+                thread.wake(Woken::Event);
             }
         }
         if clear_tid != 0 && user::write(clear_tid, 0u32).is_ok() {

@@ -76,6 +76,8 @@ pub struct Thread {
     /// The address set by `set_tid_address`.
     pub clear_tid: usize,
     pub robust_list: usize,
+    /// The owner of the priority-inheritance futex for which the thread is waiting, if any.
+    pub pi_owner: Option<Pid>,
 }
 
 /// The executable and address space of a process. `fork` copies it and `execve` replaces it.
