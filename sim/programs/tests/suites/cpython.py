@@ -3,6 +3,7 @@
 The output imitates `go test -v`, so that one parser reads both.
 """
 
+import gc
 import importlib
 import os
 import re
@@ -47,5 +48,7 @@ if __name__ == "__main__":
     module = importlib.import_module(name if name.endswith("_spawn") else f"test.test_{name}")
     tests = flatten(unittest.defaultTestLoader.loadTestsFromModule(module))
     wanted = [test for test in tests if test.id() not in skipped and not EXCLUDED.search(test.id())]
+    # Each asyncio test forces several garbage collections, which would scan all loaded tests.
+    gc.freeze()
     unittest.TestSuite(wanted).run(Result())
     report("DONE")
