@@ -24,4 +24,6 @@ pub struct Options {
     pub volumes: Vec<(PathBuf, PathBuf)>,
     /// Whether to report [`Event::Read`](crate::Event::Read).
     pub report_reads: bool,
+    /// Whether to collect actions for [`Program::take_actions`](crate::Program::take_actions).
+    pub report_actions: bool,
 }

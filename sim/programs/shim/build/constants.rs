@@ -215,7 +215,9 @@ pub fn source() -> String {
         code += &format!("pub const {name}: Errno = Errno({value});\n");
     }
 
-    code += "}\n#[allow(non_upper_case_globals, dead_code)]\npub mod nr {\n";
+    code += "}\n#[allow(non_upper_case_globals, reason = \"calls keep their Linux names\")]\n";
+    code += "#[allow(dead_code, reason = \"unsupported calls are listed for their names\")]\n";
+    code += "pub mod nr {\n";
     let mut arms = String::new();
     for (name, kind, value) in SYSTEM_CALLS {
         let name = name.strip_prefix("__NR_").unwrap_or(name);

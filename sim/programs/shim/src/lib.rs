@@ -17,6 +17,17 @@ mod abi {
 mod preload;
 pub mod protocol;
 
+/// Returns the name of a system call, or `None` if the shim does not know its number.
+#[cfg(not(preloaded))]
+#[cfg_attr(not(supported), allow(unused_variables, reason = "there is no table"))]
+pub fn call_name(number: u32) -> Option<&'static str> {
+    #[cfg(supported)]
+    let name = abi::call_name(number as usize);
+    #[cfg(not(supported))]
+    let name = None;
+    name
+}
+
 /// Returns the contents of the shared library.
 ///
 /// Returns `None` unless the crate was built for x86-64 Linux with glibc, on an x86-64 host.

@@ -102,5 +102,9 @@ pub struct Report {
     pub outputs: Vec<(u64, Output)>,
     /// Events with their times.
     pub events: Vec<(u64, Event)>,
+    /// The number of the system call that caused each output, or `None` if no call did.
+    pub output_calls: Vec<Option<u32>>,
+    /// The number of the system call that caused each event, or `None` if no call did.
+    pub event_calls: Vec<Option<u32>>,
 }
-encode_struct!(Report { last now wake outputs events });
+encode_struct!(Report { last now wake outputs events output_calls event_calls });

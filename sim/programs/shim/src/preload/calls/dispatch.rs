@@ -38,6 +38,7 @@ impl Task {
     /// Handles an intercepted system call.
     pub fn syscall(mut self, context: &mut Context) -> SysResult {
         let (call, a) = context.call();
+        self.link.call = Some(call as u32);
         self.publish_progress();
         match call {
             // Allocating and printing must not affect timing or scheduling.

@@ -15,6 +15,8 @@ pub struct Link {
     pub horizon: u64,
     /// Whether the first step has begun.
     pub started: bool,
+    /// The system call that the running thread is executing, if any.
+    pub call: Option<u32>,
     round_trip: u64,
     report: Report,
     report_bytes: usize,
@@ -79,7 +81,8 @@ impl Task {
             Send { bytes, .. } | Text { bytes, .. } | Wrote { old: bytes, .. } => bytes.len(),
             _ => 0,
         });
-        let now = self.now;
+        let (now, call) = (self.now, self.link.call);
+        self.link.report.output_calls.push(call);
         self.link.report.outputs.push((now, output));
     }
 
@@ -90,7 +93,8 @@ impl Task {
         if let Event::Datagram { bytes, .. } = &event {
             self.reserve_report(bytes.len());
         }
-        let now = self.now;
+        let (now, call) = (self.now, self.link.call);
+        self.link.report.event_calls.push(call);
         self.link.report.events.push((now, event));
     }
 
@@ -164,6 +168,7 @@ impl Task {
         self.epoch = step.epoch;
         let link = &mut self.link;
         (link.horizon, link.round_trip, link.started) = (step.until, step.round_trip, true);
+        let call = link.call.take();
         for control in step.controls {
             self.apply_control(control);
         }
@@ -171,6 +176,7 @@ impl Task {
             self.apply_input(input);
         }
         self.fire_timers();
+        self.link.call = call;
     }
 
     fn apply_control(mut self, control: Control) {

@@ -131,12 +131,14 @@ impl Task {
 
     fn switch(mut self, yielding: Option<Pid>) {
         let (tid, parking) = (self.tid, Parking::of(self.thread()));
+        let call = self.link.call;
         let next = self.schedule(yielding);
         if self.tid != tid {
             next.unpark();
             parking.park();
         }
         self.exit_if_killed();
+        self.link.call = call;
     }
 
     /// Runs the next thread and ends this one natively with `exit` or `exit_group`.
@@ -146,6 +148,7 @@ impl Task {
 
     /// Selects the next thread, waiting until one is runnable. The caller must unpark it.
     pub fn schedule(mut self, yielding: Option<Pid>) -> Parking {
+        self.link.call = None;
         loop {
             let (next, deadline) = self.scan_threads(yielding);
             let deadline = deadline.min(self.next_timer());

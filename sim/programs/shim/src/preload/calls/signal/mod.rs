@@ -228,6 +228,7 @@ impl Task {
 
     /// Stores the `result` of a system call, if there was one, and delivers pending signals.
     pub fn return_to_program(mut self, context: &mut Context, result: Option<SysResult>) {
+        self.link.call = None;
         let mut restart = false;
         match result {
             Some(Err(RESTART)) => restart = true,

@@ -1,0 +1,95 @@
+//! Describes what a program did in a form that two runs can compare.
+
+use std::path::Path;
+use xxhash_rust::xxh3::xxh3_64;
+use zabsim_shim::protocol::{Event, Output, Report};
+
+/// Longer output is shown as a prefix and a digest.
+const TEXT_BYTES_MAX: usize = 200;
+
+/// An effect of a program on its console, the network or its disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Action {
+    /// The time, in nanoseconds.
+    pub time: u64,
+    /// The system call that caused it. `None` for the effect of an input, a timer or a signal.
+    pub call: Option<&'static str>,
+    /// A description. It omits native paths and inode numbers, which vary between equal runs.
+    pub description: String,
+}
+
+/// Returns the actions in `report`, in order of time. `global` converts the program's times.
+pub fn actions(report: &Report, global: impl Fn(u64) -> u64) -> Vec<Action> {
+    let outputs = (report.outputs.iter()).map(|(time, output)| (*time, describe_output(output)));
+    let events = (report.events.iter()).map(|(time, event)| (*time, describe_event(event)));
+    let mut actions: Vec<Action> = (outputs.zip(&report.output_calls))
+        .chain(events.zip(&report.event_calls))
+        .filter_map(|((time, description), call)| {
+            Some(Action {
+                time: global(time),
+                call: call.and_then(zabsim_shim::call_name),
+                description: description?,
+            })
+        })
+        .collect();
+    actions.sort_by_key(|action| action.time);
+    actions
+}
+
+fn describe_output(output: &Output) -> Option<String> {
+    Some(match output {
+        Output::Connect { connection, to, .. } => format!("opens connection {connection} to {to}"),
+        Output::Listen { port } => format!("listens on port {port}"),
+        Output::Unlisten { port } => format!("stops listening on port {port}"),
+        Output::Send { connection, bytes } => {
+            format!("sends {} on connection {connection}", payload(bytes))
+        }
+        Output::End { connection } => format!("shuts down connection {connection}"),
+        Output::Close { connection } => format!("closes connection {connection}"),
+        Output::Text { stream, bytes } => {
+            let stream = if *stream == 1 { "stdout" } else { "stderr" };
+            format!("prints {} to {stream}", text(bytes))
+        }
+        Output::Exited { code } => format!("exits with code {code}"),
+        Output::Killed { signal } => format!("is killed by signal {signal}"),
+        Output::Unknown { call } => format!("cannot continue after {call}"),
+        Output::Hung { thread } => format!("exceeds the CPU time limit in thread {thread:?}"),
+        Output::Busy { thread } => format!("never blocks in thread {thread:?}"),
+        Output::Wrote { at, length, .. } => format!("writes {length} bytes at file offset {at}"),
+        Output::Made { path } => format!("creates {}", file_name(path)),
+        Output::Moved { from, to, .. } => {
+            format!("renames {} to {}", file_name(from), file_name(to))
+        }
+        Output::Removed { path, .. } => format!("removes {}", file_name(path)),
+        Output::Synced { name, .. } => format!("syncs {name:?}"),
+        Output::Taken { .. } | Output::Stack { .. } => return None,
+    })
+}
+
+fn describe_event(event: &Event) -> Option<String> {
+    Some(match event {
+        Event::Datagram { to, bytes, .. } => format!("sends {} to {to}", payload(bytes)),
+        Event::Unsupported { call } => format!("uses {call}, which is not simulated"),
+        Event::WroteOutside { path } => format!("changes {}", text(path)),
+        Event::Warning { message } => format!("warns: {message}"),
+        _ => return None,
+    })
+}
+
+fn payload(bytes: &[u8]) -> String {
+    format!("{} bytes (digest {:016x})", bytes.len(), xxh3_64(bytes))
+}
+
+fn text(bytes: &[u8]) -> String {
+    let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(TEXT_BYTES_MAX)]);
+    match shown.as_bytes() == bytes {
+        true => format!("{shown:?}"),
+        false => format!("{} starting with {shown:?}", payload(bytes)),
+    }
+}
+
+fn file_name(path: &[u8]) -> String {
+    let path = String::from_utf8_lossy(path);
+    format!("{:?}", Path::new(&*path).file_name().unwrap_or_default())
+}
