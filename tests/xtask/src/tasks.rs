@@ -103,6 +103,16 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run the example clusters: flawed ones must fail",
             ),
             task(
+                "install-example",
+                "examples/install",
+                "Install etcd or Patroni for its example",
+            ),
+            task(
+                "reproduce",
+                "examples/reproduce",
+                "Compare trace hashes across users and machine settings",
+            ),
+            task(
                 "program-clients",
                 "sim/programs/tests/clients/run",
                 "Run client libraries directly on the shim",
