@@ -10,7 +10,7 @@ watchdog:
 bootstrap:
   dcs:
     ttl: 20
-    loop_wait: 3
+    loop_wait: 5
     retry_timeout: 5
     postgresql:
       use_pg_rewind: true
