@@ -1,6 +1,7 @@
 //! Runs one scenario with one seed to its verdict ([`run`]), and reduces a failing scenario to a
 //! minimal one that fails in the same way ([`shrink`]).
 
+pub mod divergence;
 mod header;
 pub mod run;
 pub mod shrink;

@@ -5,6 +5,7 @@ use super::saved_run::excerpt;
 use super::saved_run::{Evidence, Rerun, SavedRun, first_difference};
 use std::fs;
 use std::path::PathBuf;
+use zabsim_runner::divergence;
 use zabsim_runner::run::{How, commands};
 use zabsim_types::run::Verdict;
 
@@ -26,7 +27,8 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         // deterministic.
         ..run.with_programs()
     };
-    let (again, _) = excerpt::trace_file().during(|| run.rerun(options));
+    let capture = excerpt::trace_file().host_activity();
+    let (again, captured) = capture.during(|| run.rerun(options));
     let (finished, reason) = match again {
         Rerun::Same { finished, by } => {
             let by = match by {
@@ -49,12 +51,16 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         "DIVERGED: saved trace hash {} ({} events), now {} ({} events)\n",
         saved.trace_hash, saved.events, finished.report.trace_hash, finished.report.events
     ));
+    let hosts_file = run.file.with_file_name(divergence::FILE);
+    let of_hosts = divergence::explain(&hosts_file, &captured.host_activity);
+    output.print(&of_hosts);
     if !run.is_from_this_build() {
         output.print(&format!("{reason}\n"));
         return Ok(Verdict::Diverged.exit_code());
     }
     let difference = match (&finished.trace, fs::read_to_string(&trace_file)) {
         (Some(trace), Ok(old)) => difference(&old, &trace.to_string()),
+        _ if !of_hosts.is_empty() => String::new(),
         _ => "no trace was saved with the run\n\
             hint: to see the first difference, save it with `zabsim run … --out DIR --trace`\n"
             .into(),

@@ -10,6 +10,7 @@ use zabsim_format::corpus::Corpus;
 use zabsim_format::format::Scenario;
 use zabsim_format::library;
 use zabsim_reports::{Detail, obstacle, reason, render};
+use zabsim_runner::divergence;
 use zabsim_runner::run::subjects::Subject;
 use zabsim_runner::run::{Finished, How, run_as, shell_word};
 use zabsim_simulator::{parse_seeds, seed_text, unjudged_lock};
@@ -107,7 +108,10 @@ fn run_one(
     }
     // The verbose timeline needs only roles and states from the recording, not its steps.
     let capture = super::saved_run::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
-    let (finished, captured) = capture.during(|| run(seed));
+    let (finished, captured) = match arguments.out {
+        Some(_) => divergence::record(capture, || run(seed)),
+        None => capture.during(|| run(seed)),
+    };
     if let Some(note) = super::saved_run::excerpt::trace_note(&captured) {
         output.note(&note);
     }

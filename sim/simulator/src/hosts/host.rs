@@ -5,12 +5,14 @@
 //! are buffered until the simulator catches up, and a crash rolls back the rest. Starting a step
 //! and collecting it are separate, so that hosts compute in parallel.
 
+use super::activity::record_step;
 use super::disk::{Disk, Loss};
 use super::exit::program_end;
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
 use crate::environment::host_event::HostOrder;
 use crate::plan::Unsynced;
+use crate::plan::limits::Capture;
 use std::collections::VecDeque;
 use std::io;
 use zabsim_collections::CompactSort;
@@ -56,6 +58,7 @@ pub(crate) struct Host {
 /// The state that ends with the host's processes.
 struct Process {
     program: Program,
+    capture: Capture,
     /// The start time of a step that has not been collected.
     stepping: Option<Time>,
     /// The monotonic clock reading at which a thread wakes up, in microseconds.
@@ -88,12 +91,15 @@ impl Host {
     }
 
     /// Starts the command, whose first instruction runs at `at`. Each start has its own seed.
-    pub(crate) fn start(&mut self, at: Time) -> Result<(), Error> {
+    pub(crate) fn start(&mut self, at: Time, capture: Capture) -> Result<(), Error> {
         let mut launch = self.launch.clone();
         launch.seed = launch.seed.wrapping_add(self.starts);
         self.starts += 1;
+        self.options.report_reads = true;
+        self.options.report_actions = capture.keeps_host_activity;
         self.process = Some(Process {
             program: Program::start_with(&launch, &self.options)?,
+            capture,
             stepping: None,
             wake_us: Some(self.clock.read(at)),
             inputs: Vec::new(),
@@ -311,7 +317,8 @@ impl Host {
                 ProgramEnd::Failed(format!("cannot continue: {error}")),
             ),
             Ok(step) => {
-                let events = process.program.take_events().into_iter();
+                let (name, program) = (&self.launch.host, &mut process.program);
+                let events = record_step(&process.capture, name, program, time).into_iter();
                 let mut effects: Vec<_> = events
                     .map(|(ns, event)| (ns, Effect::Event(event)))
                     .collect();

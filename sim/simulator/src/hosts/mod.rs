@@ -4,6 +4,7 @@
 //! `programs` adds provisioning and supervision, and `zookeeper` interprets the traffic on
 //! ZooKeeper's ports. This module holds state only. `simulator/hosts` drives it.
 
+mod activity;
 pub(crate) mod directory;
 mod disk;
 mod exit;

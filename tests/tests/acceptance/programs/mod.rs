@@ -6,6 +6,7 @@ mod client;
 mod cluster;
 mod commands;
 mod data_loss;
+mod divergence;
 mod protocol;
 mod supervisor;
 

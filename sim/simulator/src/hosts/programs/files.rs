@@ -19,19 +19,24 @@ pub(super) fn volume_directory(host: &Path, volume: &str) -> PathBuf {
     host.with_file_name("_volumes").join(volume)
 }
 
-/// Empties `root` and fills it with the host's files and links to its volumes.
+/// Empties `root` and fills it with the host's files and links to its volumes. Returns the paths of
+/// the templates and copied sources.
 pub(crate) fn provision(
     root: &Path,
     options: &HostOptions,
     placeholders: &Placeholders<'_>,
-) -> io::Result<()> {
+) -> io::Result<Vec<PathBuf>> {
     directory::empty(root)?;
     for volume in &options.volumes {
         let shared = volume_directory(root, volume);
         fs::create_dir_all(&shared)?;
         symlink(shared, prepare(root, volume)?)?;
     }
+    let mut sources = Vec::new();
     for (path, source) in &options.files {
+        if let FileSource::Template(from) | FileSource::Copy(from) = source {
+            sources.push(std::path::absolute(placeholders.expand(from))?);
+        }
         let path = prepare(root, path)?;
         let text = match source {
             FileSource::Text(text) => placeholders.expand(text),
@@ -47,7 +52,7 @@ pub(crate) fn provision(
         let mode = if text.starts_with("#!") { 0o755 } else { 0o644 };
         fs::set_permissions(path, Permissions::from_mode(mode))?;
     }
-    Ok(())
+    Ok(sources)
 }
 
 /// Creates the parents of `path` in `root`. It refuses to follow a link, such as one in a copied

@@ -3,6 +3,7 @@
 //! A recording or a kept trace takes several times the memory of the run itself. A [`Capture`]
 //! keeps one window of each. It never changes the run or its trace hash.
 
+use super::activity::HostActivity;
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::Time;
@@ -21,10 +22,11 @@ pub struct Capture {
     pub(crate) focus: Time,
     pub(crate) trace_lines_max: usize,
     pub(crate) trace_end: u64,
+    pub(crate) keeps_host_activity: bool,
     captured: Arc<Mutex<Captured>>,
 }
 
-/// What a [`Capture`] left out.
+/// What a [`Capture`] left out or collected.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Captured {
@@ -34,6 +36,8 @@ pub struct Captured {
     pub trace_lines_skipped: u64,
     /// The hash of the trace after every [`TRACE_CHECKPOINT_EVENTS`] events, if it was kept.
     pub trace_checkpoints: Vec<u64>,
+    /// What real processes did. It is empty without [`Capture::host_activity`].
+    pub host_activity: HostActivity,
 }
 
 /// The part of a run for which a recording has steps, messages and disk operations. Roles, server
@@ -54,6 +58,7 @@ impl Default for Capture {
             focus: Time::ZERO,
             trace_lines_max: usize::MAX,
             trace_end: u64::MAX,
+            keeps_host_activity: false,
             captured: Arc::default(),
         }
     }
@@ -69,6 +74,12 @@ impl Capture {
     /// Keeps the last `max` trace lines of the first `end` events.
     pub fn trace_lines(mut self, max: usize, end: u64) -> Capture {
         (self.trace_lines_max, self.trace_end) = (max, end);
+        self
+    }
+
+    /// Also collects [`Captured::host_activity`].
+    pub fn host_activity(mut self) -> Capture {
+        self.keeps_host_activity = true;
         self
     }
 
@@ -90,6 +101,13 @@ impl Capture {
     /// The capture that applies to a run started on this thread.
     pub(crate) fn current() -> Capture {
         CURRENT.with_borrow(Clone::clone).unwrap_or_default()
+    }
+
+    /// Calls `change` if the activity of hosts is being collected.
+    pub(crate) fn update_activity(&self, change: impl FnOnce(&mut HostActivity)) {
+        if self.keeps_host_activity {
+            self.update(|captured| change(&mut captured.host_activity));
+        }
     }
 
     /// Gives `change` access to the result that [`Capture::during`] returns.

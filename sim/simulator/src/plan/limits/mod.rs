@@ -3,9 +3,11 @@
 //! Input past a limit is refused before the run starts. A limit that only the run itself can reach
 //! ends the run early, and the verdict names the limit.
 
+mod activity;
 mod capture;
 mod patterns;
 
+pub use activity::{HOST_ACTIONS_MAX, HostAction, HostActivity};
 pub use capture::{Capture, Captured, StepWindow, TRACE_CHECKPOINT_EVENTS};
 pub(crate) use patterns::compiled;
 pub use patterns::{PATTERN_BYTES_MAX, PatternBudget, PatternError};

@@ -239,9 +239,10 @@ impl Simulator {
         let hosts = self.hosts();
         hosts.network.start(now, host);
         let (address, names) = (hosts.network.address(host), hosts.dns(host));
+        let capture = self.trace.capture.clone();
         let machine = self.host(host);
         (machine.launch.address, machine.launch.names) = (address, names);
-        machine.start(now.plus(delay_us))?;
+        machine.start(now.plus(delay_us), capture)?;
         self.schedule_host(host);
         Ok(())
     }

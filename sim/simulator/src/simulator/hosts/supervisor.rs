@@ -111,6 +111,7 @@ impl Simulator {
     }
 
     fn prepare_command(&mut self, host: HostId) -> std::io::Result<()> {
+        let capture = self.trace.capture.clone();
         let servers = self.servers.len();
         let hosts = self.hosts();
         let machine = hosts.machines[host]
@@ -127,7 +128,8 @@ impl Simulator {
         let placeholders = Placeholders::new(specs, servers, copy, address);
         if !unit.is_set_up {
             machine.disk.flush();
-            provision(&machine.launch.folder, &unit.options, &placeholders)?;
+            let sources = provision(&machine.launch.folder, &unit.options, &placeholders)?;
+            capture.update_activity(|activity| activity.files.extend(sources));
             unit.is_set_up = unit.options.setup.is_empty();
         }
         let spec = &specs[unit.spec];

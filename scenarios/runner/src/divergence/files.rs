@@ -1,0 +1,100 @@
+//! Identifies the versions of the files that a run read, and reports those that changed.
+
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+use xxhash_rust::xxh3::Xxh3;
+
+/// A digest covers at most this prefix of a file.
+const DIGEST_BYTES_MAX: u64 = 1 << 30;
+
+/// The maximum number of files listed for each kind of change.
+const LISTED_MAX: usize = 10;
+
+/// File versions by path.
+pub(super) type Versions = BTreeMap<String, Version>;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Version {
+    xxh3: String,
+    bytes: u64,
+    /// Programs can see the modification time, and Python validates its caches with it.
+    modified_s: u64,
+}
+
+impl Version {
+    /// Returns `None` unless `path` is a readable regular file.
+    fn of(path: &Path) -> Option<Version> {
+        let metadata = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
+        let mut contents = File::open(path)
+            .ok()?
+            .take(metadata.len().min(DIGEST_BYTES_MAX));
+        let (mut hash, mut buffer) = (Xxh3::new(), [0; 1 << 16]);
+        loop {
+            match contents.read(&mut buffer) {
+                Ok(0) => break,
+                Ok(length) => hash.update(&buffer[..length]),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(_) => return None,
+            }
+        }
+        let modified = metadata.modified().ok()?.duration_since(UNIX_EPOCH);
+        Some(Version {
+            xxh3: format!("{:016x}", hash.digest()),
+            bytes: metadata.len(),
+            modified_s: modified.unwrap_or_default().as_secs(),
+        })
+    }
+}
+
+/// Returns the current versions of `paths`. A directory stands for the files below it.
+pub(super) fn versions(paths: &BTreeSet<PathBuf>) -> Versions {
+    let mut pending: Vec<PathBuf> = paths.iter().cloned().collect();
+    let mut versions = Versions::new();
+    while let Some(path) = pending.pop() {
+        if let Some(version) = Version::of(&path) {
+            versions.insert(path.display().to_string(), version);
+        } else if let Ok(entries) = fs::read_dir(path) {
+            let entries = entries.flatten().map(|entry| entry.path());
+            pending.extend(entries.filter(|entry| !entry.is_symlink()));
+        }
+    }
+    versions
+}
+
+/// Lists the differences, most likely causes first. The last two kinds can also be consequences of
+/// the divergence, or harmless.
+pub(super) fn changes(saved: &Versions, replay: &Versions) -> String {
+    let (mut changed, mut missing, mut touched) = (Vec::new(), Vec::new(), Vec::new());
+    for (path, old) in saved {
+        match replay
+            .get(path)
+            .cloned()
+            .or_else(|| Version::of(Path::new(path)))
+        {
+            None => missing.push(path),
+            Some(new) if (&new.xxh3, new.bytes) != (&old.xxh3, old.bytes) => changed.push(path),
+            Some(new) if new.modified_s != old.modified_s => touched.push(path),
+            Some(_) => {}
+        }
+    }
+    let added = replay.keys().filter(|path| !saved.contains_key(*path));
+    let mut text = String::new();
+    for (kind, paths) in [
+        ("changed file", changed),
+        ("missing file", missing),
+        ("read only by the replay", added.collect()),
+        ("changed modification time", touched),
+    ] {
+        for path in paths.iter().take(LISTED_MAX) {
+            text += &format!("{kind}: {path:?}\n");
+        }
+        if paths.len() > LISTED_MAX {
+            text += &format!("  and {} more\n", paths.len() - LISTED_MAX);
+        }
+    }
+    text
+}

@@ -1,0 +1,39 @@
+//! Collects a host's file reads and actions for the diagnosis of a diverged replay.
+//!
+//! Collecting must not change the run. The shim therefore always reports its reads, and they never
+//! become simulator events.
+
+use crate::plan::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
+use zabsim_programs::{Event, Program};
+use zabsim_types::Time;
+
+/// Records the last step of `program` and returns the events that the simulator must act on. `time`
+/// converts the program's nanoseconds to virtual time.
+pub(super) fn record_step(
+    capture: &Capture,
+    host: &str,
+    program: &mut Program,
+    time: impl Fn(u64) -> Time,
+) -> Vec<(u64, Event)> {
+    let mut events = program.take_events();
+    capture.update_activity(|activity| {
+        let reads = events.iter().filter_map(|(_, event)| match event {
+            Event::Read { path } => Some(PathBuf::from(OsStr::from_bytes(path))),
+            _ => None,
+        });
+        activity.files.extend(reads);
+        let room = HOST_ACTIONS_MAX - activity.actions.len();
+        let actions = program.take_actions().into_iter().take(room);
+        activity.actions.extend(actions.map(|action| HostAction {
+            at_us: time(action.time).0,
+            host: host.to_string(),
+            call: action.call.map(String::from),
+            what: action.description,
+        }));
+    });
+    events.retain(|(_, event)| !matches!(event, Event::Read { .. }));
+    events
+}

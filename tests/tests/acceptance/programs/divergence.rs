@@ -1,0 +1,137 @@
+//! Tests how `zabsim replay` explains a run with programs that does not reproduce.
+
+use super::{run, text};
+use std::fs::{self, File};
+use std::os::unix::fs::symlink;
+use std::path::PathBuf;
+use std::time::UNIX_EPOCH;
+use tempfile::TempDir;
+use zabsim_tests::zabsim;
+
+/// A saved run whose programs use `DIR/data/input` or the executable `DIR/tool`.
+struct Saved(TempDir);
+
+impl Saved {
+    fn new(programs: &str) -> Saved {
+        let saved = Saved(tempfile::tempdir().expect("a directory"));
+        let (dir, out) = (saved.0.path(), saved.path("saved"));
+        fs::create_dir(saved.path("data")).expect("the directory is writable");
+        saved.write("data/input", "old\n");
+        symlink("/bin/echo", saved.path("tool")).expect("the directory is writable");
+        let programs = format!("servers = 0\n{}", programs.replace("DIR", text(dir)));
+        let ran = run(dir, &programs, &["--out", text(&out)]);
+        assert_eq!(ran.code, 0, "{ran:?}");
+        saved.replay(0);
+        saved
+    }
+
+    fn script(script: &str) -> Saved {
+        Saved::new(&program("app", script))
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, contents: &str) {
+        fs::write(self.path(name), contents).expect("the directory is writable");
+    }
+
+    fn remove(&self, name: &str) {
+        fs::remove_file(self.path(name)).expect("the file exists");
+    }
+
+    fn replay(&self, code: u8) -> String {
+        let ran = zabsim(["replay", text(&self.path("saved"))]);
+        assert_eq!(ran.code, code, "{ran:?}");
+        ran.out.replace(text(self.0.path()), "DIR")
+    }
+
+    /// Asserts that the replay diverges, and that `cause` is the first line of the explanation.
+    fn diverges(&self, cause: &str) -> String {
+        let out = self.replay(4);
+        assert!(
+            out.lines()
+                .nth(1)
+                .is_some_and(|line| line.starts_with(cause)),
+            "{out}"
+        );
+        out
+    }
+}
+
+fn program(name: &str, script: &str) -> String {
+    format!("[[program]]\nname = '{name}'\nrun = ['bash', '-c', '{script}']\n")
+}
+
+#[test]
+fn a_changed_missing_or_new_file_is_named() {
+    let saved = Saved::script("cat DIR/data/*; stat -c %Y DIR/data/input");
+    let input = File::open(saved.path("data/input")).expect("the file exists");
+    input
+        .set_modified(UNIX_EPOCH)
+        .expect("the file is writable");
+    saved.diverges(r#"changed modification time: "DIR/data/input""#);
+    saved.write("data/more", "more\n");
+    saved.diverges(r#"read only by the replay: "DIR/data/more""#);
+    saved.write("data/input", "new\n");
+    saved.diverges(r#"changed file: "DIR/data/input""#);
+    saved.remove("data/input");
+    saved.diverges(r#"missing file: "DIR/data/input""#);
+}
+
+#[test]
+fn a_changed_executable_is_named() {
+    let saved = Saved::script("DIR/tool hello");
+    saved.remove("tool");
+    symlink("/bin/true", saved.path("tool")).expect("the directory is writable");
+    saved.diverges(r#"changed file: "DIR/tool""#);
+}
+
+#[test]
+fn a_changed_source_of_a_hosts_files_is_named() {
+    for files in [
+        "'data/input' = { template = 'DIR/data/input' }",
+        "data = { copy = 'DIR/data' }",
+    ] {
+        let saved = Saved::new(&format!(
+            "{}files = {{ {files} }}",
+            program("app", "cat data/input")
+        ));
+        saved.write("data/input", "new\n");
+        saved.diverges(r#"changed file: "DIR/data/input""#);
+    }
+}
+
+#[test]
+fn otherwise_the_earliest_event_is_named_with_its_host_and_system_call() {
+    let late = program("late", "sleep 2; echo DIR/data/*");
+    let early = program(
+        "prompt",
+        "echo same >f; sleep 1; test -e DIR/data/flag && rm f; echo done",
+    );
+    let saved = Saved::new(&(late + &early));
+    saved.write("data/flag", "");
+    let out = saved.replay(4);
+    assert!(!out.contains("changed"), "{out}");
+    for part in [
+        "first difference on host prompt:\n  saved  1.0",
+        r#"write(2) prints "done\n" to stdout"#,
+        r#"unlinkat(2) removes "f""#,
+    ] {
+        assert!(out.contains(part), "{part}: {out}");
+    }
+}
+
+#[test]
+fn a_run_replays_without_a_valid_record() {
+    let saved = Saved::script("cat DIR/data/input");
+    saved.write("saved/hosts.json", "{");
+    saved.replay(0);
+    saved.write("data/input", "new\n");
+    saved.diverges("cannot compare the hosts: DIR/saved/hosts.json");
+    saved.remove("saved/hosts.json");
+    saved.diverges("no trace was saved");
+    saved.write("data/input", "old\n");
+    saved.replay(0);
+}
