@@ -221,6 +221,7 @@ class Run {
 
   /** What the ensemble as a whole does in ZAB, from phase to phase: that of whoever has come furthest. */
   get phases() {
+    if (!this.servers) return [];
     if (this.phasesMade) return this.phasesMade;
     const times = new Set([0]);
     for (let server = 1; server <= this.servers; server++) {
@@ -273,7 +274,7 @@ class Run {
       return around(fault.since, until, fault.since, ends ? "the first fault and the session expiries that follow" : "the first fault");
     }
     const first = terms[0]?.since ?? this.end;
-    return around(0, first, first, "the first election");
+    return around(0, first, first, this.servers ? "the first election" : "the whole run");
   }
 
   /** The step before one that led to it; -1 where nothing did. */

@@ -45,7 +45,7 @@ class Diagram {
       fault.row = row < 0 ? free.indexOf(Math.min(...free)) : row;
       free[fault.row] = Math.max(fault.until, fault.since + run.end / 14);
     }
-    this.faultsTop = RULER + PHASE_ROW;
+    this.faultsTop = RULER + (run.servers ? PHASE_ROW : 0);
     this.rows = [null];
     for (let lane = 1; lane <= run.lanes; lane++) this.rows.push({ height: lane <= run.servers ? SERVER_ROW : run.clients > 16 ? 22 : 30 });
     this.stack();
@@ -198,7 +198,7 @@ class Diagram {
     this.drawNames();
     pen.restore();
     pen.fillStyle = this.colours.soft;
-    pen.fillText("ZAB phase", 12, RULER + PHASE_ROW / 2 - 3);
+    if (this.run.servers) pen.fillText("ZAB phase", 12, RULER + PHASE_ROW / 2 - 3);
     if (this.run.faults.length) pen.fillText("faults", 12, this.faultsTop + FAULT_ROW / 2);
     this.drawOverview();
     this.told.drawn?.();

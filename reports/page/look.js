@@ -90,9 +90,9 @@ function legend(run) {
   const { outcome } = run.operations;
   const prints = new Set(run.outputs.map(({ kind }) => kind));
   return [
-    [{ look: "leads" }, "leader (one color per epoch)"], [{ look: "follows" }, "follower"],
+    run.servers && [{ look: "leads" }, "leader (one color per epoch)"], run.servers && [{ look: "follows" }, "follower"],
     run.roles.some(({ list }) => list.some(({ state }) => state === "observing")) && [{ look: "observes" }, "observer"],
-    [{ look: "joins" }, "synchronizing"], [{ look: "looks" }, "in election"],
+    run.servers && [{ look: "joins" }, "synchronizing"], run.servers && [{ look: "looks" }, "in election"],
     run.messages.lost.some(Boolean) && [{ look: "lost", sign: "×" }, "lost message"], run.faults.length && [{ look: "fault" }, "fault"],
     died && [{ look: "sign", sign: "×" }, "crash"], paused && [{ look: "paused" }, "paused"], run.cuts.length && [{ look: "cut" }, "link cut"],
     (run.disk.failed.some(Boolean) || isThere(["fsync-error", "disk-error-once", "disk-full", "wipe", "bit-rot", "bad-read"])) && [{ look: "sign", sign: "◆" }, "disk failure"], isThere(["slow-disk"]) && [{ look: "sign", sign: "◇" }, "disk is slow"],

@@ -26,6 +26,7 @@ class Panels {
     else put("evidence", run.exhibits.slice(0, 12).map((seen) => make("li", make("button", this.seen(seen), {
       class: "plain", onclick: () => this.go.choose(seen.operation === null ? { kind: "lane", i: seen.lane, at: seen.at } : { kind: "operation", i: seen.operation }, true),
     }))));
+    document.body.classList.toggle("no-servers", !run.servers);
     document.getElementById("to-violation").hidden = run.violationAt === null;
   }
 
@@ -73,13 +74,14 @@ class Panels {
     // Others rightly held what this is not about.
     const isMeant = ({ object }) => run.violation.message.includes(object);
     const held = run.violation.says_it_all ? [] : run.holds.filter((hold) => run.isOn(hold, at) && isMeant(hold));
-    const parts = [leaders.map(({ server, epoch }, i) => `s${server} ${i ? "still " : ""}led epoch ${epoch}`).join(", and ") || "there was no leader"];
+    const leadership = leaders.map(({ server, epoch }, i) => `s${server} ${i ? "still " : ""}led epoch ${epoch}`).join(", and ");
+    const parts = run.servers ? [leadership || "there was no leader"] : [];
     const down = [], paused = [];
     for (let server = 1; server <= run.servers; server++) [null, paused, down][run.lifeAt(server, at)]?.push(speech.lane(server));
     for (const [who, how] of [[down, "down"], [paused, "paused"]]) if (who.length) parts.push(`${who.join(" ")} ${who.length > 1 ? "were" : "was"} ${how}`);
     if (cut.length) parts.push(`these links were cut: ${cut.join(", ")}`);
     if (held.length) parts.push(held.slice(0, 4).map((hold) => `${speech.lane(hold.lane)} assumed that it ${hold.term ? "led" : "held"} ${plain(brief(hold.object), 60)}${this.sessionEnd(hold, at)}`).join(" and "));
-    return `At ${seconds(at)}, ${parts.join("; ")}.`;
+    return parts.length ? `At ${seconds(at)}, ${parts.join("; ")}.` : "";
   }
 
   /** That somebody believes in what ended with its session. */
@@ -111,6 +113,11 @@ class Panels {
   fillMoment(at) {
     const { run, speech } = this;
     put("clock", [seconds(at)]);
+    if (!run.servers) {
+      const active = run.faults.filter((fault) => run.isOn(fault, at)).map(({ what }) => what);
+      put("now-words", active.length ? ["Active faults: ", quoted(active.join("; "), 400), "."] : ["No fault is active."]);
+      return;
+    }
     const cut = speech.cutOff(at), leaders = run.leadersAt(at);
     put("now-words", [
       leaders.map(({ server, epoch }, i) => `s${server} ${i ? "still " : ""}leads epoch ${epoch}.`).join(" ") || "No leader.",

@@ -51,6 +51,34 @@ fn assert_no_errors(browser: &mut Browser, what: &str) {
     assert!(errors.is_empty(), "{what}: {errors:?}");
 }
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#[test]
+fn a_report_without_servers_shows_no_zookeeper_state() {
+    let Some(mut browser) = Browser::start("a_report_without_servers") else {
+        return;
+    };
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("alone.toml");
+    let scenario = "name = 'alone'\nservers = 0
+program = [{ name = 'node', run = ['sh', '-c', 'sleep 2; false'] }]
+fault = [{ at = '1s', do = { disk_full = 'node' }, for = '5s' }]";
+    std::fs::write(&file, scenario).expect("the directory is writable");
+    let page = page_of(file.to_str().expect("a name in Unicode"), None);
+    open(&mut browser, &page);
+    let shown = browser
+        .value("document.body.innerText")
+        .to_string()
+        .to_lowercase();
+    for word in ["leader", "election", "zxid", "data tree"] {
+        assert!(!shown.contains(word), "{word}: {shown}");
+    }
+    assert_eq!(
+        browser.text("#now-words"),
+        "Active faults: fills the disk of node."
+    );
+    assert_no_errors(&mut browser, "no servers");
+}
+
 /// A test's report comes from its saved files alone, and its clients are not in any plan.
 #[test]
 fn a_cargo_test_has_an_html_report() {
