@@ -448,6 +448,17 @@ mod tests {
     }
 
     #[test]
+    fn a_crash_leaves_a_file_with_a_hard_link_outside_the_disk_alone() {
+        let mut bench = Bench::new();
+        bench.append("log", "one ");
+        bench.sync("log");
+        fs::hard_link(bench.path("log"), bench.path("../../outside")).unwrap();
+        bench.append("log", "two");
+        bench.disk.crash(Unsynced::Lost).unwrap();
+        assert_eq!(bench.read("../../outside").as_deref(), Some("one two"));
+    }
+
+    #[test]
     fn a_power_loss_drops_unsynced_writes() {
         let mut bench = Bench::new();
         bench.append("log", "one ");

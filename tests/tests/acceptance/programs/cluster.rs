@@ -59,7 +59,7 @@ pub(super) fn shell(name: &str, keys: &str, script: &str) -> String {
     format!("[[program]]\nname = '{name}'\nrun = ['bash', '-c', '''{script}''']\n{keys}\n")
 }
 
-fn python(name: &str, keys: &str, script: &str) -> String {
+pub(super) fn python(name: &str, keys: &str, script: &str) -> String {
     let script = format!("import os, time\nfrom socket import *\n{script}\n");
     format!("[[program]]\nname = '{name}'\nrun = ['python3', '-BSc', '''{script}''']\n{keys}\n")
 }
@@ -344,10 +344,10 @@ except ConnectionError: print('broken')",
 }
 
 #[test]
-fn a_power_loss_restores_removed_directories_and_spares_linked_files() {
+fn a_power_loss_restores_removed_directories_and_spares_volumes() {
     let keys = "files = { 'cur/f' = 'old', 'new/f' = 'new' }\nvolumes = ['shared']";
     let script = "cat cur/f new/f shared/f; echo; mv cur old; mv new cur; rm -r old
-printf kept >shared/f; ln shared/f link; sleep 99";
+printf kept >shared/f; sleep 99";
     let crash = fault("1s", "crash = 'store', unsynced = 'lost'", "");
     assert_eq!(
         Outcome::passing(&(shell("store", keys, script) + &crash)).printed("store"),

@@ -120,7 +120,10 @@ impl Task {
         let mut identity = Identity::new(path, &existing.map_or_else(|| fs::fstat(fd.0), Ok)?);
         match existing {
             None if is_unnamed => {
-                identity.area = Area::Temporary;
+                // On the host's disk, `linkat` can give the file a name, so its writes are tracked.
+                if identity.area != Area::Private {
+                    identity.area = Area::Temporary;
+                }
                 identity.path.extend(b"/(deleted)");
                 self.mark_created(&identity, Some(fd.0));
             }
