@@ -85,6 +85,23 @@ fn built_in_and_served_runs_reproduce() {
     }
 }
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#[test]
+fn scenarios_with_programs_run_and_a_diverging_replay_names_the_version() {
+    let copy = Copy::from_samples(SAMPLES, &["crash", "two"]);
+    for run in ["crash", "two"] {
+        copy.call(&format!("run /{run}/scenario.toml --out /new-{run}"));
+        let [old, new] = ["", "new-"].map(|age| json(&copy, &format!("{age}{run}/run.json")));
+        assert_eq!(old["verdict"], new["verdict"]);
+        assert_eq!(old["violation"]["check"], new["violation"]["check"]);
+    }
+    // That release started all copies in the same instant.
+    let replayed = copy.call("replay /two").out;
+    for text in ["DIVERGED", "saved by zabsim 0.1.0+unknown.e18fd21ebfba107b"] {
+        assert!(replayed.contains(text), "{replayed}");
+    }
+}
+
 #[test]
 fn a_run_of_real_servers_opens_without_the_servers() {
     let copy = Copy::from_samples(SAMPLES, &["real-servers"]);
