@@ -241,7 +241,9 @@ pub(crate) fn finish(simulator: &mut Simulator) -> Ending {
         simulator.heal();
     }
     match settle(simulator) {
-        Ending::Finished { .. } if simulator.start_final_reads() => settle(simulator),
+        Ending::Finished { .. } if simulator.backend.start_final_reads(simulator) => {
+            settle(simulator)
+        }
         // Scripted clients may still be waiting for a time that the run never reached.
         Ending::Stuck(_) if simulator.history_limit_violation().is_some() => {
             Ending::LivenessWaived("the run ended early at the history limit".to_string())

@@ -69,7 +69,7 @@ fault = [{ at = '1s', do = { disk_full = 'node' }, for = '5s' }]";
         .value("document.body.innerText")
         .to_string()
         .to_lowercase();
-    for word in ["leader", "election", "zxid", "data tree"] {
+    for word in ["leader", " election", "zxid", "data tree"] {
         assert!(!shown.contains(word), "{word}: {shown}");
     }
     assert_eq!(

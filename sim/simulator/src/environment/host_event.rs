@@ -83,9 +83,11 @@ pub(crate) enum HostOrder {
     Crash(Unsynced),
     /// Starts the program after a crash.
     Start,
-    /// Stops the program with SIGTERM and starts it again, after the hosts that were ordered to
-    /// restart earlier.
-    Restart,
+    /// Stops the program with SIGTERM and starts it again, after the earlier hosts of the same
+    /// injection.
+    Restart {
+        injection: u32,
+    },
     Pause,
     Resume,
     /// Empties the disk of the crashed host.

@@ -60,12 +60,12 @@ table! {
         "restart": "Servers that are down restart."
             r#"do = { restart = ["s1", "s2"] }"#;
     ]
-    /// Kills and restarts all servers, one at a time.
+    /// Restarts all servers, one at a time. Real ones get SIGTERM first.
     3 RollingRestart "rolling_restart" (ONCE) {
         /// The interval between two restarts.
         gap_us: u64 = Required "rolling_restart" Micros,
     } [
-        "rolling-restart": "All servers are killed and restarted, one at a time."
+        "rolling-restart": "All servers are stopped and restarted, one at a time."
             r#"do = { rolling_restart = "5s" }"#;
     ]
     /// Suspends servers, as a long garbage collection pause does.

@@ -41,7 +41,7 @@ impl ResolvedCommands {
         servers: Option<&ForeignServer>,
     ) -> Result<ResolvedCommands, SetupError> {
         use crate::hosts::launch::{environment, resolve};
-        use crate::hosts::programs::Placeholders;
+        use crate::hosts::programs::{Placeholders, placed_executable};
         let mut resolved = ResolvedCommands::default();
         let mut add = |process: String, path: PathBuf, explicit: &[(String, String)]| {
             resolved
@@ -61,9 +61,10 @@ impl ResolvedCommands {
                 .flatten();
             // An executable in the host's directory does not exist yet.
             for command in commands.filter(|command| {
-                !["{host.directory}", "/host/"]
-                    .iter()
-                    .any(|own| command.starts_with(own))
+                placed_executable(command, &host).is_none()
+                    && !["{host.directory}", "/host/"]
+                        .iter()
+                        .any(|own| command.starts_with(own))
             }) {
                 for (index, name) in (1..).zip(program.names()) {
                     let values = Placeholders::before_run(programs, (&name, index)).values;

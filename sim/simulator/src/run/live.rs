@@ -14,7 +14,6 @@ use crate::run::{RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use std::time::Duration;
 use zabsim_model::checks::{Pieces, Report as CheckReport};
-use zabsim_server::Serves;
 use zabsim_types::{ProgramId, ServerId, SessionId, Time};
 
 /// A handle to a run in progress that accepts external clients.
@@ -221,23 +220,7 @@ impl<'a> Live<'a> {
     /// Whether every running server serves clients. A server that rejoins must apply its history
     /// first.
     pub fn all_serve(&self) -> bool {
-        if self.simulator.plan.ensemble.foreign.is_some() {
-            // Real servers provide no monitoring data.
-            let mut up = self
-                .simulator
-                .servers
-                .iter()
-                .filter(|server| server.is_up());
-            return self.simulator.has_leader_if_observable() && up.all(|server| server.serves());
-        }
-        let views = self
-            .simulator
-            .servers
-            .iter()
-            .map(|server| self.server(server.id));
-        let mut up = views.filter(|view| view.is_up);
-        let serves = |view: ServerView| view.monitor.serves == Serves::All;
-        self.leader().is_some() && up.all(serves)
+        self.simulator.backend.all_serve(self.simulator)
     }
 }
 

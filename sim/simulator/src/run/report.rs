@@ -36,7 +36,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         checks = simulator.checks.reports();
     } else {
         let check_result = panics::caught(AssertUnwindSafe(|| {
-            simulator.check_at_end();
+            simulator.backend.check_final_state(&mut simulator);
             violation = simulator.checks.violation().zip(simulator.checks.cause());
             checks = simulator.checks.reports();
             lost_ensembles::add_invariant_counts(&simulator.log.lost, &mut checks);
@@ -60,12 +60,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             history_time = history_started.elapsed();
             violation = violation.take().or(found);
             // Prefer a violation that a client observed.
-            if let Some((report, lost)) = simulator.observed_durability() {
-                checks.retain(|check| check.examined > 0);
-                checks.push(report);
-                let lost = lost.map(|lost| (lost, Cause::new("leader-lacks-committed")));
-                violation = violation.take().or(lost);
-            }
+            let of_backend = simulator.backend.report_checks(&simulator, &mut checks);
+            violation = violation.take().or(of_backend);
         }));
         if let Err(message) = check_result {
             ending = Ending::Panicked(

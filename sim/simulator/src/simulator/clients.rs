@@ -7,14 +7,13 @@ use crate::environment::event_queue::Event;
 use crate::environment::executor::Outcome;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::faults::EventKind;
-use crate::plan::FIRST_REAL_VERSION;
 use crate::plan::{SCRIPTED, scripted_call};
 use crate::record::trace::{Entry, Place, ProcessEvent};
 use zabsim_client::{Command, Effect, Input, Outcome as Answered};
 use zabsim_collections::CompactSort;
 use zabsim_types::{
     CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerId,
-    SessionChange, SessionId, SyncMode, Time,
+    SessionChange, SessionId, Time,
 };
 
 use crate::environment::clock::Clock;
@@ -416,14 +415,7 @@ impl Simulator {
 
     /// Records a request in the history and submits it to the client's session.
     fn submit(&mut self, client: usize, call: CallId, mut op: Op) {
-        match (&mut op, &self.plan.ensemble.foreign) {
-            // Only built-in servers support quorum syncs.
-            (Op::Sync { mode, .. }, Some(_)) => *mode = SyncMode::Leader,
-            (Op::Reconfig { from_config, .. }, Some(_)) if *from_config == 0 => {
-                *from_config = FIRST_REAL_VERSION;
-            }
-            _ => {}
-        }
+        self.backend.adapt_request(&mut op);
         let process = &mut self.clients[client];
         let id = process.history_id(call);
         process.open_calls.push(id);

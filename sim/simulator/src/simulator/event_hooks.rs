@@ -109,7 +109,7 @@ impl Simulator {
     /// calls are timed, which never affects the trace.
     #[inline]
     pub(super) fn observed(&mut self, server: usize, observed: &Observed<'_>) {
-        if !self.is_recorded || self.has_real_servers() {
+        if !self.checks_invariants {
             return;
         }
         let id = self.servers[server].id;
@@ -261,7 +261,7 @@ impl Simulator {
 
     /// Shows the checks the files that a restart would read.
     fn check_disk(&mut self, server: usize, check: fn(&mut Checks, Time, ServerId, &Files)) {
-        if !self.is_recorded || self.has_real_servers() {
+        if !self.checks_invariants {
             return;
         }
         let start = real_time::now();

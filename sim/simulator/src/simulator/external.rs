@@ -276,15 +276,8 @@ impl Simulator {
         let client = clients.position(|client| client.session_id() == session);
         let home = client.and_then(|client| self.clients[client].attached_to());
         let home = home.filter(|home| self.plan.ensemble.local_sessions && *home != leader);
-        if self.has_real_servers() {
-            self.close_session_of(client?, home.unwrap_or(leader));
-            return Some(format!("expires session {session}"));
-        }
-        for server in std::iter::once(leader).chain(home) {
-            let input = zabsim_server::Input::ExpireSession { session };
-            self.server_input(usize::from(server.0) - 1, input);
-        }
-        Some(format!("expires session {session}"))
+        let has_expired = self.backend.expire_session(self, session, leader, home);
+        has_expired.then(|| format!("expires session {session}"))
     }
 
     /// Returns a server's monitoring view.

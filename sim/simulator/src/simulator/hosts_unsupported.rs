@@ -4,19 +4,12 @@ use super::Simulator;
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::{Arrival, Node};
 use crate::environment::program::Program;
-use crate::environment::server_process::ServerProcess;
+use crate::plan::Plan;
 use crate::plan::programs::ProgramSpec;
-use crate::plan::{Plan, Unsynced};
 use std::collections::BTreeMap;
-use zabsim_types::recording::ServerState;
-use zabsim_types::run::{CheckReport, Violation};
 
 /// Uninhabited, because hosts cannot exist on this platform.
 pub(crate) enum Hosts {}
-
-pub(super) fn observed_state(_: Option<&Hosts>, _: &ServerProcess) -> Option<ServerState> {
-    None
-}
 
 pub(super) fn accepts_client(_: Option<&Hosts>, _: Node, _: u32) -> bool {
     true
@@ -38,23 +31,11 @@ impl Simulator {
     pub(crate) fn has_live_programs(&self) -> bool {
         false
     }
-    pub(super) fn has_real_servers(&self) -> bool {
-        false
-    }
-    pub(crate) fn start_final_reads(&mut self) -> bool {
-        false
-    }
     pub(super) fn host_due(&mut self, _: usize) -> bool {
         false
     }
     pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {
         BTreeMap::new()
-    }
-    pub(super) fn stop_real_server(&mut self, _: usize, _: Unsynced) -> Option<String> {
-        None
-    }
-    pub(crate) fn observed_durability(&self) -> Option<(CheckReport, Option<Violation>)> {
-        None
     }
     pub(super) fn reset_host_connections(&mut self, _: usize, _: usize, _: bool) -> usize {
         0
@@ -62,9 +43,7 @@ impl Simulator {
     pub(crate) fn add_real_servers(&mut self, _: fn(&Plan, Program)) {}
     pub(crate) fn start_unblocked_programs(&mut self) {}
     pub(crate) fn finish_programs(&mut self) {}
-    pub(super) fn start_real_server(&mut self, _: usize) {}
-    pub(super) fn wipe_real_server(&mut self, _: usize) {}
-    pub(super) fn arrive_at_real_server(&mut self, _: Arrival) {}
+    pub(super) fn arrive_at_session_closer(&mut self, _: Arrival) {}
     pub(super) fn schedule_hosts(&mut self) {}
     pub(super) fn exchange_due(&mut self) {}
     pub(super) fn order_host(&mut self, _: usize, _: HostOrder) {}

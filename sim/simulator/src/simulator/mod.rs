@@ -5,6 +5,8 @@
 //! any two effects. Each effect is, in order, added to the trace, shown to the nemesis (which may
 //! fire a fault), shown to the checks, and performed.
 
+mod backend;
+mod built_in_backend;
 mod claims;
 mod clients;
 mod ensemble_view;
@@ -26,7 +28,6 @@ mod record_size;
 mod recording;
 mod segment_boundary;
 mod servers;
-mod session_closers;
 mod setup;
 mod test_driver;
 pub(crate) mod test_requests;
@@ -149,6 +150,8 @@ pub(crate) struct Simulator {
     observations: u64,
     sampled_ns: u64,
     full_checks_ns: u64,
+    /// The implementation of the servers.
+    pub(crate) backend: &'static dyn backend::ServerBackend,
     software: Box<dyn Software>,
     /// Reusable buffers for effects and commands.
     server_effects: Vec<zabsim_server::Effect>,
@@ -164,6 +167,8 @@ pub(crate) struct Simulator {
     test_driver: Option<TestDriver>,
     /// Whether events are recorded and checked.
     pub(crate) is_recorded: bool,
+    /// Whether the invariants are checked. They need every step of every server.
+    checks_invariants: bool,
     /// The external clients, or `None` if the run does not accept any.
     pub(crate) external: Option<Box<External>>,
     /// The hosts of programs and real servers, or `None` if the run has no real processes.
@@ -242,6 +247,7 @@ impl Simulator {
             observations: 0,
             sampled_ns: 0,
             full_checks_ns: 0,
+            backend: &built_in_backend::BuiltInBackend,
             software,
             server_effects: Vec::new(),
             client_effects: Vec::new(),
@@ -249,6 +255,7 @@ impl Simulator {
             calling: Calling::default(),
             test_driver: None,
             is_recorded: true,
+            checks_invariants: true,
             external: None,
             raw_connections: BTreeMap::new(),
             session_closers: Lookup::new(),
@@ -498,7 +505,7 @@ impl Simulator {
             .arrive(&mut self.queue, self.now, link, direction, alive);
         if let Some(arrival) = arrival {
             match arrival.to < self.servers.len() as u32 {
-                true => self.arrive_at_server(arrival),
+                true => self.backend.deliver(self, arrival),
                 false => self.arrive_at_client(arrival),
             }
         }
@@ -513,7 +520,7 @@ impl Simulator {
             item: Item::Refused,
         };
         match from < self.servers.len() as u32 {
-            true => self.arrive_at_server(refused),
+            true => self.backend.deliver(self, refused),
             false => self.arrive_at_client(refused),
         }
     }

@@ -8,7 +8,6 @@ use crate::environment::server_process::ServerProcess;
 use crate::faults::damage_budget::Damage;
 use crate::record::waits::describe_wait;
 use std::collections::BTreeSet;
-use zab::PeerState;
 use zabsim_collections::CompactCollect;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
 use zabsim_types::diagnosis;
@@ -60,11 +59,7 @@ impl Simulator {
                 continue;
             }
             if !self.servers[server].is_up() {
-                if self.has_real_servers() {
-                    // Reset the supervisor's backoff.
-                    self.servers[server].failed_starts = 0;
-                }
-                self.replace_bad_disk(server);
+                self.backend.repair(self, server);
                 self.start_server_at(server, 0);
             }
         }
@@ -318,10 +313,7 @@ impl Simulator {
     fn server_waits_for(&self, server: &ServerProcess) -> String {
         match (&server.machine, &server.fatal) {
             (Some(_), _) if server.paused > 0 => format!("{} is paused", server.id),
-            (Some(_), _) if self.has_real_servers() => describe_real_server(server),
-            (Some(machine), _) => {
-                format!("{} waits for {}", server.id, machine.waiting_for())
-            }
+            (Some(_), _) => self.backend.describe(server),
             (None, Some(why)) => format!("{} has stopped: {why}", server.id),
             (None, None) => format!("{} is down", server.id),
         }
@@ -381,23 +373,6 @@ impl Simulator {
         self.abandoned_sessions.is_empty()
     }
 
-    /// Runs the final step checks on all disks and trees.
-    pub(crate) fn check_at_end(&mut self) {
-        if self.has_real_servers() {
-            return;
-        }
-        let disks = self
-            .servers
-            .iter_mut()
-            .map(|server| (server.id, server.disk.durable()));
-        self.checks.at_end(self.now, disks);
-        for server in &self.servers {
-            if let Some(machine) = &server.machine {
-                self.checks.at_listing(server.id, || machine.monitor());
-            }
-        }
-    }
-
     /// Frees the servers' disks and trees and the state of the step checks, to make room for the
     /// history checks.
     pub(crate) fn release_servers(&mut self) {
@@ -425,15 +400,4 @@ fn is_idle(process: &ServerProcess) -> bool {
         .as_ref()
         .and_then(|machine| machine.server());
     process.paused == 0 && server.is_some_and(|server| server.waits_for_nothing())
-}
-
-/// Describes a real server, which cannot report what it is waiting for.
-fn describe_real_server(server: &ServerProcess) -> String {
-    let (id, applied) = (server.id, server.applied);
-    match (server.role.state, server.role.leader) {
-        _ if !server.serves() => format!("{id} is not serving clients"),
-        (PeerState::Leading, _) => format!("{id} leads at zxid {applied}"),
-        (_, Some(leader)) => format!("{id} follows s{} at zxid {applied}", leader.0),
-        (_, None) => format!("{id} listens for clients"),
-    }
 }

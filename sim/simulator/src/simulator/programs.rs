@@ -52,8 +52,8 @@ type Ended = (Time, ProgramEnd, String);
 /// The faults that are active on a program.
 #[derive(Debug, Default)]
 pub(super) struct ActiveFaults {
-    /// The injection that crashed the program, while it is down.
-    pub(super) crashed_by: Option<usize>,
+    /// The injections that keep the program down.
+    pub(super) crashed_by: Vec<usize>,
     /// Number of active pause faults.
     pub(super) paused: u16,
     /// Number of active stall faults.
@@ -97,7 +97,12 @@ impl ProgramProcess {
 
     /// Whether the program has started, and has neither ended for good nor been crashed.
     pub(super) fn is_up(&self) -> bool {
-        self.has_started && self.end.is_none() && self.faults.crashed_by.is_none()
+        self.has_started && self.end.is_none() && !self.is_crashed()
+    }
+
+    /// Whether a fault keeps the program down.
+    pub(super) fn is_crashed(&self) -> bool {
+        !self.faults.crashed_by.is_empty()
     }
 }
 
@@ -138,7 +143,7 @@ impl Simulator {
                 Topic::Process
             }
             ProgramEvent::Stops(end) => {
-                if program.faults.crashed_by.is_none() {
+                if !program.is_crashed() {
                     program.failing = Some((now, end.clone(), program.output.error(now)));
                     program.failures_since_heal += u32::from(is_healed);
                 }

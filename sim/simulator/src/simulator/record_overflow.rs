@@ -13,6 +13,7 @@ impl Simulator {
         let now = self.now;
         let recorded = self.external_mut().take_record(now);
         self.is_recorded = false;
+        self.checks_invariants = false;
         self.checks = new_checks(&self.plan);
         self.recorder = None;
         // Free the allocations too, since they may account for most of the memory.

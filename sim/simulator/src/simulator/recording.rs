@@ -1,8 +1,8 @@
 //! Feeds the simulator's events and state to the recorder, if the run has one.
 
-use super::{Simulator, hosts};
+use super::Simulator;
 use crate::environment::network::{Datagram, Node};
-use crate::record::recording::RecorderLinks;
+use crate::record::recording::{Recorder, RecorderLinks};
 use crate::record::trace::{Entry, Place};
 
 impl Simulator {
@@ -36,13 +36,15 @@ impl Simulator {
 
     /// Records the servers' progress and the cut paths after an event.
     pub(super) fn record_server_states(&mut self) {
-        let Some(recorder) = &mut self.recorder else {
-            return;
-        };
-        for server in &self.servers {
-            let observed = hosts::observed_state(self.hosts.as_deref(), server);
-            let observed = observed.unwrap_or_else(|| self.checks.standing(server.id));
-            recorder.state(self.now, server.id, observed);
+        if let Some(mut recorder) = self.recorder.take() {
+            self.feed_server_states(&mut recorder);
+            self.recorder = Some(recorder);
+        }
+    }
+
+    fn feed_server_states(&mut self, recorder: &mut Recorder) {
+        for (index, server) in self.servers.iter().enumerate() {
+            recorder.state(self.now, server.id, self.backend.progress(self, index));
         }
         // With many clients, scanning all paths would dominate the cost of an event.
         if !self.net.take_cuts_changed() {

@@ -5,9 +5,10 @@ mod data_loss;
 mod inspect;
 
 use super::Simulator;
+use super::backend::Crash;
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
-use crate::environment::network::{Arrival, Datagram, Item, LinkKind, Termination};
+use crate::environment::network::{Datagram, Item, LinkKind};
 use crate::environment::server_process::{PendingCrash, TIMERS, Waiting, stage_slot, timer_slot};
 use crate::faults::sync_marks;
 use crate::plan::Unsynced;
@@ -15,7 +16,7 @@ use crate::record::trace::{Entry, Place, ProcessEvent};
 use std::collections::VecDeque;
 use zab::{Note, PeerId};
 use zabsim_invariants::Observed;
-use zabsim_server::{ConnId, Effect, Input};
+use zabsim_server::{Effect, Input};
 use zabsim_types::ServerId;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
@@ -39,10 +40,7 @@ impl Simulator {
             self.log_event(Topic::Process, id, &TimelineEvent::Restarted);
         }
         self.observed(server, &Observed::Booted);
-        match self.has_real_servers() {
-            true => self.start_real_server(server),
-            false => self.server_input(server, Input::Zab(zab::Input::Boot)),
-        }
+        self.backend.boot(self, server);
     }
 
     /// Passes an input to a server, or queues it while the server is paused.
@@ -250,41 +248,6 @@ impl Simulator {
         }
     }
 
-    pub(super) fn arrive_at_server(&mut self, arrival: Arrival) {
-        if self.has_real_servers() {
-            return self.arrive_at_real_server(arrival);
-        }
-        let server = arrival.to as usize;
-        let link = zab::LinkId(u64::from(arrival.link));
-        let conn = ConnId(u64::from(arrival.link));
-        let peer = || PeerId(arrival.from as u8 + 1);
-        let input = match (arrival.kind, arrival.item) {
-            (LinkKind::Zab, item) => Input::Zab(match item {
-                Item::Syn => zab::Input::LinkOpened {
-                    link,
-                    peer: peer(),
-                    outgoing: false,
-                },
-                Item::Accepted => zab::Input::LinkOpened {
-                    link,
-                    peer: peer(),
-                    outgoing: true,
-                },
-                Item::Refused => zab::Input::ConnectFailed { peer: peer() },
-                Item::Zab(message) => zab::Input::Message { link, message },
-                Item::Broken => zab::Input::LinkBroken { link },
-                item @ (Item::ToServer(_) | Item::ToClient(_)) => {
-                    unreachable!("{item:?} between built-in servers")
-                }
-            }),
-            (_, Item::Syn) => Input::ClientOpened { conn },
-            (_, Item::ToServer(frame)) => Input::ClientFrame { conn, frame },
-            (_, Item::Broken) => Input::ClientClosed { conn },
-            (_, item) => unreachable!("{item:?} at the server's end of a client's connection"),
-        };
-        self.server_input(server, input);
-    }
-
     pub(super) fn role_changed(&mut self, server: usize, role: zab::Role) {
         let process = &mut self.servers[server];
         let (id, before) = (process.id, process.role);
@@ -481,20 +444,12 @@ impl Simulator {
         let id = process.id;
         process.end_incarnation();
         self.disturbed_at = self.now;
-        let lost = self.stop_real_server(server, unsynced);
-        let process = &mut self.servers[server];
-        let report = process.disk.crash(unsynced);
-        let termination = match unsynced {
-            Unsynced::Kept if self.has_real_servers() => Termination::Flushed,
-            Unsynced::Kept => Termination::Process,
-            _ => Termination::Machine,
-        };
+        let Crash { disk, termination } = self.backend.crash(self, server, unsynced);
         self.net
             .terminate(&mut self.queue, self.now, server as u32, termination);
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Crashes));
-        let report = lost.unwrap_or_else(|| report.to_string());
         let event = TimelineEvent::Crashed {
-            disk: Some(report.to_string()),
+            disk: Some(disk),
             in_flight: 0,
         };
         self.log_event(Topic::Death, id, &event);

@@ -7,7 +7,9 @@ mod cluster;
 mod commands;
 mod data_loss;
 mod divergence;
+mod power_loss;
 mod protocol;
+mod server_hosts;
 mod supervisor;
 
 use std::fs;

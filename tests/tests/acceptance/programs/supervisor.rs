@@ -1,6 +1,6 @@
 //! Tests the provisioning, start order and supervision of programs.
 
-use super::cluster::{Outcome, fault, shell};
+use super::cluster::{Outcome, fault, python, shell};
 use super::run;
 use std::collections::BTreeSet;
 use std::fs;
@@ -135,6 +135,54 @@ sleep {host.index}; echo up {host.index}; while :; do sleep 99 & wait; done";
     );
     let outcome = Outcome::passing(&(node + &fault("1s", "restart = 'node'", "")));
     assert_eq!(outcome.printed("node"), "up 1|up 2|term 1|up 1|term 2|up 2");
+}
+
+/// Two copies that take `startup_s` seconds to become ready, and print when they stop.
+fn slow_starters(name: &str, startup_s: u32) -> String {
+    let script = format!(
+        "trap 'echo term {{name}}; exit' TERM; sleep {startup_s}; echo up >&2; sleep 99 & wait"
+    );
+    shell(name, "copies = 2\nready = { line = '^up' }", &script)
+}
+
+#[test]
+fn rolling_restarts_do_not_wait_for_each_other() {
+    let scenario = [
+        slow_starters("db", 5),
+        slow_starters("web", 1),
+        fault("1s", "restart = 'db'", ""),
+        fault("2s", "restart = 'web'", ""),
+    ];
+    assert_eq!(
+        Outcome::passing(&scenario.concat()).printed(""),
+        "term db-1|term web-1|term web-2|term db-2"
+    );
+}
+
+#[test]
+fn a_loopback_port_shows_readiness() {
+    for address in ["('127.0.0.1', 80)", "('::1', 80), family=AF_INET6"] {
+        let script = format!("time.sleep(3); s = create_server({address}); time.sleep(999)");
+        let scenario =
+            python("node", "ready = { port = 80 }", &script) + &fault("0s", "pause = 'node'", "1s");
+        assert_eq!(
+            Outcome::passing(&scenario).report.faults[0].at_ms / 1_000,
+            3
+        );
+    }
+}
+
+#[test]
+fn a_relative_command_can_be_one_of_the_files() {
+    let outcome = Outcome::passing(
+        r##"[[program]]
+        name = "node"
+        setup = ["bin/install"]
+        run = ["./start.sh"]
+        files."bin/install" = "#!/bin/sh\necho installed"
+        files."start.sh" = "#!/bin/sh\necho $0""##,
+    );
+    assert_eq!(outcome.printed("node"), "installed|/host/start.sh");
 }
 
 #[test]

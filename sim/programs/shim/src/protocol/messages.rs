@@ -336,6 +336,11 @@ pub enum Event {
         /// The restriction and its effect.
         message: String,
     },
+    /// The program listens on a TCP port of a loopback address.
+    LocalListen {
+        /// The port.
+        port: u16,
+    },
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -347,4 +352,5 @@ encode_enum!(Event {
     4 WroteOutside { path }
     5 Read { path }
     6 Warning { message }
+    7 LocalListen { port }
 });

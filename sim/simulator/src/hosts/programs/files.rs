@@ -19,6 +19,18 @@ pub(super) fn volume_directory(host: &Path, volume: &str) -> PathBuf {
     host.with_file_name("_volumes").join(volume)
 }
 
+/// Returns the path of `executable` in the host's directory, if it is a relative path to one of the
+/// host's files or into a copied directory. As in a shell, a name without a slash is not a path.
+pub(crate) fn placed_executable<'a>(
+    executable: &'a str,
+    options: &HostOptions,
+) -> Option<&'a Path> {
+    let path = Path::new(executable);
+    let path = path.strip_prefix(".").unwrap_or(path);
+    let is_placed = options.files.iter().any(|(file, _)| path.starts_with(file));
+    (is_placed && executable.contains('/')).then_some(path)
+}
+
 /// Empties `root` and fills it with the host's files and links to its volumes. Returns the paths of
 /// the templates and copied sources.
 pub(crate) fn provision(

@@ -1,6 +1,6 @@
 //! Builds the host of a program's copy, and the command and environment of each start.
 
-use super::files::volume_directory;
+use super::files::{placed_executable, volume_directory};
 use super::placeholders::Placeholders;
 use crate::hosts::host::Host;
 use crate::hosts::launch::{HOST_DIRECTORY, command, new_host, set, set_environment};
@@ -71,10 +71,15 @@ pub(crate) fn configure(
     placeholders: &Placeholders<'_>,
 ) {
     let here = env::current_dir().unwrap_or_default();
-    let argv: Vec<String> = argv
+    let mut argv: Vec<String> = argv
         .iter()
         .map(|word| placeholders.expand_lists(word))
         .collect();
+    if let Some(executable) = argv.first_mut()
+        && let Some(placed) = placed_executable(executable, &spec.host())
+    {
+        *executable = format!("{HOST_DIRECTORY}/{}", placed.display());
+    }
     launch.command = command(&argv, &placeholders.values, &here);
     // The executable is looked up from outside the host.
     if let Some(executable) = launch.command.first_mut()

@@ -6,7 +6,7 @@ mod launch;
 mod placeholders;
 mod traffic;
 
-pub(crate) use files::{check_files, provision};
+pub(crate) use files::{check_files, placed_executable, provision};
 pub(crate) use launch::{configure, program_host};
 pub(crate) use placeholders::Placeholders;
 
@@ -38,14 +38,21 @@ pub(crate) struct Programs {
     pub(crate) has_failed_to_start: bool,
     /// The number of copies that have exited for good.
     pub(crate) exited: usize,
-    /// The host that a rolling restart is waiting for, and those that follow it.
-    pub(crate) restarting: Option<HostId>,
-    pub(crate) restart_queue: VecDeque<HostId>,
+    /// The incomplete rolling restarts, by injection.
+    pub(crate) rolling_restarts: BTreeMap<u32, RollingRestart>,
     /// The host and socket number of each connection to the ensemble.
     pub(crate) sockets: Lookup<ConnectionId, (HostId, u32)>,
     /// The sockets whose four-letter words a fault is delaying.
     pub(crate) delayed_words: BTreeSet<(HostId, u32)>,
     pub(crate) is_exchange_scheduled: bool,
+}
+
+/// The progress of one `restart` fault.
+#[derive(Default)]
+pub(crate) struct RollingRestart {
+    /// The host that must be ready before the next one stops.
+    pub(crate) current: Option<HostId>,
+    pub(crate) queue: VecDeque<HostId>,
 }
 
 /// A stage in the life of a program's copy.
@@ -59,7 +66,7 @@ pub(crate) enum Phase {
     Stopping(Time),
     /// It has exited, and restarts at this time.
     Backoff(Time),
-    /// It restarts when the fault that crashed it ends.
+    /// It restarts when all faults that crashed it have ended.
     Crashed,
     Exited,
 }

@@ -27,7 +27,7 @@ pub use release::find_servers;
 
 use zabsim_collections::Lookup;
 use zabsim_types::run::Violation;
-use zabsim_types::{ServerId, Zxid};
+use zabsim_types::{ServerId, Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
 
 /// What the simulator has observed of an ensemble of real servers.
@@ -44,12 +44,21 @@ pub(crate) struct Observer {
     pub(crate) candidates: Lookup<usize, Candidate>,
 }
 
+impl Observer {
+    /// Returns the time at which a server that has received SIGTERM is killed.
+    pub(crate) fn kill_at(&self, server: usize) -> Option<Time> {
+        Some(self.servers.get(server)?.shutdown?.kill_at)
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct ObservedServer {
     /// The last zxid that the server is known to have applied, and its epoch at that time.
     pub(crate) reached: (Zxid, u32),
     /// Whether the server has served in any incarnation.
     pub(crate) has_served: bool,
+    /// Set from SIGTERM until the process ends.
+    pub(crate) shutdown: Option<Shutdown>,
     pub(crate) output: output::ServerOutput,
     /// The connections on the client port, by socket number.
     pub(crate) clients: Lookup<u32, ClientSocket>,
@@ -57,6 +66,15 @@ pub(crate) struct ObservedServer {
     pub(crate) by_link: Lookup<u32, u32>,
     /// The parsers on the quorum port, by socket number and whether they parse sent bytes.
     pub(crate) taps: Lookup<(u32, bool), QuorumStream>,
+}
+
+/// A graceful stop in progress.
+#[derive(Clone, Copy)]
+pub(crate) struct Shutdown {
+    /// The time at which the server is killed if it is still running.
+    pub(crate) kill_at: Time,
+    /// The time from its end to its next start, in microseconds.
+    pub(crate) downtime_us: u64,
 }
 
 /// A real server's end of a connection from a client.

@@ -13,7 +13,6 @@ use crate::environment::client_process::ExternalClient;
 use crate::environment::external::{ConnectionId, ExternalOutput};
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::record::trace::{Entry, Place};
-use crate::simulator::clients::put_in_order;
 use crate::simulator::{Simulator, record_size};
 use std::collections::VecDeque;
 use zabsim_client::{Effect, Input, Outcome};
@@ -461,15 +460,13 @@ impl Simulator {
         };
         if let Some(call) = call {
             self.add_to_record(record_size::of_result(&result));
-            let mut notification = result.clone();
-            if self.has_real_servers() {
-                put_in_order(&mut notification);
-            }
+            let mut normalized = result.clone();
+            self.backend.normalize_result(&mut normalized);
             let outcome = Outcome::Replied {
                 xid: server_xid,
                 conn,
                 zxid,
-                result: notification,
+                result: normalized,
             };
             self.complete(client, call, outcome);
         }

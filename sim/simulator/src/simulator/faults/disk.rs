@@ -78,9 +78,10 @@ impl Simulator {
 
     fn request_damage(&mut self, fault: usize, server: usize, harm: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
-        if harm == Damage::Wipe && self.has_real_servers() && !self.can_wipe(server) {
+        if harm == Damage::Wipe
+            && let Some(why) = self.backend.refuse_wipe(self, server)
+        {
             self.reached("damage-refused");
-            let why = "the other up-to-date servers do not form a quorum, so committed data could be lost";
             return FaultOutcome {
                 refused: vec![format!("{id}: {why}")],
                 ..FaultOutcome::default()
@@ -108,20 +109,6 @@ impl Simulator {
         }
     }
 
-    /// Whether a real server's disk can be wiped: the other serving, up-to-date servers must be a
-    /// quorum. This is conservative because the simulator does not track what real servers have on
-    /// disk.
-    fn can_wipe(&self, server: usize) -> bool {
-        let newest = self.servers.iter().map(|one| one.applied).max();
-        let others = self.servers.iter().enumerate();
-        let others = others.filter(|(index, other)| {
-            *index != server && other.serves() && Some(other.applied) == newest
-        });
-        let others = others.map(|(_, other)| other.id);
-        let is_known = !self.plan.ensemble.is_opaque();
-        self.plan.data_loss_allowed || is_known && self.memberships.is_quorum(others)
-    }
-
     fn damage(&mut self, fault: usize, server: usize, harm: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
         match harm {
@@ -129,10 +116,7 @@ impl Simulator {
                 let lasts = self.plan.faults[fault].lasts_us;
                 let restart = self.restart_after(server, lasts);
                 self.crash_server(server, Unsynced::Lost, Some(restart));
-                self.servers[server].disk.wipe();
-                self.damage_budget.has_wiped = true;
-                self.wipe_real_server(server);
-                self.check_disk_after_crash(server);
+                self.backend.wipe(self, server);
                 FaultOutcome::applied(format!("wipes the disk of {id}"))
             }
             Damage::Rot => {

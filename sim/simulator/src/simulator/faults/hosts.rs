@@ -68,11 +68,18 @@ impl Simulator {
     ) -> Option<String> {
         let mut programs =
             self.resolve_programs(context, action.machine_target()?, &BTreeSet::new());
+        // The other faults affect the machine, which keeps its disk and clock while it is down.
+        let needs_process = matches!(
+            action,
+            Action::Pause { .. }
+                | Action::Crash {
+                    unsynced: Unsynced::Kept,
+                    ..
+                }
+        );
         programs.retain(|&index| {
             let program = &self.programs()[index];
-            let is_revived =
-                matches!(action, Action::Restart { .. }) && program.faults.crashed_by.is_some();
-            !program.is_protected && (program.is_up() || is_revived)
+            !program.is_protected && (program.is_up() || program.is_crashed() && !needs_process)
         });
         for &program in &programs {
             self.inject_into_host(context, program, action);
@@ -119,16 +126,14 @@ impl Simulator {
                 self.crash_host(context, program, Unsynced::Lost);
                 HostOrder::Wipe
             }
-            Action::Restart { .. } => {
-                match self.external_mut().programs[program]
+            Action::Restart { .. } if self.programs()[program].is_crashed() => {
+                self.external_mut().programs[program]
                     .faults
                     .crashed_by
-                    .take()
-                {
-                    Some(_) => HostOrder::Start,
-                    None => HostOrder::Restart,
-                }
+                    .clear();
+                HostOrder::Start
             }
+            Action::Restart { .. } => HostOrder::Restart { injection },
             Action::SlowDisk { extra_us, .. } => HostOrder::SlowDisk {
                 injection,
                 extra_us,

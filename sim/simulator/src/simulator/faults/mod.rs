@@ -292,10 +292,7 @@ impl Simulator {
     }
 
     fn dispatch_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
-        let affects_udp =
-            matches!(action, Action::ElectionLoss { .. }) && !self.programs().is_empty();
-        if action.row().properties.is_simulated_only && self.has_real_servers() && !affects_udp {
-            let why = "this fault does not apply to real servers";
+        if let Some(why) = self.backend.refuse_action(self, action) {
             return Some(FaultOutcome {
                 refused: vec![why.to_string()],
                 ..FaultOutcome::default()

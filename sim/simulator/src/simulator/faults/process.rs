@@ -15,7 +15,15 @@ impl Simulator {
         after_effects: u32,
         unsynced: Unsynced,
     ) -> Option<String> {
-        let servers = self.resolve_up(context, target);
+        let targets = self.resolve(context, target).into_iter();
+        let (servers, down): (Vec<_>, Vec<_>) =
+            targets.partition(|&server| self.servers[server].is_up());
+        // If no target is up, the fault waits for one.
+        if unsynced != Unsynced::Kept && !servers.is_empty() {
+            for server in down {
+                self.backend.power_off(self, server, unsynced);
+            }
+        }
         self.each(&servers, "crashes", |simulator, server| {
             simulator.crash_one(context, server, after_effects, unsynced);
         })
@@ -88,7 +96,7 @@ impl Simulator {
         let server = step as usize;
         if self.servers[server].is_up() {
             let restart = self.restart_after(server, None);
-            self.crash_server(server, Unsynced::Kept, Some(restart));
+            self.backend.restart(self, server, restart);
         }
         if server + 1 < self.servers.len() {
             let (injection, step) = (injection as u32, step + 1);

@@ -129,7 +129,8 @@ impl Simulator {
         index: usize,
         unsynced: Unsynced,
     ) {
-        self.external_mut().programs[index].faults.crashed_by = Some(context.injection);
+        let faults = &mut self.external_mut().programs[index].faults;
+        faults.crashed_by.push(context.injection);
         if unsynced != Unsynced::Kept {
             self.connections_of(index)
                 .into_iter()
@@ -167,7 +168,9 @@ impl Simulator {
         let faults = &mut self.external_mut().programs[index].faults;
         match undo {
             ProgramUndo::Start => {
-                if faults.crashed_by.take_if(|by| *by == injection).is_some() {
+                let is_last = faults.crashed_by == [injection];
+                faults.crashed_by.retain(|by| *by != injection);
+                if is_last {
                     self.order(index, HostOrder::Start);
                 }
             }
@@ -266,9 +269,7 @@ impl Simulator {
         let programs = self.external.iter().flat_map(|external| &external.programs);
         let faults = programs.filter(|program| {
             let faults = &program.faults;
-            faults.crashed_by.is_some()
-                || faults.paused + faults.stalls > 0
-                || !faults.paths.is_empty()
+            program.is_crashed() || faults.paused + faults.stalls > 0 || !faults.paths.is_empty()
         });
         faults
             .map(|program| format!("a fault is active on {}", program.name()))

@@ -8,15 +8,18 @@
 //! A saved run must replay without its programs. Their events therefore come last in each instant,
 //! and they affect the rest of the simulator only through recorded inputs.
 
+mod backend;
 mod client_port;
 mod programs;
 mod quorum;
 mod quorum_port;
+mod rolling_restart;
 mod servers;
+mod session_closers;
 mod supervisor;
 
 pub(super) use crate::hosts::Hosts;
-pub(super) use servers::{accepts_client, observed_state};
+pub(super) use servers::accepts_client;
 
 use super::Simulator;
 use crate::environment::event_queue::Event;
@@ -24,11 +27,17 @@ use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::hosts::launch::min_latency_us;
 use crate::hosts::network::{Delivery, HostId, Network, Timeouts};
+use crate::hosts::programs::Unit;
 use crate::hosts::{Effect, Host, Loss};
 use crate::plan::Unsynced;
 use std::io;
 use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
 use zabsim_types::{Time, diagnosis};
+
+const SIGTERM: i32 = 15;
+
+/// The default time from SIGTERM to SIGKILL, in microseconds.
+const STOP_TIMEOUT_US: u64 = 10_000_000;
 
 impl Simulator {
     fn hosts(&mut self) -> &mut Hosts {
@@ -73,7 +82,10 @@ impl Simulator {
         let machine = hosts.machines[host]
             .as_ref()
             .and_then(|machine| machine.next_at(now));
-        let supervisor = program.and_then(|program| hosts.programs.units.get(program)?.next_at());
+        let supervisor = match program {
+            Some(program) => hosts.programs.units.get(program).and_then(Unit::next_at),
+            None => hosts.ensemble.kill_at(host),
+        };
         let next = [machine, supervisor, hosts.network.next_at(host)]
             .into_iter()
             .flatten()

@@ -57,12 +57,7 @@ impl Simulator {
     /// Records the final state of the programs and kills them.
     pub(crate) fn finish_programs(&mut self) {
         let (now, has_begun) = (self.now, !self.hosts().programs.has_failed_to_start);
-        for host in std::mem::take(&mut self.hosts().programs.restart_queue) {
-            self.warn(
-                host,
-                "not restarted, because faults ended before its turn".into(),
-            );
-        }
+        self.abandon_rolling_restarts();
         for host in self.program_hosts() {
             let unit = self.unit(host);
             let unmet = match (unit.options.kind, unit.phase) {
@@ -194,7 +189,8 @@ impl Simulator {
             | Effect::Event(GuestEvent::Datagram { bytes, .. }) => {
                 self.unit(host).traffic.sent(now, bytes);
             }
-            Effect::Output(Output::Listen { port }) => {
+            Effect::Output(Output::Listen { port })
+            | Effect::Event(GuestEvent::LocalListen { port }) => {
                 let unit = self.unit(host);
                 if unit.phase == Phase::Running
                     && unit.options.ready == Some(Readiness::Port(*port))

@@ -127,16 +127,9 @@ impl Simulator {
         self.log_text(Topic::Process, self.servers[server].id, what);
     }
 
-    /// Returns the result of the durability check and its violation, or `None` without real
-    /// servers.
-    pub(crate) fn observed_durability(&self) -> Option<(CheckReport, Option<Violation>)> {
-        let lost = self
-            .hosts
-            .as_ref()
-            .filter(|_| self.has_real_servers())?
-            .ensemble
-            .lost
-            .clone();
+    /// Returns the result of the durability check and its violation.
+    pub(super) fn observed_durability(&self) -> (CheckReport, Option<Violation>) {
+        let lost = self.observer().lost.clone();
         let report = CheckReport {
             name: DURABILITY.to_string(),
             ok: lost.is_none(),
@@ -146,7 +139,7 @@ impl Simulator {
                 None => "each new leader had all committed transactions".to_string(),
             },
         };
-        Some((report, lost))
+        (report, lost)
     }
 
     pub(super) fn leader_sends(&mut self, server: usize, peer: usize, packet: QuorumPacket) {

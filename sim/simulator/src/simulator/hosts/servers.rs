@@ -1,14 +1,14 @@
 //! Runs real servers on hosts in place of the built-in ones: their life cycle, their client port,
 //! and the file operations that trigger faults.
 
-use crate::environment::external::{ProgramEvent, WALL_CLOCK_START_US};
+use super::backend::HostBackend;
+use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US};
 use crate::environment::network::{Arrival, Item, Node};
-use crate::environment::server_process::{NO_ROLE, ServerProcess};
+use crate::environment::server_process::NO_ROLE;
 use crate::faults::EventKind;
 use crate::hosts::launch::CLIENT_PORT;
 use crate::hosts::zookeeper::{
-    ClientSocket, LogFiles, ObservedServer, RunOnce, add_own_entry, final_reads, server_hosts,
-    wipe_data,
+    ClientSocket, LogFiles, ObservedServer, Observer, RunOnce, add_own_entry, server_hosts,
 };
 use crate::hosts::{Effect, Hosts};
 use crate::plan::Unsynced;
@@ -21,9 +21,7 @@ use zab::FileName;
 use zabsim_collections::CompactCollect;
 use zabsim_programs::{Input, Output};
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
-use zabsim_types::recording::ServerState;
 use zabsim_types::run::Topic;
-use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ServerFrame, diagnosis};
 use zabsim_wire::ClientConnection;
 
@@ -47,7 +45,11 @@ impl Simulator {
             Ok(hosts)
         });
         match prepared {
-            Ok(hosts) => self.hosts = Some(Box::new(hosts)),
+            Ok(hosts) => {
+                self.hosts = Some(Box::new(hosts));
+                self.backend = &HostBackend;
+                self.checks_invariants = false;
+            }
             Err(why) => {
                 self.panicked =
                     Some(diagnosis!("servers-not-prepared", "the servers {why}").with_error(&why));
@@ -55,34 +57,12 @@ impl Simulator {
         }
     }
 
-    /// Whether the servers are real processes.
-    #[inline]
-    pub(in crate::simulator) fn has_real_servers(&self) -> bool {
-        self.hosts
-            .as_ref()
-            .is_some_and(|hosts| !hosts.ensemble.servers.is_empty())
+    pub(super) fn observer(&self) -> &Observer {
+        &self.hosts.as_ref().expect("the run has hosts").ensemble
     }
 
     pub(super) fn observed_server(&mut self, server: usize) -> &mut ObservedServer {
         &mut self.hosts().ensemble.servers[server]
-    }
-
-    /// Starts a client that reads the whole tree for each available real server. Returns whether
-    /// the run has real servers.
-    pub(crate) fn start_final_reads(&mut self) -> bool {
-        if !self.has_real_servers() {
-            return false;
-        }
-        let serving = self.servers.iter().filter(|server| !server.stays_broken);
-        for id in serving.map(|server| server.id).collect::<Vec<_>>() {
-            let client = self.new_client_of(vec![id]);
-            let event = TimelineEvent::FinalReads {
-                client: self.clients[client].name(),
-            };
-            self.log_event(Topic::Phase, id, &event);
-            self.start_program(client, final_reads());
-        }
-        true
     }
 
     /// Takes the output of the real servers, keyed by file name.
@@ -97,7 +77,7 @@ impl Simulator {
         logs.compact_collect()
     }
 
-    pub(in crate::simulator) fn start_real_server(&mut self, server: usize) {
+    pub(super) fn start_real_server(&mut self, server: usize) {
         if self.servers[server].incarnation > 0 {
             // A real server reports no role, so it would otherwise keep its last one.
             self.observe_role(server, NO_ROLE);
@@ -121,30 +101,6 @@ impl Simulator {
             let id = self.servers[server].id;
             let why = diagnosis!("server-not-started", "{id} cannot be started: {error}");
             self.panicked.get_or_insert(why.with_error(&error));
-        }
-    }
-
-    /// Cleans up after a real server crashes or exits. Returns a description of the data loss, or
-    /// `None` for a built-in server or after an I/O error.
-    pub(in crate::simulator) fn stop_real_server(
-        &mut self,
-        server: usize,
-        unsynced: Unsynced,
-    ) -> Option<String> {
-        let observed = self.hosts.as_mut()?.ensemble.servers.get_mut(server)?;
-        observed.clients.clear();
-        observed.by_link.clear();
-        observed.taps.clear();
-        self.stop_host(server, unsynced)
-            .map(|loss| loss.to_string())
-    }
-
-    pub(in crate::simulator) fn wipe_real_server(&mut self, server: usize) {
-        if self.has_machine(server) {
-            let machine = self.host(server);
-            machine.disk.flush();
-            let wiped = wipe_data(&machine.launch.folder);
-            self.check_disk_io(server, wiped);
         }
     }
 
@@ -176,6 +132,11 @@ impl Simulator {
     pub(super) fn perform_server_effects(&mut self, server: usize) {
         let (now, stepping) = (self.now, self.stepping.replace(server));
         self.update_wall_clock(server);
+        if let Some(shutdown) = self.observed_server(server).shutdown
+            && shutdown.kill_at <= now
+        {
+            self.crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
+        }
         while self.servers[server].is_up() && self.servers[server].paused == 0 {
             let pending = self.servers[server].crash;
             if let Some(crash) = pending.filter(|crash| crash.after_effects == 0) {
@@ -185,14 +146,7 @@ impl Simulator {
             match self.host(server).next_effect(now) {
                 None => break,
                 Some(Effect::Output(output)) => self.perform_server_output(server, output),
-                Some(Effect::Exit(end)) => {
-                    let mut reason = describe_program_event(&ProgramEvent::Ends(end));
-                    let last = self.observed_server(server).output.last();
-                    if !last.is_empty() {
-                        reason += &format!("; last output: {last}");
-                    }
-                    self.server_stopped(server, &reason);
-                }
+                Some(Effect::Exit(end)) => self.server_exited(server, end),
                 Some(event) => {
                     self.perform(server, event);
                     continue;
@@ -208,6 +162,21 @@ impl Simulator {
             }
         }
         self.stepping = stepping;
+    }
+
+    fn server_exited(&mut self, server: usize, end: ProgramEnd) {
+        let was_orderly = matches!(end, ProgramEnd::Exited(_) | ProgramEnd::Killed(_));
+        let mut reason = describe_program_event(&ProgramEvent::Ends(end));
+        let observed = self.observed_server(server);
+        if let Some(shutdown) = observed.shutdown.filter(|_| was_orderly) {
+            self.log_text(Topic::Process, self.servers[server].id, reason);
+            return self.crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
+        }
+        let last = observed.output.last();
+        if !last.is_empty() {
+            reason += &format!("; last output: {last}");
+        }
+        self.server_stopped(server, &reason);
     }
 
     fn perform_server_output(&mut self, server: usize, output: Output) {
@@ -301,7 +270,7 @@ impl Simulator {
     }
 
     /// Handles an arrival from a client.
-    pub(in crate::simulator) fn arrive_at_real_server(&mut self, arrival: Arrival) {
+    pub(super) fn arrive_at_real_server(&mut self, arrival: Arrival) {
         let server = arrival.to as usize;
         let input = match arrival.item {
             Item::Syn => Some(self.accept_client(server, arrival.link, arrival.from)),
@@ -417,26 +386,6 @@ fn file_name(name: &str) -> Option<FileName> {
         "acceptedEpoch" => Some(FileName::AcceptedEpoch),
         _ => None,
     }
-}
-
-/// Returns the progress of a real server, or `None` for a built-in one.
-pub(in crate::simulator) fn observed_state(
-    hosts: Option<&Hosts>,
-    server: &ServerProcess,
-) -> Option<ServerState> {
-    let (logged, epoch) = hosts?
-        .ensemble
-        .servers
-        .get(usize::from(server.id.0) - 1)?
-        .reached;
-    Some(ServerState {
-        logged,
-        synced: logged,
-        committed: server.applied,
-        applied: server.applied,
-        accepted_epoch: epoch,
-        current_epoch: epoch,
-    })
 }
 
 /// Whether a real server has this client link or listens for clients. True for built-in servers.

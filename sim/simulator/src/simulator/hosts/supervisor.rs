@@ -6,15 +6,12 @@ use crate::hosts::network::HostId;
 use crate::hosts::programs::{Phase, Placeholders, configure, provision};
 use crate::plan::{ProgramKind, Readiness, Unsynced};
 use crate::simulator::Simulator;
-use zabsim_programs::Control;
 use zabsim_types::Time;
 
 const SIGKILL: i32 = 9;
-const SIGTERM: i32 = 15;
 
-/// The defaults of `start_timeout` and `stop_timeout`, in microseconds.
+/// The default of `start_timeout`, in microseconds.
 const START_TIMEOUT_US: u64 = 120_000_000;
-const STOP_TIMEOUT_US: u64 = 10_000_000;
 
 impl Simulator {
     /// Starts the programs that no longer wait for another one.
@@ -67,7 +64,7 @@ impl Simulator {
         if self.unit(host).ready_by.take_if(|at| *at <= now).is_some() {
             self.fail_startup(host);
         }
-        self.continue_rolling_restart();
+        self.continue_rolling_restarts();
     }
 
     /// Ends a run whose faults would otherwise wait forever for this program.
@@ -76,8 +73,7 @@ impl Simulator {
             self.hosts().programs.has_failed_to_start = true;
             self.report(host, HostEvent::NeverReady);
             if let Some(Readiness::Port(port)) = self.unit(host).options.ready {
-                let hint = "a loopback address does not count";
-                self.warn(host, format!("nothing listened on port {port}; {hint}"));
+                self.warn(host, format!("nothing listened on port {port}"));
             }
         }
     }
@@ -217,6 +213,8 @@ impl Simulator {
     pub(super) fn execute_order(&mut self, host: HostId, order: HostOrder) {
         let unit = self.unit(host);
         match order {
+            // There is no process to kill, and a machine that is off must stay off.
+            HostOrder::Crash(Unsynced::Kept) if unit.phase == Phase::Crashed => {}
             HostOrder::Crash(unsynced) if unit.phase != Phase::Exited => {
                 let had_process = unit.has_process();
                 unit.phase = Phase::Crashed;
@@ -229,34 +227,9 @@ impl Simulator {
             HostOrder::Crash(_) | HostOrder::Start | HostOrder::ServerMoved(_) => {}
             HostOrder::Wipe => unit.is_set_up = false,
             HostOrder::NewAddress => self.move_host(host),
-            HostOrder::Restart => self.hosts().programs.restart_queue.push_back(host),
+            HostOrder::Restart { injection } => self.queue_restart(injection, host),
             order => self.order_host(host, order),
         }
-        self.continue_rolling_restart();
-    }
-
-    /// Sends SIGTERM to the next host in the queue, once the previous one is ready again.
-    fn continue_rolling_restart(&mut self) {
-        let now = self.now;
-        if let Some(host) = self.hosts().programs.restarting {
-            let unit = self.unit(host);
-            if !unit.is_ready && unit.phase != Phase::Exited {
-                return;
-            }
-            self.hosts().programs.restarting = None;
-        }
-        while !self.healed
-            && let Some(host) = self.hosts().programs.restart_queue.pop_front()
-        {
-            let unit = self.unit(host);
-            if unit.phase == Phase::Running {
-                let timeout_us = unit.options.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US);
-                (unit.phase, unit.is_ready) = (Phase::Stopping(now.plus(timeout_us)), false);
-                self.hosts().programs.restarting = Some(host);
-                self.host(host).control(Control::Signal { signal: SIGTERM });
-                self.report(host, HostEvent::Terminating);
-                return self.schedule_host(host);
-            }
-        }
+        self.continue_rolling_restarts();
     }
 }

@@ -24,7 +24,6 @@ impl Simulator {
         let marker = zab::FileName::Initialized;
         self.damage_budget.has_wiped
             && self.plan.data_loss_allowed
-            && !self.has_real_servers()
             && !self.halted()
             && (self.servers.iter_mut()).all(|server| !server.disk.durable().contains_key(&marker))
     }

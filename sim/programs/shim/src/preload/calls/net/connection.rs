@@ -26,6 +26,10 @@ impl Task {
         }
         if let Some(port) = self.exclusive_public_port(self.socket_ref(id)?) {
             self.output(Output::Listen { port });
+        } else if let Some(local) = self.socket_ref(id)?.local.inet()
+            && local.ip().to_canonical().is_loopback()
+        {
+            self.event(Event::LocalListen { port: local.port() });
         }
         let socket = self.socket(id)?;
         (socket.state, socket.backlog) = (State::Listening, backlog.min(MAX_BACKLOG) as usize);

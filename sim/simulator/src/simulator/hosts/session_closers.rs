@@ -1,8 +1,8 @@
 //! Expires a session on real servers, which have no command for that. A second connection takes
 //! over the session and closes it.
 
-use super::Simulator;
 use crate::environment::network::{Arrival, Item, LinkKind, Node};
+use crate::simulator::Simulator;
 use zabsim_types::{ClientFrame, ConnectRequest, Op, ServerFrame, ServerId, Xid, Zxid};
 
 /// The xid of the closing request, chosen so that it cannot be mistaken for a client's request.
@@ -27,7 +27,7 @@ impl Simulator {
         self.session_closers.insert(link, request);
     }
 
-    pub(super) fn arrive_at_session_closer(&mut self, arrival: Arrival) {
+    pub(in crate::simulator) fn arrive_at_session_closer(&mut self, arrival: Arrival) {
         let link = arrival.link;
         let frame = match arrival.item {
             Item::Accepted => ClientFrame::Connect(self.session_closers[&link].clone()),

@@ -1,0 +1,62 @@
+//! Rolling restarts of programs. Each `restart` fault works through its own hosts, and sends SIGTERM
+//! to the next one when the previous one is ready again.
+
+use super::{SIGTERM, STOP_TIMEOUT_US};
+use crate::environment::host_event::HostEvent;
+use crate::hosts::network::HostId;
+use crate::hosts::programs::{Phase, RollingRestart};
+use crate::simulator::Simulator;
+use zabsim_programs::Control;
+
+impl Simulator {
+    pub(super) fn queue_restart(&mut self, injection: u32, host: HostId) {
+        let restarts = &mut self.hosts().programs.rolling_restarts;
+        restarts.entry(injection).or_default().queue.push_back(host);
+    }
+
+    pub(super) fn continue_rolling_restarts(&mut self) {
+        let mut restarts = std::mem::take(&mut self.hosts().programs.rolling_restarts);
+        restarts.retain(|_, restart| self.continue_rolling_restart(restart));
+        self.hosts().programs.rolling_restarts = restarts;
+    }
+
+    /// Returns whether the restart is still incomplete.
+    fn continue_rolling_restart(&mut self, restart: &mut RollingRestart) -> bool {
+        while !self.healed && restart.current.is_none_or(|host| self.has_restarted(host)) {
+            restart.current = restart.queue.pop_front();
+            match restart.current {
+                Some(host) => self.terminate(host),
+                None => return false,
+            }
+        }
+        true
+    }
+
+    /// Whether a host is ready, or never will be.
+    fn has_restarted(&mut self, host: HostId) -> bool {
+        let unit = self.unit(host);
+        unit.is_ready || unit.phase == Phase::Exited
+    }
+
+    /// Sends SIGTERM to a running program. In any other phase, it is restarting anyway or has ended.
+    fn terminate(&mut self, host: HostId) {
+        let now = self.now;
+        let unit = self.unit(host);
+        if unit.phase == Phase::Running {
+            let timeout_us = unit.options.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US);
+            (unit.phase, unit.is_ready) = (Phase::Stopping(now.plus(timeout_us)), false);
+            self.host(host).control(Control::Signal { signal: SIGTERM });
+            self.report(host, HostEvent::Terminating);
+            self.schedule_host(host);
+        }
+    }
+
+    /// Warns about the hosts that are still queued at the end of the run.
+    pub(super) fn abandon_rolling_restarts(&mut self) {
+        let restarts = std::mem::take(&mut self.hosts().programs.rolling_restarts);
+        for host in restarts.into_values().flat_map(|restart| restart.queue) {
+            let warning = "not restarted, because faults ended before its turn";
+            self.warn(host, warning.into());
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Tests that no sequence of file operations or faults makes unsynced data durable.
+
+use super::cluster::{Outcome, fault, python, shell};
+
+const POWER_LOSS: &str = "crash = 'store', unsynced = 'lost'";
+
+#[test]
+fn a_file_from_another_file_system_is_not_durable_without_fsync() {
+    for place in [
+        "echo new >/tmp/f; mv /tmp/f f",
+        "echo new >/dev/shm/f; ln /dev/shm/f f || cp /dev/shm/f f",
+        "echo new >shared/f; mv shared/f f",
+        "echo new >/tmp/f; ln -s /tmp link; mv link/f f",
+        "mkdir /tmp/d; echo new >/tmp/d/f; mv /tmp/d d/; ln -s d/f f; sync .",
+    ] {
+        for (sync, after) in [("", ""), ("sync f;", "new")] {
+            let script = format!("echo \"[$(cat f)]\"; {place}; {sync} sleep 99");
+            let store = shell("store", "volumes = ['shared']", &script);
+            let outcome = Outcome::passing(&format!(
+                "servers = 0\n{store}{}",
+                fault("1s", POWER_LOSS, "")
+            ));
+            assert_eq!(
+                outcome.printed("store"),
+                format!("[]|[{after}]"),
+                "{script}"
+            );
+        }
+    }
+}
+
+#[test]
+fn an_unnamed_file_is_not_durable_without_fsync() {
+    for (synced, after) in [("directory", "b''"), ("file", "b'new'")] {
+        let script = format!(
+            "if os.path.exists('f'): print(open('f', 'rb').read()); time.sleep(99)
+directory, file = os.open('.', os.O_RDONLY), os.open('.', os.O_TMPFILE | os.O_WRONLY)
+os.write(file, b'new'); os.link(f'/proc/self/fd/{{file}}', 'f', dst_dir_fd=directory)
+os.fsync({synced}); time.sleep(99)"
+        );
+        let scenario = python("store", "", &script) + &fault("1s", POWER_LOSS, "");
+        assert_eq!(Outcome::passing(&scenario).printed("store"), after);
+    }
+}
+
+#[test]
+fn machine_faults_reach_a_host_whose_process_is_killed() {
+    let script =
+        "echo $(date +%H:%S) $(cat log); echo synced >log; sync log; echo cached >>log; sleep 99";
+    let killed =
+        shell("store", "", script) + &fault("1s", "crash = 'store', unsynced = 'kept'", "3s");
+    // The host stays down until both faults have ended.
+    for (action, lasts, after) in [
+        (POWER_LOSS, "1s", "00:04 synced"),
+        (POWER_LOSS, "5s", "00:07 synced"),
+        ("wipe = 'store'", "1s", "00:04"),
+        ("clock_jump = 'store', by = '1h'", "", "01:04 synced cached"),
+        ("restart = 'store'", "", "00:02 synced cached"),
+    ] {
+        let outcome = Outcome::passing(&format!(
+            "servers = 0\n{killed}{}",
+            fault("2s", action, lasts)
+        ));
+        assert_eq!(
+            outcome.printed("store"),
+            format!("00:00|{after}"),
+            "{action} for {lasts}"
+        );
+    }
+}

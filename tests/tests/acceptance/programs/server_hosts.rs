@@ -1,0 +1,41 @@
+//! Tests the faults of real servers' hosts, with shell scripts as servers.
+
+use super::cluster::fault;
+use super::{run, text};
+use std::fs;
+
+/// Runs three servers, and returns the last word of each line that s1 and s2 printed.
+fn printed(script: &str, faults: &str) -> [String; 2] {
+    let temp = tempfile::tempdir().unwrap();
+    let saved = temp.path().join("saved");
+    let scenario = format!(
+        "servers = 3\nclients = 0\n[server]\nzab = false\nrun = ['bash', '-c', {script:?}]\n{faults}"
+    );
+    let ran = run(temp.path(), &scenario, &["--out", text(&saved)]);
+    assert_eq!(ran.err, "");
+    ["s1.log", "s2.log"].map(|file| {
+        let log = fs::read_to_string(saved.join(file)).unwrap();
+        let words = log.lines().filter_map(|line| line.rsplit(' ').next());
+        words.collect::<Vec<_>>().join("|")
+    })
+}
+
+#[test]
+fn a_rolling_restart_sends_sigterm_and_kills_a_stubborn_server() {
+    let script =
+        "trap 'echo term; [ $HOSTNAME = s1 ] && exit; sleep 9; echo alive; sleep 2; echo late' TERM
+echo up; sleep 999 & wait";
+    assert_eq!(
+        printed(script, &fault("1s", "rolling_restart = '1s'", "")),
+        ["up|term|up", "up|term|alive|up"]
+    );
+}
+
+#[test]
+fn a_power_loss_includes_a_server_that_is_killed() {
+    let script =
+        "cat data/log 2>&-; echo synced >data/log; sync; echo cached >>data/log; sleep 999";
+    let faults = fault("1s", "crash = 's1', unsynced = 'kept'", "3s")
+        + &fault("2s", "crash = 'all', unsynced = 'lost'", "1s");
+    assert_eq!(printed(script, &faults), ["synced", "synced"]);
+}
