@@ -47,8 +47,11 @@ if __name__ == "__main__":
     vars(importlib.import_module("test.support"))["use_resources"] = []
     module = importlib.import_module(name if name.endswith("_spawn") else f"test.test_{name}")
     tests = flatten(unittest.defaultTestLoader.loadTestsFromModule(module))
-    wanted = [test for test in tests if test.id() not in skipped and not EXCLUDED.search(test.id())]
-    # Each asyncio test forces several garbage collections, which would scan all loaded tests.
+    suite = unittest.TestSuite(
+        test for test in tests if test.id() not in skipped and not EXCLUDED.search(test.id())
+    )
+    # The asyncio tests force thousands of garbage collections, so the heap must stay small. The
+    # suite releases each finished test, and nothing else may refer to it.
     gc.freeze()
-    unittest.TestSuite(wanted).run(Result())
+    suite.run(Result())
     report("DONE")
