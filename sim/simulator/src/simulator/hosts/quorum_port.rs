@@ -20,6 +20,18 @@ impl Simulator {
         port == QUORUM_PORT && !self.plan.ensemble.is_opaque()
     }
 
+    /// Whether followers relay the leader's packets to observers on this port.
+    fn is_observer_master_port(&self, port: u16) -> bool {
+        let servers = self
+            .plan
+            .ensemble
+            .foreign
+            .as_ref()
+            .filter(|real| real.speaks_zab);
+        let setting = servers.and_then(|real| real.configuration.get("observerMasterPort"));
+        setting.is_some_and(|setting| setting.trim().parse() == Ok(port))
+    }
+
     pub(super) fn observe_quorum_output(&mut self, server: usize, output: &Output) {
         match *output {
             Output::Listen { port: CLIENT_PORT } if self.plan.ensemble.is_opaque() => {
@@ -45,7 +57,7 @@ impl Simulator {
                         Some(self.servers[flow.peer].id),
                         EventKind::Send(name),
                     );
-                    if is_incoming(connection) {
+                    if is_incoming(connection) && self.is_quorum_port(flow.port) {
                         self.leader_sends(server, flow.peer, packet);
                     }
                 }
@@ -85,8 +97,16 @@ impl Simulator {
             }
             self.record_packet(server, flow, (name, &packet), false);
             match is_incoming(connection) {
+                true if self.is_observer_master_port(flow.port) => {}
                 true => self.leader_receives(server, flow.peer, &packet),
-                false => self.learner_receives(server, flow.peer, &packet),
+                false => {
+                    let relayed = self.servers[flow.peer]
+                        .role
+                        .leader
+                        .filter(|_| self.is_observer_master_port(flow.port));
+                    let leader = relayed.map_or(flow.peer, |leader| usize::from(leader.0) - 1);
+                    self.learner_receives(server, leader, &packet);
+                }
             }
         }
     }
@@ -106,7 +126,8 @@ impl Simulator {
             bytes,
         };
         self.record(Place::Server(self.servers[server].id.0), &entry);
-        if !self.is_quorum_port(flow.port) || !self.is_server(flow.peer) {
+        let carries_zab = self.is_quorum_port(flow.port) || self.is_observer_master_port(flow.port);
+        if !carries_zab || !self.is_server(flow.peer) {
             return Vec::new();
         }
         let stream = self
@@ -144,10 +165,9 @@ impl Simulator {
                 .remove(&(connection, is_sent));
         }
         let is_leader = |leader: PeerId| usize::from(leader.0) == flow.peer + 1;
-        if self.is_quorum_port(flow.port)
-            && !is_incoming(connection)
-            && self.servers[server].role.leader.is_some_and(is_leader)
-        {
+        let is_to_leader = self.is_quorum_port(flow.port)
+            && self.servers[server].role.leader.is_some_and(is_leader);
+        if !is_incoming(connection) && (is_to_leader || self.is_observer_master_port(flow.port)) {
             self.observe_election(server);
         }
     }
