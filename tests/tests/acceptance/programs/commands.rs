@@ -53,6 +53,31 @@ fn command_line() {
     std::process::exit(ran.code.into());
 }
 
+#[test]
+fn a_hard_ulimit_that_is_too_low_is_a_setup_error() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let scenario = "name = 'limits'\n[[program]]\nname = 'app'\nrun = ['true']\n";
+    fs::write(temp.path().join("limits.toml"), scenario).expect("the directory is writable");
+    for flag in ['n', 'f'] {
+        let output = Command::new("sh")
+            .args(["-c", &format!(r#"ulimit -{flag} 1024 && exec "$0" "$@""#)])
+            .arg(env::current_exe().expect("this program has a path"))
+            .args([
+                "programs::commands::command_line",
+                "--exact",
+                "--ignored",
+                "--nocapture",
+            ])
+            .current_dir(&temp)
+            .env("ARGUMENTS", "run limits.toml")
+            .output()
+            .expect("sh starts");
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(output.status.code(), Some(2), "{printed}");
+        assert!(printed.contains(&format!("`ulimit -H{flag}`")), "{printed}");
+    }
+}
+
 /// A directory with two versions of `tool`, and a scenario that runs it directly and from a script.
 fn project() -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("a directory");

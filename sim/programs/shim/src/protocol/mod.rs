@@ -15,6 +15,13 @@ pub use messages::{Control, Event, Input, Output};
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;
 
+/// The size of the file that backs the shim's heap. Untouched pages cost nothing, and most programs
+/// use less than a megabyte.
+pub const HEAP_BYTES: usize = 512 << 20;
+
+/// The number of descriptors of each process, including those that the shim reserves.
+pub const DESCRIPTORS: u64 = 4096;
+
 /// The initial wall clock, January 1, 2026, in nanoseconds since 1970.
 pub const EPOCH_NS: u64 = 1_767_225_600_000_000_000;
 

@@ -7,7 +7,7 @@ use std::env;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use zabsim_programs::{Error, find_command};
+use zabsim_programs::{Error, check_limits, find_command};
 use zabsim_types::text::quoted;
 
 /// The executable that `name` starts in a process whose scenario sets the variables `explicit`.
@@ -18,6 +18,12 @@ pub(crate) fn resolve(
     explicit: &[(String, String)],
     placeholders: &[(&str, String)],
 ) -> Result<PathBuf, SetupError> {
+    check_limits().map_err(|error| {
+        SetupError::new(
+            format!("{owner} cannot start: {error}"),
+            "raise the hard limit of your shell, service or container",
+        )
+    })?;
     let mut variables = inherited(explicit).iter().chain(explicit);
     let search_path = variables.rfind(|(name, _)| name == "PATH");
     let search_path = expand(

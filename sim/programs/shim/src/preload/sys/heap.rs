@@ -14,8 +14,7 @@ const START: usize = 0x5000_0000_0000;
 const STATE: *mut State = (START + 64) as *mut State;
 pub const KERNEL: usize = START + 1024;
 pub const KERNEL_SIZE: usize = PAGE - 1024;
-/// Untouched pages cost nothing. Most programs use less than a megabyte.
-const SIZE: usize = 512 << 20;
+const SIZE: usize = crate::protocol::HEAP_BYTES;
 
 #[repr(C)]
 struct State {

@@ -45,5 +45,5 @@ pub mod reserved {
     /// A pipe that is closed when the simulator exits, which makes Linux kill the program.
     pub const LIFELINE: i32 = 4095;
     /// The native `RLIMIT_NOFILE`.
-    pub const END: u64 = 4096;
+    pub const END: u64 = crate::protocol::DESCRIPTORS;
 }
