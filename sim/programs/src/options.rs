@@ -22,7 +22,8 @@ pub struct Options {
     pub shared_directories: Vec<PathBuf>,
     /// Further directories that belong to the run, as pairs of visible path and real path.
     pub volumes: Vec<(PathBuf, PathBuf)>,
-    /// Whether to report [`Event::Read`](crate::Event::Read).
+    /// Whether to report [`Event::Read`](crate::Event::Read) and
+    /// [`Event::Listed`](crate::Event::Listed).
     pub report_reads: bool,
     /// Whether to collect actions for [`Program::take_actions`](crate::Program::take_actions).
     pub report_actions: bool,

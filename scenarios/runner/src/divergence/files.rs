@@ -17,6 +17,9 @@ const LISTED_MAX: usize = 10;
 /// File versions by path.
 pub(super) type Versions = BTreeMap<String, Version>;
 
+/// Digests of the names in directories, by path.
+pub(super) type Listings = BTreeMap<String, u64>;
+
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Version {
     xxh3: String,
@@ -82,19 +85,29 @@ pub(super) fn changes(saved: &Versions, replay: &Versions) -> String {
         }
     }
     let added = replay.keys().filter(|path| !saved.contains_key(*path));
+    list("changed file", changed)
+        + &list("missing file", missing)
+        + &list("read only by the replay", added.collect())
+        + &list("changed modification time", touched)
+}
+
+/// Lists the directories in which the two runs saw different names.
+pub(super) fn changed_listings(saved: &Listings, replay: &Listings) -> String {
+    let differs = |path: &&String| {
+        replay
+            .get(*path)
+            .is_some_and(|digest| *digest != saved[*path])
+    };
+    list("changed directory", saved.keys().filter(differs).collect())
+}
+
+fn list(kind: &str, paths: Vec<&String>) -> String {
     let mut text = String::new();
-    for (kind, paths) in [
-        ("changed file", changed),
-        ("missing file", missing),
-        ("read only by the replay", added.collect()),
-        ("changed modification time", touched),
-    ] {
-        for path in paths.iter().take(LISTED_MAX) {
-            text += &format!("{kind}: {path:?}\n");
-        }
-        if paths.len() > LISTED_MAX {
-            text += &format!("  and {} more\n", paths.len() - LISTED_MAX);
-        }
+    for path in paths.iter().take(LISTED_MAX) {
+        text += &format!("{kind}: {path:?}\n");
+    }
+    if paths.len() > LISTED_MAX {
+        text += &format!("  and {} more\n", paths.len() - LISTED_MAX);
     }
     text
 }

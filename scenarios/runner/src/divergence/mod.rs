@@ -23,6 +23,7 @@ const SCHEMA: u32 = 1;
 struct Record {
     schema: u32,
     files: files::Versions,
+    listings: files::Listings,
     actions: Vec<HostAction>,
 }
 
@@ -34,6 +35,7 @@ pub fn record(capture: Capture, run: impl FnOnce() -> Finished) -> (Finished, Ca
         let record = Record {
             schema: SCHEMA,
             files: files::versions(&activity.files),
+            listings: activity.listings,
             actions: activity.actions,
         };
         let json = serde_json::to_vec(&record).expect("all keys are strings");
@@ -52,6 +54,7 @@ pub fn explain(file: &Path, replay: &HostActivity) -> String {
     match read(file) {
         Ok(saved) => {
             files::changes(&saved.files, &files::versions(&replay.files))
+                + &files::changed_listings(&saved.listings, &replay.listings)
                 + &actions::first_difference(&saved.actions, &replay.actions).unwrap_or_default()
         }
         Err(reason) => format!("cannot compare the hosts: {}: {reason}\n", file.display()),

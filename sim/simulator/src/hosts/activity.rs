@@ -20,11 +20,20 @@ pub(super) fn record_step(
 ) -> Vec<(u64, Event)> {
     let mut events = program.take_events();
     capture.update_activity(|activity| {
-        let reads = events.iter().filter_map(|(_, event)| match event {
-            Event::Read { path } => Some(PathBuf::from(OsStr::from_bytes(path))),
-            _ => None,
-        });
-        activity.files.extend(reads);
+        for (_, event) in &events {
+            match event {
+                Event::Read { path } => {
+                    activity
+                        .files
+                        .insert(PathBuf::from(OsStr::from_bytes(path)));
+                }
+                Event::Listed { path, digest } => {
+                    let path = String::from_utf8_lossy(path).into_owned();
+                    activity.listings.entry(path).or_insert(*digest);
+                }
+                _ => {}
+            }
+        }
         let room = HOST_ACTIONS_MAX - activity.actions.len();
         let actions = program.take_actions().into_iter().take(room);
         activity.actions.extend(actions.map(|action| HostAction {
@@ -34,6 +43,6 @@ pub(super) fn record_step(
             what: action.description,
         }));
     });
-    events.retain(|(_, event)| !matches!(event, Event::Read { .. }));
+    events.retain(|(_, event)| !matches!(event, Event::Read { .. } | Event::Listed { .. }));
     events
 }

@@ -81,6 +81,14 @@ fn a_changed_missing_or_new_file_is_named() {
 }
 
 #[test]
+fn a_changed_directory_is_named_and_saving_a_run_is_not_a_change() {
+    let saved = Saved::script("echo DIR/*");
+    fs::create_dir(saved.path("package")).expect("the directory is writable");
+    saved.write("package/run.json", "{}");
+    saved.diverges(r#"changed directory: "DIR""#);
+}
+
+#[test]
 fn a_changed_executable_is_named() {
     let saved = Saved::script("DIR/tool hello");
     saved.remove("tool");
@@ -105,7 +113,7 @@ fn a_changed_source_of_a_hosts_files_is_named() {
 
 #[test]
 fn otherwise_the_earliest_event_is_named_with_its_host_and_system_call() {
-    let late = program("late", "sleep 2; echo DIR/data/*");
+    let late = program("late", "sleep 2; test -e DIR/data/flag; echo $?");
     let early = program(
         "prompt",
         "echo same >f; sleep 1; test -e DIR/data/flag && rm f; echo done",

@@ -331,6 +331,13 @@ pub enum Event {
         /// The file's path.
         path: Vec<u8>,
     },
+    /// The program listed a directory outside its own. Reported once per path and contents.
+    Listed {
+        /// The directory's path.
+        path: Vec<u8>,
+        /// A digest of the names in it.
+        digest: u64,
+    },
     /// The machine restricts the shim in a way that weakens reproducibility.
     Warning {
         /// The restriction and its effect.
@@ -351,6 +358,7 @@ encode_enum!(Event {
     3 Unsupported { call }
     4 WroteOutside { path }
     5 Read { path }
+    8 Listed { path digest }
     6 Warning { message }
     7 LocalListen { port }
 });

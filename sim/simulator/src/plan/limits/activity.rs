@@ -1,7 +1,7 @@
 //! What the real processes of a run did, for comparison with another execution of that run.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 /// The maximum number of actions that a [`HostActivity`] keeps.
@@ -13,6 +13,8 @@ pub const HOST_ACTIONS_MAX: usize = 200_000;
 pub struct HostActivity {
     /// The machine's files that hosts read or executed, and the files or directories copied to them.
     pub files: BTreeSet<PathBuf>,
+    /// A digest of the names in each of the machine's directories, when a host first listed it.
+    pub listings: BTreeMap<String, u64>,
     /// The first [`HOST_ACTIONS_MAX`] actions. Each host's actions are in order of time.
     pub actions: Vec<HostAction>,
 }

@@ -3,7 +3,9 @@
 use super::inodes::{Identity, inode_number};
 use super::path::{Area, Node, join};
 use crate::preload::kernel::Kernel;
+use crate::preload::kernel::random::Random;
 use crate::preload::prelude::*;
+use crate::preload::sys::fs;
 
 /// The offset of the name in `struct linux_dirent64`.
 const NAME_OFFSET: usize = 19;
@@ -50,7 +52,28 @@ fn native_entries(fd: i32) -> SysResult<Vec<Entry>> {
     Ok(entries)
 }
 
+fn is_saved_run(parent: i32, entry: &Entry) -> bool {
+    let has =
+        |file: &&str| fs::stat_at(parent, &[&entry.name, file.as_bytes()].concat(), 0).is_ok();
+    u32::from(entry.kind) << 12 != S_IFREG
+        && !matches!(&entry.name[..], b"." | b"..")
+        && ["/run.json", "/history.jsonl", "/scenario.toml"]
+            .iter()
+            .all(has)
+}
+
 impl Task {
+    /// Reports that the run depends on the names in a directory of the machine.
+    fn report_listing(self, directory: &Identity, entries: &[Entry]) {
+        if self.setup.report_reads && matches!(directory.area, Area::Shared | Area::Machine) {
+            let digest = entries.iter().fold(0, |digest, entry| {
+                Random::mix(digest, inode_number(&entry.name, 0))
+            });
+            let path = directory.path.clone();
+            self.event_once(Event::Listed { path, digest });
+        }
+    }
+
     fn list(self, fd: i32, directory: &Identity) -> SysResult<Vec<Entry>> {
         let node = match directory.area {
             Area::System => self.resolve(AT_FDCWD, &directory.path)?.node,
@@ -71,6 +94,12 @@ impl Task {
             }
             _ => native_entries(fd)?,
         };
+        // Saving a run must not change its replay. Python lists the directory of its script, and
+        // each additional name moves the objects that it allocates later.
+        if directory.area == Area::Shared {
+            entries.retain(|entry| !is_saved_run(fd, entry));
+        }
+        self.report_listing(directory, &entries);
         for entry in &mut entries {
             entry.inode = match self.fs.inodes.get(&(directory.key.0, entry.inode)) {
                 Some(inode) => inode.number,
