@@ -71,7 +71,8 @@ pub mod types {
 /// The faults that [`Sim::fault`] can inject, and the settings of hosts.
 pub mod plan {
     pub use zabsim_simulator::plan::{
-        Action, FileSource, HostOptions, HostTarget, ProgramKind, Readiness, RestartPolicy, Target,
+        Action, FileSource, Hint, HintLevel, HostOptions, HostTarget, ProgramKind, Readiness,
+        RestartPolicy, Target,
     };
 
     #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use super::scenario_setup::{inject_bugs, remarks, select_servers};
 use super::{Output, options};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -13,6 +13,7 @@ use zabsim_reports::{Detail, obstacle, reason, render};
 use zabsim_runner::divergence;
 use zabsim_runner::run::subjects::Subject;
 use zabsim_runner::run::{Finished, How, run_as, shell_word};
+use zabsim_simulator::plan::Hint;
 use zabsim_simulator::{parse_seeds, seed_text, unjudged_lock};
 use zabsim_types::run::Verdict;
 
@@ -188,6 +189,7 @@ fn run_several(
     let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
     // The command that reproduces the first unexpected result.
     let mut first: Option<String> = None;
+    let mut hinted = BTreeSet::new();
     for seed in seeds {
         let finished = run(seed);
         let report = &finished.report;
@@ -200,6 +202,12 @@ fn run_several(
             missed.retain(|index| in_this_run.binary_search(index).is_ok());
         }
         unexpected += u64::from(!report.as_expected);
+        for (_, warning) in Hint::warnings(report).filter(|(hint, _)| hinted.insert(*hint)) {
+            output.warning(&format!(
+                "seed {}: {warning}",
+                zabsim_reports::seed(&report.seed)
+            ));
+        }
         let mut is_read = true;
         if arguments.json {
             is_read = output.print_json(&json(&finished)?);

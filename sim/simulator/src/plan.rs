@@ -10,6 +10,7 @@ pub mod action_table;
 mod actions;
 #[doc(hidden)]
 pub mod fields;
+mod hints;
 mod host_options;
 mod host_target;
 pub mod limits;
@@ -21,6 +22,7 @@ pub mod settings;
 pub(crate) mod streams;
 
 pub use actions::{Action, ProgramFault};
+pub use hints::{Hint, HintLevel};
 pub use host_options::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
 #[doc(hidden)]

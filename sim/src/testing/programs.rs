@@ -310,7 +310,7 @@ impl Programs {
         let unclaimed = Mutex::new(Unclaimed::new(claims.filter(|claim| claim.what.is_some())));
         let runs = match wanted {
             Seeds::List(seeds) => {
-                if let Some((seed, outcome)) = self.first_failure(&seeds, &unclaimed) {
+                if let Some((seed, outcome)) = self.first_failure(&seeds, &reporter, &unclaimed) {
                     panic!("{}", reporter.failure(&outcome, seed).full);
                 }
                 seeds.len() as u64
@@ -350,6 +350,7 @@ impl Programs {
     fn first_failure(
         &self,
         seeds: &[u64],
+        reporter: &Reporter,
         unclaimed: &Mutex<Unclaimed>,
     ) -> Option<(u64, Box<RunOutcome>)> {
         let next = AtomicUsize::new(0);
@@ -365,6 +366,7 @@ impl Programs {
                         };
                         let outcome = self.outcome(*seed);
                         if outcome.report.verdict == Verdict::Pass {
+                            reporter.warn_once(&outcome);
                             let mut unclaimed =
                                 unclaimed.lock().expect("the mutex is not poisoned");
                             unclaimed.see(&outcome.history);

@@ -1,13 +1,15 @@
 //! A test's output: failure messages, saved runs, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::panic::Location;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock};
 use zabsim_model::znode;
+use zabsim_simulator::plan::Hint;
 use zabsim_simulator::{PICTURE, RunOutcome, parse_seed, short_seed, unjudged_lock};
 use zabsim_types::run::{RunReport, TimelineEntry, Verdict};
 use zabsim_types::text::by_name;
@@ -25,6 +27,8 @@ pub(super) struct Reporter {
     source: OnceLock<Option<String>>,
     filter: Filter,
     has_warned: AtomicBool,
+    /// The hints that have been printed.
+    hinted: Mutex<BTreeSet<Hint>>,
 }
 
 /// A run that failed.
@@ -57,6 +61,7 @@ impl Reporter {
             source: OnceLock::new(),
             filter: Box::new(filter),
             has_warned: AtomicBool::new(false),
+            hinted: Mutex::default(),
         }
     }
 
@@ -164,6 +169,17 @@ impl Reporter {
 
     /// Prints what a passing run left unchecked, unless an earlier run has already done so.
     pub(super) fn warn_once(&self, outcome: &RunOutcome) {
+        for (hint, warning) in Hint::warnings(&outcome.report) {
+            if self
+                .hinted
+                .lock()
+                .expect("the mutex is not poisoned")
+                .insert(hint)
+            {
+                let warning = zabsim_types::visible::visible(warning);
+                self.warn(&format!("seed {}: {warning}", outcome.report.seed));
+            }
+        }
         // Unmodified programs have no assertions in the test's source.
         if outcome.inputs.is_none()
             && !self.has_warned.load(Ordering::Relaxed)

@@ -1,6 +1,7 @@
 //! End-to-end tests of whole ensembles.
 
 mod external;
+mod hints;
 #[cfg(madsim)]
 mod on_madsim;
 mod raw_connection;

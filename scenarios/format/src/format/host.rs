@@ -1,7 +1,7 @@
 //! Reads and writes the keys of `[[program]]` that configure its hosts.
 
 use super::reader::{FormatError, Table, Value};
-use super::{duration_text, quoted};
+use super::{duration_text, hints, quoted};
 use zabsim_simulator::plan::limits::PatternBudget;
 use zabsim_simulator::plan::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 
@@ -56,6 +56,9 @@ pub(super) fn read(
     host.volumes = strings("volumes")?;
     host.protected = flag("protected")?;
     host.directory_sync = flag("directory_sync")?;
+    if let Some(levels) = table.get("hints") {
+        host.hints = hints::read(&levels)?;
+    }
     host.user = table
         .get("user")
         .map(|value| value.int(0, 65_534))
@@ -132,6 +135,7 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("volumes", list(&host.volumes)),
         ("protected", flag(host.protected)),
         ("directory_sync", flag(host.directory_sync)),
+        ("hints", hints::write(&host.hints)),
         ("user", host.user.map(|id| id.to_string())),
         ("memory_mib", host.memory_mib.map(|mib| mib.to_string())),
         ("watchdog", time(host.watchdog_us)),
@@ -199,6 +203,7 @@ mod tests {
         kind = "service"
         volumes = ["shared"]
         directory_sync = true
+        hints = { herd = "off", lost-watch = "error" }
         user = 0
         memory_mib = 512
         watchdog = "9s"

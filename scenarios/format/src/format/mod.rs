@@ -15,6 +15,7 @@ mod claims;
 mod command;
 mod expect;
 mod field;
+mod hints;
 mod host;
 mod limits;
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! a program's host may influence the simulator, so a saved run replays without its programs.
 
 use super::external::{ProgramEvent, ProgramOrder};
-use crate::plan::Unsynced;
+use crate::plan::{Hint, HintLevel, Unsynced};
 use serde::{Deserialize, Serialize};
 use zabsim_types::ServerId;
 
@@ -24,6 +24,10 @@ pub enum HostEvent {
         /// Whether faults wait for [`HostEvent::AllReady`].
         delays_faults: bool,
     },
+    /// The levels that the scenario sets for hints about this host.
+    HintLevels(Vec<(Hint, HintLevel)>),
+    /// The host listened on this TCP port for the first time.
+    Listening(u16),
     /// The setup command succeeded.
     SetUp,
     /// The program met its readiness condition.

@@ -1,5 +1,6 @@
 //! The settings of a program's host: its files, start order, supervision and volumes.
 
+use super::hints::{Hint, HintLevel};
 use serde::{Deserialize, Serialize};
 use std::path::{Component, Path};
 
@@ -29,6 +30,8 @@ pub struct HostOptions {
     pub protected: bool,
     /// Whether a directory change is durable only after that directory is synced.
     pub directory_sync: bool,
+    /// The levels of hints. The last entry for a hint applies, and a hint without one warns.
+    pub hints: Vec<(Hint, HintLevel)>,
     /// The user and group ID that the program sees. `None` means 1000.
     pub user: Option<u32>,
     /// The memory that one process may use, in MiB. `None` means 4,096.

@@ -4,6 +4,7 @@ pub(crate) mod claims;
 pub(crate) mod client_timeline;
 pub(crate) mod committed_log;
 pub(crate) mod coverage;
+pub(crate) mod hints;
 pub(crate) mod operation_text;
 pub(crate) mod recording;
 pub(crate) mod stored_waits;

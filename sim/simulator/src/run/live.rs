@@ -100,7 +100,7 @@ impl<'a> Live<'a> {
     pub fn input(&mut self, at: Time, input: ExternalInput) -> Option<Result<String, String>> {
         // Declarations precede even the events at time zero, because they can put faults on hold.
         let is_declaration = matches!(&input, ExternalInput::Program(_, event)
-            if matches!(HostEvent::of(event), Some(HostEvent::Declared { .. })));
+            if matches!(HostEvent::of(event), Some(HostEvent::Declared { .. } | HostEvent::HintLevels(_))));
         if !is_declaration {
             self.advance(at.max(self.now()));
         }

@@ -105,6 +105,15 @@ fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     for (id, event) in (1..).map(ProgramId).zip(declarations) {
         live.input(Time::ZERO, ExternalInput::Program(id, event.into()));
     }
+    let levels = programs
+        .iter()
+        .flat_map(|program| vec![program.host().hints; program.copies as usize]);
+    for (id, levels) in (1..).map(ProgramId).zip(levels) {
+        if !levels.is_empty() {
+            let event = HostEvent::HintLevels(levels);
+            live.input(Time::ZERO, ExternalInput::Program(id, event.into()));
+        }
+    }
 }
 
 /// Advances one instant at a time while `condition` holds, but not beyond `end`.

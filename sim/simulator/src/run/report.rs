@@ -8,6 +8,7 @@ use crate::environment::real_time;
 use crate::record::claims;
 use crate::record::client_timeline;
 use crate::record::coverage::history_marks;
+use crate::record::hints;
 use crate::record::violation_writes;
 use crate::simulator::{Ending, Simulator};
 use std::panic::AssertUnwindSafe;
@@ -134,7 +135,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         let violation = violation.clone();
         let mut recording =
             recorder.finish(simulator.now, lanes, &records.history, violation, &about);
-        recording.programs = programs;
+        recording.programs.clone_from(&programs);
         recording
     });
     let inputs = simulator
@@ -191,6 +192,9 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     };
     if let Some(cause) = cause {
         report.set_cause(cause);
+    }
+    if let (Some(log), Some(inputs)) = (&log, &inputs) {
+        hints::add_to_report(&mut report, &records.history, log, inputs, &programs);
     }
     RunOutcome {
         report,

@@ -231,6 +231,8 @@ impl Simulator {
             }
             HostEvent::PowerLost(_) => return self.log_text(Topic::Process, name, summary),
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
+            // These are read only after the run, and stay out of the trace hash too.
+            HostEvent::HintLevels(_) | HostEvent::Listening(_) => return,
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
             HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
                 self.log_text(Topic::Process, name, summary)

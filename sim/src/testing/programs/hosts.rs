@@ -3,7 +3,8 @@
 use super::Programs;
 use std::time::Duration;
 use zabsim_simulator::plan::{
-    Action, Fault, FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy, Trigger,
+    Action, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness, RestartPolicy,
+    Trigger,
 };
 use zabsim_types::Time;
 
@@ -71,6 +72,12 @@ impl Programs {
     /// Exempts the program from all faults except those of the network.
     pub fn protected(self) -> Programs {
         self.host(|host| host.protected = true)
+    }
+
+    /// Sets the level of these hints about the program's use of ZooKeeper. By default, they warn.
+    /// `hints(Hint::ALL, HintLevel::Error)` fails the test on any of them.
+    pub fn hints(self, hints: &[Hint], level: HintLevel) -> Programs {
+        self.host(|host| host.hints.extend(hints.iter().map(|hint| (*hint, level))))
     }
 
     /// Runs the programs without any ZooKeeper server.

@@ -1,7 +1,7 @@
 //! A summary of one host's traffic to other hosts. The payloads are not saved with a run.
 
 use crate::environment::host_event::HostEvent;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zabsim_types::Time;
 
@@ -11,6 +11,8 @@ pub(crate) struct Traffic {
     digest: u64,
     /// The number of refusals by `host:port`, or `None` once a connection was accepted there.
     refusals: BTreeMap<String, Option<u32>>,
+    /// The TCP ports on which the host has listened.
+    pub(crate) ports: BTreeSet<u16>,
     /// Whether another host has reached this one.
     pub(crate) is_contacted: bool,
 }

@@ -66,6 +66,8 @@ pub(crate) fn program_event(event: &ProgramEvent) -> String {
 fn host_event(event: &HostEvent) -> String {
     match event {
         HostEvent::Declared { program, .. } => format!("is a host of {program}"),
+        HostEvent::HintLevels(_) => "has its own hint levels".into(),
+        HostEvent::Listening(port) => format!("listens on port {port}"),
         HostEvent::SetUp => "finishes its setup".into(),
         HostEvent::Ready => "is ready".into(),
         HostEvent::AllReady => "all programs are ready; fault times count from here".into(),

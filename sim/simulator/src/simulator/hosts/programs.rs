@@ -191,6 +191,9 @@ impl Simulator {
             }
             Effect::Output(Output::Listen { port })
             | Effect::Event(GuestEvent::LocalListen { port }) => {
+                if self.unit(host).traffic.ports.insert(*port) {
+                    self.report(host, HostEvent::Listening(*port));
+                }
                 let unit = self.unit(host);
                 if unit.phase == Phase::Running
                     && unit.options.ready == Some(Readiness::Port(*port))

@@ -1,0 +1,311 @@
+//! An index of the hosts, sessions, calls and nodes of a run, which the detectors share.
+
+use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::environment::host_event::HostEvent;
+use crate::plan::{Hint, HintLevel};
+use std::collections::BTreeMap;
+use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_types::recording::ProgramLane;
+use zabsim_types::{
+    CallId, HistoryEvent, HistoryKind, Op, SessionChange, SessionId, Time, Xid, Zxid,
+};
+
+/// The fault-free time that a program gets to restore a node or a watch, in microseconds.
+const RESTORE_US: u64 = 15_000_000;
+
+/// The result of one detector.
+#[derive(Default)]
+pub(super) struct Findings<'a> {
+    pub(super) examined: u64,
+    pub(super) misuses: Vec<Misuse<'a>>,
+}
+
+pub(super) struct Misuse<'a> {
+    /// An index into [`Activity::hosts`].
+    pub(super) host: usize,
+    pub(super) at: Time,
+    pub(super) path: &'a str,
+    /// The rest of a sentence that starts with the host's name.
+    pub(super) message: String,
+}
+
+/// One copy of a program.
+#[derive(Default)]
+pub(super) struct Host {
+    pub(super) name: String,
+    pub(super) program: String,
+    levels: Vec<(Hint, HintLevel)>,
+    starts: Vec<Time>,
+    is_running: bool,
+}
+
+impl Host {
+    pub(super) fn level(&self, hint: Hint) -> HintLevel {
+        let entry = self.levels.iter().rfind(|(known, _)| *known == hint);
+        entry.map_or_else(HintLevel::default, |(_, level)| *level)
+    }
+}
+
+/// A program's session.
+#[derive(Default)]
+pub(super) struct Session {
+    pub(super) host: usize,
+    /// The number of times that the host's program had started when it opened the session.
+    pub(super) incarnation: usize,
+    pub(super) timeout_us: u64,
+    pub(super) disconnects: Vec<Time>,
+    /// Whether the program asked to close the session.
+    pub(super) is_closed: bool,
+}
+
+/// A program's request.
+pub(super) struct Call<'a> {
+    pub(super) session: SessionId,
+    pub(super) at: Time,
+    pub(super) request: &'a Op,
+    /// The event that ended the call, or `None` if it was still in flight at the end.
+    pub(super) end: Option<&'a HistoryEvent>,
+    /// The call's transaction, or `None` if it has none in the committed log.
+    pub(super) txn: Option<&'a CommittedTxn>,
+}
+
+impl<'a> Call<'a> {
+    /// The parts of a multi, or else the request itself.
+    pub(super) fn ops(&self) -> &'a [Op] {
+        match self.request {
+            Op::Multi { ops } | Op::MultiRead { ops } => ops,
+            op => std::slice::from_ref(op),
+        }
+    }
+
+    /// The committed effect of each of [`ops`](Self::ops), with its zxid.
+    pub(super) fn effects(&self) -> impl Iterator<Item = (Zxid, &'a TxnKind)> + use<'a> {
+        let txn = self.txn.into_iter();
+        txn.flat_map(|txn| parts(txn).iter().map(|part| (txn.zxid, part)))
+    }
+}
+
+/// The lifetime of a znode.
+pub(super) struct Node<'a> {
+    pub(super) path: &'a str,
+    pub(super) created: Zxid,
+    /// The session of an ephemeral node, or `None` for other nodes.
+    pub(super) owner: Option<SessionId>,
+    /// The transaction that deleted the node or closed its session, if any.
+    pub(super) removal: Option<&'a CommittedTxn>,
+}
+
+impl Node<'_> {
+    pub(super) fn outlives(&self, zxid: Zxid) -> bool {
+        self.removal.is_none_or(|removal| removal.zxid > zxid)
+    }
+
+    /// Whether the node's own session deleted it with a request.
+    pub(super) fn is_released(&self) -> bool {
+        self.removal
+            .is_some_and(|txn| txn.what.is_of_client() && Some(txn.session) == self.owner)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Activity<'a> {
+    pub(super) history: &'a [HistoryEvent],
+    pub(super) hosts: Vec<Host>,
+    pub(super) sessions: BTreeMap<SessionId, Session>,
+    /// The calls in the order of their invocation.
+    pub(super) calls: Vec<Call<'a>>,
+    call_indexes: BTreeMap<CallId, usize>,
+    /// The successive nodes at each path.
+    nodes: BTreeMap<&'a str, Vec<Node<'a>>>,
+    healed: Option<Time>,
+    /// The time at which the programs were stopped.
+    pub(super) end: Time,
+}
+
+impl<'a> Activity<'a> {
+    pub(super) fn new(
+        history: &'a [HistoryEvent],
+        log: &'a CommittedLog,
+        inputs: &RecordedInputs,
+        lanes: &[ProgramLane],
+    ) -> Self {
+        let host = |lane: &ProgramLane| Host {
+            name: lane.name.clone(),
+            program: lane.name.clone(),
+            ..Host::default()
+        };
+        let mut activity = Activity {
+            history,
+            hosts: lanes.iter().map(host).collect(),
+            end: inputs.end,
+            ..Activity::default()
+        };
+        activity.read_inputs(inputs);
+        activity.read_history(log, lanes);
+        activity.read_log(log);
+        activity
+    }
+
+    fn read_inputs(&mut self, inputs: &RecordedInputs) {
+        for (at, input) in &inputs.inputs {
+            if matches!(input, ExternalInput::Heal) {
+                self.healed = Some(*at);
+            }
+            let ExternalInput::Program(id, event) = input else {
+                continue;
+            };
+            let host = &mut self.hosts[id.0 as usize - 1];
+            match (event, HostEvent::of(event)) {
+                (_, Some(HostEvent::Declared { program, .. })) => host.program = program,
+                (_, Some(HostEvent::HintLevels(levels))) => host.levels = levels,
+                (ProgramEvent::Starts(_), _) => {
+                    host.starts.push(*at);
+                    host.is_running = true;
+                }
+                (ProgramEvent::Stops(_) | ProgramEvent::Ends(_), _) => host.is_running = false,
+                _ => {}
+            }
+        }
+    }
+
+    fn read_history(&mut self, log: &'a CommittedLog, lanes: &[ProgramLane]) {
+        let mut hosts = BTreeMap::new();
+        for (host, lane) in lanes.iter().enumerate() {
+            hosts.extend(lane.clients.iter().map(|client| (*client, host)));
+        }
+        let mut txns = BTreeMap::<(SessionId, Xid), _>::new();
+        txns.extend(log.txns.iter().map(|txn| ((txn.session, txn.cxid), txn)));
+        for event in self.history {
+            let has_session = event.session != SessionId::NONE;
+            let Some(&host) = hosts.get(&event.process).filter(|_| has_session) else {
+                continue;
+            };
+            let starts = &self.hosts[host].starts;
+            let session = self
+                .sessions
+                .entry(event.session)
+                .or_insert_with(|| Session {
+                    host,
+                    incarnation: starts.partition_point(|start| *start <= event.time),
+                    ..Session::default()
+                });
+            match &event.kind {
+                HistoryKind::Session { change } => match change {
+                    SessionChange::Connected { timeout_ms, .. } => {
+                        session.timeout_us = u64::from(*timeout_ms) * 1_000;
+                    }
+                    SessionChange::Disconnected => session.disconnects.push(event.time),
+                    _ => {}
+                },
+                HistoryKind::Invoke { id, request } => {
+                    session.is_closed |= *request == Op::CloseSession;
+                    self.call_indexes.insert(*id, self.calls.len());
+                    self.calls.push(Call {
+                        session: event.session,
+                        at: event.time,
+                        request,
+                        end: None,
+                        txn: None,
+                    });
+                }
+                HistoryKind::Ok { id, xid, .. }
+                | HistoryKind::Fail { id, xid, .. }
+                | HistoryKind::Info {
+                    id, xid: Some(xid), ..
+                } => {
+                    if let Some(&index) = self.call_indexes.get(id) {
+                        let call = &mut self.calls[index];
+                        call.end = Some(event);
+                        call.txn = txns.get(&(call.session, *xid)).copied();
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn read_log(&mut self, log: &'a CommittedLog) {
+        let mut closes = BTreeMap::new();
+        for txn in &log.txns {
+            for part in parts(txn) {
+                match part {
+                    TxnKind::Create {
+                        path, ephemeral, ..
+                    } => {
+                        self.nodes.entry(path).or_default().push(Node {
+                            path,
+                            created: txn.zxid,
+                            owner: ephemeral.then_some(txn.session),
+                            removal: None,
+                        });
+                    }
+                    TxnKind::Delete { path } => {
+                        let nodes = self.nodes.get_mut(&**path);
+                        if let Some(node) = nodes.and_then(|nodes| nodes.last_mut()) {
+                            node.removal = Some(txn);
+                        }
+                    }
+                    TxnKind::CloseSession => {
+                        closes.entry(txn.session).or_insert(txn);
+                    }
+                    _ => {}
+                }
+            }
+        }
+        for node in self.nodes.values_mut().flatten() {
+            node.removal = node.removal.or_else(|| closes.get(&node.owner?).copied());
+        }
+    }
+
+    pub(super) fn call(&self, id: CallId) -> Option<&Call<'a>> {
+        Some(&self.calls[*self.call_indexes.get(&id)?])
+    }
+
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Node<'a>> + Clone {
+        self.nodes.values().flatten()
+    }
+
+    /// Returns the last node at `path` that was created at all.
+    pub(super) fn latest_node(&self, path: &str) -> Option<&Node<'a>> {
+        self.nodes.get(path)?.last()
+    }
+
+    /// Returns the last node at `path` that was created before `zxid`.
+    pub(super) fn node_before(&self, path: &str, zxid: Zxid) -> Option<&Node<'a>> {
+        let nodes = self.nodes.get(path)?;
+        nodes[..nodes.partition_point(|node| node.created < zxid)].last()
+    }
+
+    /// Whether the session was opened since its program last started.
+    pub(super) fn is_of_last_incarnation(&self, session: &Session) -> bool {
+        session.incarnation == self.hosts[session.host].starts.len()
+    }
+
+    /// Whether the host's program ran without faults for long enough after `loss` to recover.
+    pub(super) fn had_time_to_restore(&self, host: usize, loss: Time) -> bool {
+        let host = &self.hosts[host];
+        let (Some(healed), Some(&start)) = (self.healed, host.starts.last()) else {
+            return false;
+        };
+        host.is_running && loss.max(healed).max(start).plus(RESTORE_US) <= self.end
+    }
+}
+
+fn parts(txn: &CommittedTxn) -> &[TxnKind] {
+    match &txn.what {
+        TxnKind::Multi { parts } => parts,
+        what => std::slice::from_ref(what),
+    }
+}
+
+/// Replaces each path component that contains a digit with `*`. Such components are usually
+/// sequence numbers, UUIDs, addresses or the names of copies, which vary between runs.
+pub(super) fn path_shape(path: &str) -> String {
+    let components =
+        path.split('/')
+            .map(|name| match name.contains(|c: char| c.is_ascii_digit()) {
+                true => "*",
+                false => name,
+            });
+    components.collect::<Vec<_>>().join("/")
+}

@@ -1,0 +1,97 @@
+//! Detects ephemeral nodes that the wrong host deleted, or that their own host never restored.
+
+use super::activity::{Activity, Findings, Misuse, Node, path_shape};
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_model::TxnKind;
+use zabsim_types::Op;
+use zabsim_types::text::quoted;
+
+/// A host may delete the node of its own earlier session, which is how a service registers again.
+pub(super) fn deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
+    let mut findings = Findings::default();
+    for call in &activity.calls {
+        let host = activity.sessions[&call.session].host;
+        for (zxid, effect) in call.effects() {
+            let TxnKind::Delete { path } = effect else {
+                continue;
+            };
+            // A multi can also delete a node that it has just created.
+            let node = activity.node_before(path, zxid);
+            let node = node.filter(|node| node.removal.is_some_and(|txn| txn.zxid == zxid));
+            let Some(owner) = node.and_then(|node| node.owner) else {
+                continue;
+            };
+            findings.examined += 1;
+            let owner = match activity.sessions.get(&owner) {
+                Some(session) if session.host == host => continue,
+                Some(session) => activity.hosts[session.host].name.as_str(),
+                None => "another client",
+            };
+            findings.misuses.push(Misuse {
+                host,
+                at: call.at,
+                path,
+                message: format!("deleted {}, an ephemeral node of {owner}", quoted(path)),
+            });
+        }
+    }
+    findings
+}
+
+/// Only registrations count. A node is taken to be a lock if its program ever asks to delete a
+/// similar one, or if another session takes over its path.
+pub(super) fn lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
+    let mut transient = BTreeSet::new();
+    for call in &activity.calls {
+        let program = &activity.hosts[activity.sessions[&call.session].host].program;
+        for op in call.ops() {
+            if let Op::Delete { path, .. } = op {
+                transient.insert((program, path_shape(path)));
+            }
+        }
+    }
+    let owned = activity
+        .nodes()
+        .filter_map(|node| Some((node, activity.sessions.get(&node.owner?)?)));
+    // The replacement of a node may have another name, such as a new sequence number.
+    let mut newest = BTreeMap::<_, &Node<'_>>::new();
+    for (node, session) in owned.clone() {
+        let known = newest
+            .entry((session.host, path_shape(node.path)))
+            .or_insert(node);
+        if known.created < node.created {
+            *known = node;
+        }
+    }
+    let mut findings = Findings::default();
+    for (node, session) in owned {
+        let has_expired = node.removal.is_some_and(|txn| !txn.what.is_of_client());
+        let Some(&disconnected) = session.disconnects.last() else {
+            continue;
+        };
+        let (host, expiry) = (session.host, disconnected.plus(session.timeout_us));
+        if !has_expired || session.is_closed || !activity.had_time_to_restore(host, expiry) {
+            continue;
+        }
+        findings.examined += 1;
+        let shape = path_shape(node.path);
+        if activity
+            .latest_node(node.path)
+            .is_some_and(|latest| latest.created == node.created)
+            && newest[&(host, shape.clone())].owner == node.owner
+            && !transient.contains(&(&activity.hosts[host].program, shape))
+        {
+            findings.misuses.push(Misuse {
+                host,
+                at: activity.end,
+                path: node.path,
+                message: format!(
+                    "never restored the ephemeral node {}, whose session disconnected at \
+                     {disconnected} and expired",
+                    quoted(node.path)
+                ),
+            });
+        }
+    }
+    findings
+}

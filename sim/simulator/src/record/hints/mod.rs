@@ -1,0 +1,87 @@
+//! Detects well-known misuse of ZooKeeper in the requests of unmodified programs.
+//!
+//! Hints are computed after the run from its history and committed log, so they cannot affect the
+//! trace. Requests do not reveal a program's intent. Each detector therefore stays silent where a
+//! common correct recipe would produce the same requests.
+
+mod activity;
+mod ephemerals;
+mod herd;
+mod retried_create;
+mod watches;
+
+use crate::environment::external::RecordedInputs;
+use crate::plan::{Hint, HintLevel};
+use activity::{Activity, Findings, path_shape};
+use std::collections::BTreeSet;
+use zabsim_model::CommittedLog;
+use zabsim_types::recording::ProgramLane;
+use zabsim_types::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{HistoryEvent, diagnosis};
+
+/// The page of the manual that has a section for each hint.
+const MANUAL: &str = "docs/reference/hints.md";
+
+/// Adds a check for each hint to `report`, and at most one warning for each hint and host. The
+/// earliest hint at the level `Error` fails a run that has passed so far.
+pub(crate) fn add_to_report(
+    report: &mut RunReport,
+    history: &[HistoryEvent],
+    log: &CommittedLog,
+    inputs: &RecordedInputs,
+    lanes: &[ProgramLane],
+) {
+    if lanes.iter().all(|lane| lane.clients.is_empty()) {
+        return;
+    }
+    let activity = Activity::new(history, log, inputs, lanes);
+    let mut raised = Vec::new();
+    for &hint in Hint::ALL {
+        let findings = detect(hint, &activity);
+        report.checks.push(CheckReport {
+            name: hint.name().into(),
+            ok: true,
+            examined: findings.examined,
+            detail: hint.unit().into(),
+        });
+        raised.extend(findings.misuses.into_iter().map(|misuse| (hint, misuse)));
+    }
+    raised.sort_by_key(|(_, misuse)| misuse.at);
+    let mut reported = BTreeSet::new();
+    for (hint, misuse) in raised {
+        let (host, name) = (&activity.hosts[misuse.host], hint.name());
+        if host.level(hint) == HintLevel::Off || !reported.insert((hint, misuse.host)) {
+            continue;
+        }
+        let summary = format!("{} (see {MANUAL}#{name})", misuse.message);
+        let message = format!("{} {summary}", host.name);
+        if host.level(hint) == HintLevel::Error && report.verdict == Verdict::Pass {
+            let found = diagnosis!("misuse", "{message}")
+                .with("program", &host.program)
+                .with("path", path_shape(misuse.path));
+            report.blame_with(name, misuse.at, found, Verdict::Fail);
+            report.as_expected = false;
+            continue;
+        }
+        let is_silent =
+            |check: &&mut CheckReport| check.name == name && check.detail == hint.unit();
+        if let Some(check) = report.checks.iter_mut().find(is_silent) {
+            check.detail = message;
+        }
+        let event = TimelineEvent::Warning { summary };
+        let entry = TimelineEntry::new(misuse.at, host.name.clone(), Topic::Process, &event);
+        let index = report.timeline.partition_point(|line| line.at <= misuse.at);
+        report.timeline.insert(index, entry);
+    }
+}
+
+fn detect<'a>(hint: Hint, activity: &Activity<'a>) -> Findings<'a> {
+    match hint {
+        Hint::RetriedCreate => retried_create::detect(activity),
+        Hint::DeletedEphemeral => ephemerals::deleted(activity),
+        Hint::LostEphemeral => ephemerals::lost(activity),
+        Hint::LostWatch => watches::lost(activity),
+        Hint::Herd => herd::detect(activity),
+    }
+}

@@ -1,0 +1,157 @@
+//! Detects watches that a program lost with a connection or session and never set again.
+
+use super::activity::{Activity, Findings, Misuse, path_shape};
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::text::quoted;
+use zabsim_types::{
+    ErrorCode, HistoryKind, Op, SessionChange, SessionId, Time, WatchKind, WatcherType,
+};
+
+/// The number of digits that ZooKeeper appends to the name of a sequential node.
+const SEQUENCE_DIGITS: usize = 10;
+
+#[derive(Default)]
+struct Watches<'a> {
+    /// The time of the latest registration of each watch that has neither fired nor been removed.
+    pending: BTreeMap<(SessionId, &'a str, WatcherType), Time>,
+    /// Every path that was watched, by host.
+    watched: BTreeSet<(usize, &'a str)>,
+    /// The time at which each host last read each path.
+    reads: BTreeMap<(usize, &'a str), Time>,
+}
+
+/// A program that reads a similar path afterward is not stale: it polls, or it has moved on to the
+/// next round of a recipe.
+pub(super) fn lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
+    let watches = Watches::of(activity);
+    let mut reads = BTreeMap::new();
+    for ((host, path), at) in watches.reads {
+        let last = reads.entry((host, path_shape(path))).or_insert(at);
+        *last = at.max(*last);
+    }
+    let misuses = watches
+        .pending
+        .into_iter()
+        .filter_map(|((session, path, _), set)| {
+            let session = &activity.sessions[&session];
+            let (host, loss) = (
+                session.host,
+                *session.disconnects.iter().find(|at| **at >= set)?,
+            );
+            let is_stale = !session.is_closed
+                && activity.is_of_last_incarnation(session)
+                && activity.had_time_to_restore(host, loss)
+                && reads
+                    .get(&(host, path_shape(path)))
+                    .is_none_or(|read| *read <= loss)
+                && is_worth_watching(activity, host, path);
+            is_stale.then(|| Misuse {
+                host,
+                at: activity.end,
+                path,
+                message: format!(
+                    "lost its watch on {} when it disconnected at {loss}, and never set it again",
+                    quoted(path)
+                ),
+            })
+        });
+    Findings {
+        examined: watches.watched.len() as u64,
+        misuses: misuses.collect(),
+    }
+}
+
+/// Excludes what locks and barriers stop watching: absent nodes, predecessors in a queue, and nodes
+/// that the host has acquired since.
+fn is_worth_watching(activity: &Activity<'_>, host: usize, path: &str) -> bool {
+    let is_sequential =
+        path.bytes().rev().take_while(u8::is_ascii_digit).count() >= SEQUENCE_DIGITS;
+    let exists = activity.latest_node(path).is_some_and(|node| {
+        let owner = node.owner.and_then(|owner| activity.sessions.get(&owner));
+        node.removal.is_none() && owner.is_none_or(|owner| owner.host != host)
+    });
+    path == "/" || exists && !is_sequential
+}
+
+impl<'a> Watches<'a> {
+    fn of(activity: &Activity<'a>) -> Self {
+        use WatcherType::{Children, Data, Persistent};
+        let mut watches = Watches::default();
+        for event in activity.history {
+            let (id, at) = (event.session, event.time);
+            let Some(session) = activity.sessions.get(&id) else {
+                continue;
+            };
+            match &event.kind {
+                HistoryKind::Ok { id: call, .. }
+                | HistoryKind::Fail {
+                    id: call,
+                    error: ErrorCode::NoNode,
+                    ..
+                } => {
+                    let exists = matches!(event.kind, HistoryKind::Ok { .. });
+                    for op in activity.call(*call).into_iter().flat_map(|call| call.ops()) {
+                        watches.complete((session.host, id), at, op, exists);
+                    }
+                }
+                HistoryKind::Watch { event, .. } => {
+                    let fired: &[_] = match event.kind {
+                        WatchKind::NodeChildrenChanged => &[Children],
+                        WatchKind::NodeDeleted => &[Data, Children],
+                        _ => &[Data],
+                    };
+                    watches.remove(id, &event.path, fired);
+                }
+                HistoryKind::Session {
+                    change: SessionChange::WatchesNamed(named),
+                } => {
+                    for (paths, kind) in [
+                        (&named.data, Data),
+                        (&named.exists, Data),
+                        (&named.child, Children),
+                        (&named.persistent, Persistent),
+                        (&named.recursive, Persistent),
+                    ] {
+                        for path in paths {
+                            watches.pending.insert((id, path, kind), at);
+                        }
+                    }
+                }
+                _ => {}
+            }
+        }
+        watches
+    }
+
+    fn complete(
+        &mut self,
+        (host, session): (usize, SessionId),
+        at: Time,
+        op: &'a Op,
+        exists: bool,
+    ) {
+        use WatcherType::{Children, Data, Persistent};
+        let (path, kind, is_set) = match op {
+            Op::Exists { path, watch } => (path, Data, *watch),
+            Op::GetData { path, watch } => (path, Data, *watch && exists),
+            Op::GetChildren { path, watch, .. } => (path, Children, *watch && exists),
+            Op::AddWatch { path, .. } => (path, Persistent, true),
+            // The Java client removes a single watcher locally, and sends only `checkWatches`.
+            Op::RemoveWatches { path, .. } | Op::CheckWatches { path, .. } => {
+                return self.remove(session, path, &[Data, Children, Persistent]);
+            }
+            _ => return,
+        };
+        self.reads.insert((host, path), at);
+        if is_set {
+            self.watched.insert((host, path));
+            self.pending.insert((session, path, kind), at);
+        }
+    }
+
+    fn remove(&mut self, session: SessionId, path: &'a str, kinds: &[WatcherType]) {
+        for kind in kinds {
+            self.pending.remove(&(session, path, *kind));
+        }
+    }
+}
