@@ -4,7 +4,10 @@ use clap::Command;
 
 /// The headings of `zabsim --help` with their commands, in display order.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Run scenarios", &["run", "campaign", "merge", "list"]),
+    (
+        "Run scenarios",
+        &["init", "run", "campaign", "merge", "list"],
+    ),
     (
         "Debug a failure",
         &["explain", "report", "shrink", "replay", "diff"],

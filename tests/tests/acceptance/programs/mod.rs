@@ -6,6 +6,7 @@ mod client;
 mod cluster;
 mod commands;
 mod data_loss;
+mod init;
 mod divergence;
 mod power_loss;
 mod protocol;

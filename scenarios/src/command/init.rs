@@ -1,0 +1,86 @@
+//! `zabsim init`: runs a command briefly without faults, and writes a starter scenario for it.
+
+mod command_line;
+mod observations;
+mod starter;
+
+use super::Output;
+use observations::Observations;
+use std::path::PathBuf;
+use zabsim_format::format::Scenario;
+use zabsim_runner::run::{run_scenario, shell_word};
+use zabsim_simulator::ProgramSpec;
+use zabsim_types::run::Verdict;
+use zabsim_types::text::quoted;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// Use this name for the program and the scenario [default: from the command]
+    #[arg(long)]
+    name: Option<String>,
+    /// Set an environment variable for the command (repeatable)
+    #[arg(long = "env", value_name = "NAME=VALUE", value_parser = variable)]
+    environment: Vec<(String, String)>,
+    /// Write the scenario to this file [default: NAME.toml]
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Overwrite the file if it exists
+    #[arg(long)]
+    force: bool,
+    /// Run this command. Pass {servers} or localhost:2181 as the ZooKeeper connection string
+    #[arg(last = true, required = true)]
+    command: Vec<String>,
+}
+
+fn variable(text: &str) -> Result<(String, String), &'static str> {
+    let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, value) = pair.ok_or("expected NAME=VALUE")?;
+    Ok((name.into(), value.into()))
+}
+
+pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    let name = arguments.name.clone();
+    let name = name.unwrap_or_else(|| command_line::program_name(&arguments.command));
+    ProgramSpec::check_name(&name)
+        .map_err(|reason| format!("invalid --name {}\nhint: {reason}", quoted(&name)))?;
+    let file = arguments
+        .out
+        .clone()
+        .unwrap_or_else(|| format!("{name}.toml").into());
+    if !arguments.force && file.symlink_metadata().is_ok() {
+        return Err(format!(
+            "{} already exists\nhint: choose another file with --out, or pass --force",
+            file.display()
+        ));
+    }
+    let program = command_line::program_table(&name, &arguments.command, &arguments.environment);
+    let trial = format!("name = \"{name}\"\nduration = \"5s\"\n{program}");
+    let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
+    ProgramSpec::check_all(&trial.programs).map_err(|error| error.to_string())?;
+    let finished = run_scenario(&trial, &name, 1, false);
+    let seen = Observations::of(&finished);
+    std::fs::write(&file, starter::scenario(&name, &program, &seen)).map_err(|error| {
+        format!(
+            "cannot write {}: {error}\nhint: choose another file with --out",
+            file.display()
+        )
+    })?;
+    let mut label = "Observed";
+    for fact in seen.facts() {
+        output.print(&format!("{:<9}  {fact}\n", std::mem::take(&mut label)));
+    }
+    let file = shell_word(&file);
+    output.print(&format!("Wrote      {file}\n"));
+    if finished.report.verdict == Verdict::Pass {
+        output.print(&format!(
+            "Next       review it, then: zabsim run {file} --seeds 1..20\n"
+        ));
+    } else {
+        output.error(&format!(
+            "{name} failed without any fault\n\
+             hint: it starts in an empty directory with few environment variables; edit {file}, \
+             then see its output with: zabsim run {file} -v"
+        ));
+    }
+    Ok(finished.report.verdict.exit_code())
+}

@@ -1,0 +1,116 @@
+//! What a program did in its trial run.
+
+use std::collections::BTreeSet;
+use zabsim_model::TxnKind;
+use zabsim_reports::{reason, visible};
+use zabsim_runner::run::Finished;
+use zabsim_simulator::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
+use zabsim_types::parent_of;
+use zabsim_types::text::{quoted, short};
+
+/// The maximum number of items in each list of facts.
+const LISTED_MAX: usize = 5;
+
+/// The maximum number of characters in a fact.
+const FACT_CHARS_MAX: usize = 200;
+
+/// Ports from here on are assigned by the system, so a scenario cannot rely on them.
+const FIRST_DYNAMIC_PORT: u16 = 32_768;
+
+#[derive(Default)]
+pub(super) struct Observations<'a> {
+    pub(super) uses_zookeeper: bool,
+    /// Whether the program exited with code 0.
+    pub(super) has_finished: bool,
+    /// Why the run did not pass, or `None` if it did.
+    pub(super) failure: Option<String>,
+    /// The TCP ports on which it listened, in order.
+    pub(super) ports: Vec<u16>,
+    /// The ephemeral nodes that it created, except for those below `locks`.
+    pub(super) ephemerals: BTreeSet<&'a str>,
+    /// Its stdout and stderr.
+    pub(super) lines: Vec<&'a str>,
+    /// The parents below which it deleted an ephemeral node.
+    locks: BTreeSet<Option<&'a str>>,
+    warnings: Vec<String>,
+}
+
+impl<'a> Observations<'a> {
+    pub(super) fn of(finished: &'a Finished) -> Self {
+        let report = &finished.report;
+        let mut seen = Observations {
+            failure: report.violation.as_ref().map(|_| reason(report)),
+            ..Observations::default()
+        };
+        for (_, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
+            match input {
+                ExternalInput::Connect(..) => seen.uses_zookeeper = true,
+                ExternalInput::Program(_, event) => seen.add_event(event),
+                _ => {}
+            }
+        }
+        for txn in finished.log.iter().flat_map(|log| &log.txns) {
+            seen.add_effect(&txn.what);
+        }
+        seen.ephemerals
+            .retain(|path| !seen.locks.contains(&parent_of(path)));
+        seen
+    }
+
+    fn add_event(&mut self, event: &'a ProgramEvent) {
+        match (event, HostEvent::of(event)) {
+            (_, Some(HostEvent::Listening(port))) if port < FIRST_DYNAMIC_PORT => {
+                self.ports.push(port)
+            }
+            (_, Some(HostEvent::Warning(warning))) => self.warnings.push(warning),
+            (ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line), _) => {
+                self.lines.push(line)
+            }
+            (ProgramEvent::Ends(ProgramEnd::Exited(0)), _) => self.has_finished = true,
+            _ => {}
+        }
+    }
+
+    fn add_effect(&mut self, effect: &'a TxnKind) {
+        match effect {
+            TxnKind::Create {
+                path,
+                ephemeral: true,
+                ..
+            } => {
+                self.ephemerals.insert(path);
+            }
+            TxnKind::Delete { path } if self.ephemerals.contains(&**path) => {
+                self.locks.insert(parent_of(path));
+            }
+            TxnKind::Multi { parts } => parts.iter().for_each(|part| self.add_effect(part)),
+            _ => {}
+        }
+    }
+
+    /// Describes the run in single lines that are safe in a terminal and in a TOML comment.
+    pub(super) fn facts(&self) -> Vec<String> {
+        let end = match &self.failure {
+            Some(failure) => format!("failed: {failure}"),
+            None if self.has_finished => "exited with code 0".into(),
+            None => "kept running".into(),
+        };
+        let zookeeper = match self.uses_zookeeper {
+            true => "connected to ZooKeeper",
+            false => "did not connect to ZooKeeper; if it should, pass it {servers}",
+        };
+        let mut facts = vec![end, zookeeper.into()];
+        let ports = self.ports.iter().take(LISTED_MAX);
+        facts.extend(ports.map(|port| format!("listened on port {port}")));
+        let nodes = self.ephemerals.iter().take(LISTED_MAX);
+        facts.extend(nodes.map(|path| format!("kept the ephemeral node {}", quoted(path))));
+        let warnings = self.warnings.iter().take(LISTED_MAX);
+        facts.extend(warnings.map(|warning| format!("warning: {warning}")));
+        if self.failure.is_some() {
+            let last = &self.lines[self.lines.len().saturating_sub(LISTED_MAX)..];
+            facts.extend(last.iter().map(|line| format!("printed: {line}")));
+        }
+        let inert = |fact| visible(&short(fact, FACT_CHARS_MAX)).replace(char::is_control, " ");
+        facts.into_iter().map(inert).collect()
+    }
+}

@@ -1,0 +1,158 @@
+//! Writes the starter scenario. What was observed becomes a setting, and what is only a guess
+//! becomes a comment.
+
+use super::observations::Observations;
+use zabsim_types::parent_of;
+use zabsim_types::text::quoted;
+
+/// Word prefixes in a line that announces a lock or leadership.
+const CLAIM_WORDS: [&str; 6] = ["acquired", "elected", "lead", "lock", "master", "primary"];
+
+/// Word prefixes in a line that gives one up.
+const RELEASE_WORDS: [&str; 7] = [
+    "gave", "gives", "lost", "releas", "resign", "step", "unlock",
+];
+
+/// The maximum number of words in a suggested pattern.
+const PATTERN_WORDS_MAX: usize = 8;
+
+/// Returns the scenario's text. `program` is the start of its `[[program]]` table.
+pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> String {
+    let mut text = format!("# In a trial run without faults, {name}:\n");
+    for fact in seen.facts() {
+        text += &format!("# - {fact}\n");
+    }
+    text += &format!(
+        "# `zabsim list format` describes every key.\n\n\
+         name = \"{name}\"\n\
+         # How long faults are injected. Programs then get 30 s to recover.\n\
+         duration = \"60s\"\n\
+         # The number of ZooKeeper servers.\n\
+         servers = {}\n\n\
+         [random]\n\
+         # \"standard\" injects crashes, pauses and partitions. \"calm\" injects nothing.\n\
+         profile = \"{}\"\n\n\
+         {program}\
+         # Each copy is a host. Use {{name}} and {{hosts:{name}}} to tell the copies apart.\n\
+         # copies = 3\n",
+        if seen.uses_zookeeper || seen.failure.is_some() || program.contains("{servers}") {
+            3
+        } else {
+            0
+        },
+        if seen.failure.is_some() {
+            "calm"
+        } else {
+            "standard"
+        },
+    );
+    if seen.failure.is_none() {
+        text += "# Restart it after a failure, as a supervisor would.\nrestart = \"1s\"\n";
+        text += match seen.has_finished {
+            true => "# It must exit with code 0.\nkind = \"job\"\n",
+            false => "# It must be running at the end.\nkind = \"service\"\n",
+        };
+    }
+    if let Some(port) = seen.ports.first().filter(|_| !seen.has_finished) {
+        text += &format!("# Faults begin once it listens.\nready = {{ port = {port} }}\n");
+    }
+    if seen.uses_zookeeper {
+        text +=
+            "# Fail on well-known misuse of ZooKeeper, instead of warning.\n# hints = \"error\"\n";
+    }
+    text + &claim(name, &seen.lines)
+        + &registration(seen)
+        + "\n# Next, state what the program promises: see docs/guides/properties.md.\n"
+}
+
+/// Suggests a claim if the output mentions a lock or leadership.
+fn claim(name: &str, lines: &[&str]) -> String {
+    let release = |line: &&str| phrase(name, line, &RELEASE_WORDS);
+    let mut rest = lines.iter();
+    let start = |line: &&str| phrase(name, line, &CLAIM_WORDS).filter(|_| release(line).is_none());
+    let Some(from) = rest.find_map(start) else {
+        return String::new();
+    };
+    let until = rest
+        .find_map(release)
+        .map(|until| format!(", until = '{until}'"));
+    format!(
+        "# Its output suggests an exclusive role. Fail if two copies hold it concurrently.\n\
+         # claims = {{ what = \"role\", from = '{from}'{} }}\n",
+        until.unwrap_or_default()
+    )
+}
+
+/// Returns the plain words around a keyword in `line`. They need no escaping, and exclude what
+/// varies between lines, such as timestamps and the host's name.
+fn phrase(name: &str, line: &str, keywords: &[&str]) -> Option<String> {
+    let is_keyword = |word: &&str| {
+        keywords
+            .iter()
+            .any(|key| word.to_ascii_lowercase().starts_with(key))
+    };
+    let line = line
+        .strip_prefix(name)
+        .filter(|rest| rest.starts_with([' ', ':']))
+        .unwrap_or(line);
+    let words: Vec<&str> = line.trim_end_matches(['.', '!']).split(' ').collect();
+    let mut runs =
+        words.split(|word| word.is_empty() || !word.chars().all(|c| c.is_ascii_alphabetic()));
+    runs.find_map(|run| {
+        let start = run
+            .iter()
+            .position(is_keyword)?
+            .saturating_sub(PATTERN_WORDS_MAX / 2);
+        let phrase = &run[start..run.len().min(start + PATTERN_WORDS_MAX)];
+        Some(phrase.join(" "))
+    })
+}
+
+/// Suggests an expectation if a service keeps an ephemeral node.
+fn registration(seen: &Observations<'_>) -> String {
+    let Some(path) = seen.ephemerals.first().filter(|_| !seen.has_finished) else {
+        return String::new();
+    };
+    let (path, children) = match parent_of(path).filter(|parent| *parent != "/") {
+        Some(parent) => {
+            let siblings = seen
+                .ephemerals
+                .iter()
+                .filter(|other| parent_of(other) == Some(parent));
+            (
+                parent,
+                format!(
+                    "# children = {}    # multiply by `copies`\n",
+                    siblings.count()
+                ),
+            )
+        }
+        None => (*path, String::new()),
+    };
+    format!(
+        "\n# Require its ephemeral nodes to return after the faults end.\n\
+         # [[program.expect]]\n# znode = {}\n{children}",
+        quoted(path)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_is_suggested_without_the_varying_parts_of_its_lines() {
+        let lines = [
+            "clock set",
+            "lost the lock",
+            "12:00 [main] became leader.",
+            "app steps down in 3's",
+        ];
+        let suggestion = claim("app", &lines);
+        assert!(
+            suggestion.ends_with("from = 'became leader', until = 'steps down in' }\n"),
+            "{suggestion}"
+        );
+        assert_eq!(claim("app", &lines[..2]), "");
+    }
+}
