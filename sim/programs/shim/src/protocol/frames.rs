@@ -98,6 +98,8 @@ pub struct Report {
     pub now: u64,
     /// The program's next deadline, or `u64::MAX` if it only waits for input.
     pub wake: u64,
+    /// Whether the program has created a process, which the simulator must eventually reap.
+    pub forked: bool,
     /// Outputs with their times.
     pub outputs: Vec<(u64, Output)>,
     /// Events with their times.
@@ -107,4 +109,4 @@ pub struct Report {
     /// The number of the system call that caused each event, or `None` if no call did.
     pub event_calls: Vec<Option<u32>>,
 }
-encode_struct!(Report { last now wake outputs events output_calls event_calls });
+encode_struct!(Report { last now wake forked outputs events output_calls event_calls });

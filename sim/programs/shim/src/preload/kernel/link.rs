@@ -98,6 +98,10 @@ impl Task {
         self.link.report.events.push((now, event));
     }
 
+    pub fn report_fork(mut self) {
+        self.link.report.forked = true;
+    }
+
     pub fn event_once(mut self, event: Event) {
         if self.link.reported.insert(frame(&event)) {
             self.event(event);

@@ -126,6 +126,7 @@ impl Task {
     }
 
     fn copy_process(mut self, child: Pid, flags: usize) {
+        self.report_fork();
         let parent = &self.processes[&self.pid];
         let process = Process {
             parent: if flags & CLONE_PARENT != 0 {
