@@ -71,8 +71,8 @@ pub mod types {
 /// The faults that [`Sim::fault`] can inject, and the settings of hosts.
 pub mod plan {
     pub use zabsim_simulator::plan::{
-        Action, FileSource, Hint, HintLevel, HostOptions, HostTarget, ProgramKind, Readiness,
-        RestartPolicy, Target,
+        Action, ClaimOptions, Expectation, FileSource, Hint, HintLevel, HistorySpec, HostOptions,
+        HostTarget, Poll, PollSource, ProgramKind, Readiness, RestartPolicy, Target, ViewOf,
     };
 
     #[doc(hidden)]

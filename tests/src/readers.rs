@@ -11,15 +11,18 @@ use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::decide;
 use zabsim_model::linear::Effort;
 use zabsim_model::znode::{self, Settings};
+use zabsim_properties::history::Model;
+use zabsim_properties::{Evaluation, HistorySpec, Instance, Observed};
 use zabsim_scenarios::campaign::merge;
 use zabsim_scenarios::format::Scenario;
+use zabsim_types::Time;
 use zabsim_types::run::RunReport;
 
 /// A parser's name and entry point.
 pub type Reader = (&'static str, fn(&[u8]) -> bool);
 
 /// All parsers. Each returns whether it accepted the input.
-pub const ALL: [Reader; 9] = [
+pub const ALL: [Reader; 11] = [
     ("scenario", scenario),
     ("saved_run", saved_run),
     ("znodes", znodes),
@@ -29,6 +32,8 @@ pub const ALL: [Reader; 9] = [
     ("journal", journal),
     ("requests", requests),
     ("replies", replies),
+    ("assertions", assertions),
+    ("program_history", program_history),
 ];
 
 /// Parses a scenario file.
@@ -100,4 +105,39 @@ pub fn journal(bytes: &[u8]) -> bool {
     file.write_all(bytes).expect("a writable file");
     let merged = merge(&[file.path().to_path_buf()], None);
     merged.is_ok_and(|merged| merged.summary.runs > 0)
+}
+
+/// A run in which one program wrote `bytes` as its assertions and as its history.
+fn run_that_wrote(bytes: &[u8]) -> Observed<'static> {
+    let mut run = Observed::default();
+    run.instances
+        .push(Instance::new("app".into(), "app".into()));
+    for (at, line) in (0..).zip(String::from_utf8_lossy(bytes).lines()) {
+        run.operations.push(run.line(Time(at), 0, line.into()));
+    }
+    run.assertions.clone_from(&run.operations);
+    run
+}
+
+fn was_read(result: &Evaluation) -> bool {
+    let mut codes = result
+        .failures
+        .iter()
+        .map(|failure| &failure.diagnosis.cause.code);
+    result.examined > 0 && codes.all(|code| code != "unreadable")
+}
+
+/// The output of an assertion SDK, which is also checked.
+pub fn assertions(bytes: &[u8]) -> bool {
+    was_read(&zabsim_properties::assertions::check(&run_that_wrote(bytes)).0)
+}
+
+/// A history that a program wrote, which is also checked against several models.
+pub fn program_history(bytes: &[u8]) -> bool {
+    let run = run_that_wrote(bytes);
+    let results = ["cas", "set", "queue", "bank", "multi-register"].map(|name| {
+        let model = Model::new(&HistorySpec::new(name)).expect("the model exists");
+        model.check(&run, &["app"])
+    });
+    results.iter().any(was_read)
 }

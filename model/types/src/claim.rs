@@ -41,6 +41,10 @@ pub struct ClaimEvent {
 /// The default time that a holder may take after a pause to notice what happened, in microseconds.
 pub const GRACE_US: u64 = 100_000;
 
+/// The grace period of a counted, shared or polled claim. `one-holder` ignores such a claim,
+/// because the check `holders` applies its own rules and its real grace period.
+pub const UNLIMITED_GRACE_US: u64 = u64::MAX;
+
 /// When a claim ends if its holder does not release it first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -34,7 +34,7 @@ mod watch;
 pub mod workflow;
 
 pub use acl::{Acl, AclEntry, Id, Perms};
-pub use claim::{ClaimEnd, ClaimEvent, GRACE_US, Unaware};
+pub use claim::{ClaimEnd, ClaimEvent, GRACE_US, UNLIMITED_GRACE_US, Unaware};
 pub use error::ErrorCode;
 pub use frame::{
     ClientFrame, ConnectReply, ConnectRequest, FRAME_BYTES_MAX, ServerFrame, WatchEvent, WatchKind,

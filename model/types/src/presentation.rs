@@ -21,6 +21,26 @@ pub struct Presentation {
     pub timed_out: bool,
     /// Whether the first unmet expectation only says that the verdict was unexpected.
     pub unexpected: bool,
+    /// The operations in the diagram of an application history, in order of invocation.
+    pub operations: Vec<ShownOperation>,
+}
+
+/// An operation of an application history that helps to explain a violation.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct ShownOperation {
+    /// The name of the client that invoked it.
+    pub client: String,
+    /// The request and its result.
+    pub text: String,
+    /// Its position in the merged history, as the violation's message refers to it.
+    pub place: String,
+    /// The time of its invocation.
+    pub from: Time,
+    /// The time of its completion, or `None` if its outcome is unknown.
+    pub until: Option<Time>,
+    /// Whether it is part of the contradiction, rather than context.
+    pub conflicts: bool,
 }
 
 /// A client that is waiting at the end of a stuck run.
@@ -54,10 +74,23 @@ impl Cause {
                 what: get(&format!("wait-{n}-text"))?,
             })
         });
+        let operations = (0..self.context.len()).map_while(|n| {
+            let field = |name: &str| get(&format!("op-{n}-{name}"));
+            let time = |name: &str| field(name)?.parse().ok().map(Time);
+            Some(ShownOperation {
+                client: field("client")?,
+                text: field("text")?,
+                place: field("place")?,
+                from: time("from-us")?,
+                until: time("until-us"),
+                conflicts: field("conflicts").is_some(),
+            })
+        });
         Presentation {
             summary: get("summary"),
             condensed: get("condensed"),
             waiting: waiting.collect(),
+            operations: operations.collect(),
             timed_out: get("timed-out").is_some(),
             unexpected: get("unexpected").is_some(),
         }
@@ -78,6 +111,15 @@ impl Cause {
         set("condensed", shown.condensed);
         set("timed-out", shown.timed_out.then(|| true.to_string()));
         set("unexpected", shown.unexpected.then(|| true.to_string()));
+        for (n, operation) in shown.operations.into_iter().enumerate() {
+            let mut field = |name: &str, value| set(&format!("op-{n}-{name}"), value);
+            field("client", Some(operation.client));
+            field("text", Some(operation.text));
+            field("place", Some(operation.place));
+            field("from-us", Some(operation.from.0.to_string()));
+            field("until-us", operation.until.map(|at| at.0.to_string()));
+            field("conflicts", operation.conflicts.then(|| true.to_string()));
+        }
         for (n, client) in shown.waiting.into_iter().enumerate() {
             let since = client.since.map(|since| since.as_ms().to_string());
             set(&format!("wait-{n}-client"), Some(client.who));

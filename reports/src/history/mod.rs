@@ -5,6 +5,7 @@ use crate::html_head::head;
 use crate::visible;
 use maud::{DOCTYPE, Markup, html};
 use std::collections::BTreeSet;
+use zabsim_types::presentation::ShownOperation;
 
 /// The inputs of a history's HTML report.
 #[derive(Clone, Debug)]
@@ -83,7 +84,7 @@ pub fn history_page(page: &HistoryPage<'_>) -> String {
                         }
                     }
                     (conflict_list(page.bars))
-                    (diagrams(page))
+                    (diagrams(page.bars, page.hidden))
                     @for remark in page.remarks { p.theirs { (visible(remark)) } }
                     p.understood.soft.theirs { (visible(page.understood.trim_end())) }
                 }
@@ -91,6 +92,30 @@ pub fn history_page(page: &HistoryPage<'_>) -> String {
         }
     };
     markup.into_string()
+}
+
+/// Renders an application history's diagram for the report of a run, and returns it with its style
+/// sheet. Returns `None` if there are no operations.
+pub(crate) fn embedded_diagram(operations: &[ShownOperation]) -> Option<(String, &'static str)> {
+    const STYLE: &str = concat!(
+        "#history { padding: .5rem 1rem 0;\n",
+        include_str!("page.css"),
+        "}"
+    );
+    let bar = |operation: &ShownOperation| Bar {
+        client: operation.client.clone(),
+        text: operation.text.clone(),
+        place: format!("{}, at {}", operation.place, operation.from),
+        call: operation.from.0,
+        end: operation
+            .until
+            .map(|until| until.0.max(operation.from.0.saturating_add(1))),
+        is_marked: operation.conflicts,
+        is_named: !operation.conflicts,
+    };
+    let bars: Vec<Bar> = operations.iter().map(bar).collect();
+    let markup = html! { section id="history" { (conflict_list(&bars)) (diagrams(&bars, 0)) } };
+    (!bars.is_empty()).then(|| (markup.into_string(), STYLE))
 }
 
 /// Lists the conflicting operations, numbered as in the diagram.
@@ -146,23 +171,23 @@ const SIZES: [Size; 2] = [
 ];
 
 /// Renders the diagram once per screen size.
-fn diagrams(page: &HistoryPage<'_>) -> Markup {
+fn diagrams(bars: &[Bar], hidden: usize) -> Markup {
     html! {
-        @if !page.bars.is_empty() {
+        @if !bars.is_empty() {
             figure {
-                @for size in &SIZES { div.scroll.(size.class) { (diagram(page.bars, size)) } }
+                @for size in &SIZES { div.scroll.(size.class) { (diagram(bars, size)) } }
                 figcaption.soft {
                     "Each bar spans an operation from invocation to response. The diagram \
                      shows order, not duration."
-                    @if page.bars.iter().any(|bar| bar.end.is_none()) {
+                    @if bars.iter().any(|bar| bar.end.is_none()) {
                         " A bar without an end has an unknown outcome, and may have taken \
                          effect at any time after its invocation."
                     }
-                    @if page.bars.iter().any(|bar| bar.is_named && !bar.is_marked) {
+                    @if bars.iter().any(|bar| bar.is_named && !bar.is_marked) {
                         " The explanation also refers to the blue bars."
                     }
-                    @if page.hidden == 1 { " One other operation is left out." }
-                    @if page.hidden > 1 { " " (page.hidden) " other operations are left out." }
+                    @if hidden == 1 { " One other operation is left out." }
+                    @if hidden > 1 { " " (hidden) " other operations are left out." }
                 }
             }
         }

@@ -10,6 +10,7 @@ mod excerpt;
 pub use excerpt::trim_recording;
 
 use crate::causes::likely_cause;
+use crate::history::embedded_diagram;
 use crate::reproduce::{seed, typed};
 use crate::text::unexercised_parts;
 use crate::timeline::{Brief, brief};
@@ -79,8 +80,10 @@ pub fn partial_run_page(
     compressed.write_all(data.to_string().as_bytes())?;
     compressed.flush()?;
     let data = STANDARD.encode(compressed.finish()?);
+    let (history, history_style) =
+        embedded_diagram(&cause(page.report).presentation().operations).unwrap_or_default();
     let (style, script) = (
-        STYLE.concat(),
+        STYLE.concat() + history_style,
         format!("\"use strict\";\n{}", SCRIPT.concat()),
     );
     let policy = format!(
@@ -91,6 +94,7 @@ pub fn partial_run_page(
     let parts = [
         ("{{policy}}", policy.as_str()),
         ("{{style}}", &style),
+        ("{{history}}", &history),
         ("{{data}}", &data),
         ("{{script}}", &script),
     ];

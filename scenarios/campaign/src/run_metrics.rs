@@ -22,6 +22,10 @@ pub struct Measures {
     /// first acknowledged.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recovery_ms: BTreeMap<String, Vec<u64>>,
+    /// The hits of each coverage mark of the programs' assertions. A journal's header cannot list
+    /// these marks, because only a run reveals them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub assertions: BTreeMap<String, u64>,
 }
 
 impl Measures {
@@ -32,6 +36,7 @@ impl Measures {
             ops: report.client_ops.ok + report.client_ops.failed,
             election_ms: without_a_leader(&report.timeline),
             recovery_ms: recoveries(&report.faults, &finished.history),
+            assertions: BTreeMap::new(),
         }
     }
 

@@ -211,7 +211,12 @@ impl Totals {
             ops,
             election_ms,
             recovery_ms,
+            assertions,
         } = &line.measures;
+        for (mark, hits) in assertions {
+            let total = self.marks.entry(mark.as_str().into()).or_default();
+            *total = total.saturating_add(*hits);
+        }
         self.ops += ops;
         // A run shorter than a second gives no meaningful throughput.
         let seconds = line.virtual_ms / 1_000;

@@ -1,6 +1,7 @@
 //! Tests campaigns of scenarios with unmodified programs.
 
 mod fingerprints;
+mod properties;
 
 use super::*;
 

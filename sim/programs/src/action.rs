@@ -48,7 +48,11 @@ fn describe_output(output: &Output) -> Option<String> {
         Output::End { connection } => format!("shuts down connection {connection}"),
         Output::Close { connection } => format!("closes connection {connection}"),
         Output::Text { stream, bytes } => {
-            let stream = if *stream == 1 { "stdout" } else { "stderr" };
+            let stream = match stream {
+                1 => "stdout",
+                2 => "stderr",
+                _ => "an observed file",
+            };
             format!("prints {} to {stream}", text(bytes))
         }
         Output::Exited { code } => format!("exits with code {code}"),

@@ -2,6 +2,9 @@
 
 use std::path::PathBuf;
 
+/// The stream of the first of [`Options::tapped_files`], which follows stdout and stderr.
+pub const FIRST_TAPPED_STREAM: u32 = 3;
+
 /// Isolation settings for [`Program::start_with`](crate::Program::start_with).
 ///
 /// With the default, a program sees the caller's user ID and the machine's directories.
@@ -27,4 +30,7 @@ pub struct Options {
     pub report_reads: bool,
     /// Whether to collect actions for [`Program::take_actions`](crate::Program::take_actions).
     pub report_actions: bool,
+    /// The absolute, visible paths of files whose lines are also reported as
+    /// [`Output::Text`](crate::Output::Text), in streams from [`FIRST_TAPPED_STREAM`] on.
+    pub tapped_files: Vec<PathBuf>,
 }

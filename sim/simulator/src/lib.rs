@@ -44,7 +44,7 @@ pub use environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEnd, ProgramEvent,
     ProgramOrder, RecordedInputs, ServerView,
 };
-pub use environment::host_event::HostEvent;
+pub use environment::host_event::{ClaimChange, HostEvent};
 pub use environment::program::{Program, ProgramContext, Stopping};
 pub use environment::scripted_ops::ScriptedOpWatch;
 pub use environment::server_status::ServerStatus;
@@ -71,6 +71,7 @@ pub use run::catalog::{checks, marks};
 pub use run::commands::{ResolvedCommand, ResolvedCommands};
 pub use run::live::{Live, run_live, run_recorded};
 pub use run::programs::{NOT_EXERCISED, calm_period, hold_to_claims, run_with_programs};
+pub use run::properties::{PropertyCheck, check_properties};
 pub use run::{RunOptions, RunOutcome, Runtime, Trace, run};
 pub use simulator::{LAST_READS, put_in_order};
 

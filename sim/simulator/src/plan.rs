@@ -15,6 +15,7 @@ mod host_options;
 mod host_target;
 pub mod limits;
 pub(crate) mod programs;
+mod properties;
 pub(crate) mod random;
 pub(crate) mod seed;
 #[doc(hidden)]
@@ -28,6 +29,7 @@ pub use host_target::HostTarget;
 #[doc(hidden)]
 pub use settings::Environment as Climate;
 pub use settings::{Ensemble, Environment};
+pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewOf};
 
 use std::collections::{BTreeMap, BTreeSet};
 use zab::{QuorumConfig, QuorumRule};

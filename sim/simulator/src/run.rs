@@ -17,6 +17,7 @@ pub(crate) mod live;
 mod log_search;
 mod lost_ensembles;
 pub(crate) mod programs;
+pub(crate) mod properties;
 mod report;
 
 #[cfg(feature = "madsim")]

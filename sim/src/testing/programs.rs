@@ -4,6 +4,7 @@ use super::child_process::{
     CALL_COUNT, HOLDS, NAME, PROCESS, Process, RELEASES, SERVERS, run_process, this_test,
 };
 mod hosts;
+mod properties;
 
 use super::reporter::Reporter;
 use super::search::search;
@@ -16,7 +17,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use zabsim_simulator::plan::limits::{PROCESSES_MAX, PatternBudget};
 use zabsim_simulator::{
-    COPIES_MAX, ClaimSpec, HeldInCalm, ProgramSpec, hold_to_claims, run_with_programs,
+    COPIES_MAX, ClaimSpec, HeldInCalm, ProgramSpec, PropertyCheck, check_properties,
+    hold_to_claims, run_with_programs,
 };
 use zabsim_simulator::{
     Lapse, Unclaimed, draw_host_faults, validate_host_targets, validate_programs,
@@ -200,8 +202,12 @@ impl Programs {
     ///
     /// # Panics
     /// If a pattern is invalid, or the patterns of this test exceed the limits on their size.
-    pub fn claims(mut self, what: &str, from: &str, until: &str) -> Programs {
-        for pattern in [from, until] {
+    pub fn claims(self, what: &str, from: &str, until: &str) -> Programs {
+        self.add_claim(what, from, Some(until))
+    }
+
+    fn add_claim(mut self, what: &str, from: &str, until: Option<&str>) -> Programs {
+        for pattern in std::iter::once(from).chain(until) {
             if let Err(why) = self.patterns.admit(pattern) {
                 panic!("invalid pattern for the claim \"{what}\": {why}");
             }
@@ -209,7 +215,7 @@ impl Programs {
         self.last().claims.push(ClaimSpec {
             what: Some(what.to_string()),
             from: from.to_string(),
-            until: Some(until.to_string()),
+            until: until.map(String::from),
             lapse: None,
             grace_us: None,
             within_us: None,
@@ -264,7 +270,8 @@ impl Programs {
     /// # Panics
     /// If a run does not pass. The message has the first failing seed, its last events and the
     /// command that reproduces it. Also if there are several runs and no output line in any of them
-    /// matches a pattern of [`claims`](Self::claims).
+    /// matches a pattern of [`claims`](Self::claims), or a property examines nothing in any of
+    /// them.
     #[track_caller]
     pub fn run(self) {
         // A child process passes here on its way to a later `processes` call in the same test.
@@ -307,26 +314,29 @@ impl Programs {
             Reporter::of_this_test(move |report, line| is_relevant(&names, report, line));
         // Unnamed claims belong to `Process::claim`, which a process does not have to call.
         let claims = self.specs.iter().flat_map(|spec| &spec.claims);
-        let unclaimed = Mutex::new(Unclaimed::new(claims.filter(|claim| claim.what.is_some())));
+        let unexercised = Mutex::new(Unexercised {
+            claims: Unclaimed::new(claims.filter(|claim| claim.what.is_some())),
+            properties: PropertyCheck::all(&self.specs),
+        });
         let runs = match wanted {
             Seeds::List(seeds) => {
-                if let Some((seed, outcome)) = self.first_failure(&seeds, &reporter, &unclaimed) {
+                if let Some((seed, outcome)) = self.first_failure(&seeds, &reporter, &unexercised) {
                     panic!("{}", reporter.failure(&outcome, seed).full);
                 }
                 seeds.len() as u64
             }
             Seeds::Search { seeds, time } => search(seeds, time, &reporter, |seed| {
-                let unclaimed = &unclaimed;
+                let unexercised = &unexercised;
                 Box::new(move || {
                     let outcome = self.outcome(seed);
-                    let mut unclaimed = unclaimed.lock().expect("the mutex is not poisoned");
-                    unclaimed.see(&outcome.history);
+                    let mut unexercised = unexercised.lock().expect("the mutex is not poisoned");
+                    unexercised.see(&outcome);
                     outcome
                 })
             }),
         };
-        let unclaimed = unclaimed.into_inner().expect("the mutex is not poisoned");
-        match unclaimed.complaint() {
+        let unexercised = unexercised.into_inner().expect("the mutex is not poisoned");
+        match unexercised.complaint() {
             Some(why) if runs > 1 => panic!("{why}"),
             Some(why) => reporter.warn(&why),
             None => {}
@@ -342,6 +352,7 @@ impl Programs {
         let options = RunOptions::default();
         let specs = self.specs.clone();
         let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held);
+        check_properties(&self.specs, &mut outcome);
         hold_to_claims(&self.specs, &self.held, &mut outcome);
         outcome
     }
@@ -351,7 +362,7 @@ impl Programs {
         &self,
         seeds: &[u64],
         reporter: &Reporter,
-        unclaimed: &Mutex<Unclaimed>,
+        unexercised: &Mutex<Unexercised>,
     ) -> Option<(u64, Box<RunOutcome>)> {
         let next = AtomicUsize::new(0);
         let failed: Mutex<Option<(usize, u64, Box<RunOutcome>)>> = Mutex::new(None);
@@ -367,9 +378,9 @@ impl Programs {
                         let outcome = self.outcome(*seed);
                         if outcome.report.verdict == Verdict::Pass {
                             reporter.warn_once(&outcome);
-                            let mut unclaimed =
-                                unclaimed.lock().expect("the mutex is not poisoned");
-                            unclaimed.see(&outcome.history);
+                            let mut unexercised =
+                                unexercised.lock().expect("the mutex is not poisoned");
+                            unexercised.see(&outcome);
                             continue;
                         }
                         // Later seeds no longer matter, and the earlier ones have already started.
@@ -384,6 +395,25 @@ impl Programs {
         });
         let failed = failed.into_inner().expect("the mutex is not poisoned");
         failed.map(|(_, seed, outcome)| (seed, outcome))
+    }
+}
+
+/// The claims and properties that no run has exercised so far.
+struct Unexercised {
+    claims: Unclaimed,
+    properties: Vec<PropertyCheck>,
+}
+
+impl Unexercised {
+    fn see(&mut self, outcome: &RunOutcome) {
+        self.claims.see(&outcome.history);
+        self.properties
+            .retain(|check| check.is_idle(&outcome.report));
+    }
+
+    fn complaint(&self) -> Option<String> {
+        let of_property = || self.properties.first().map(PropertyCheck::complaint);
+        self.claims.complaint().or_else(of_property)
     }
 }
 

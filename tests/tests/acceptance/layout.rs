@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const IN_ORDER: [&str; 25] = [
+const IN_ORDER: [&str; 26] = [
     "model",
+    "model/properties",
     "model/collections",
     "model/histories",
     "model/types",

@@ -43,8 +43,15 @@ fn good() -> Vec<Vec<u8>> {
         kept("campaigns/two-runs.jsonl").into(),
         wire::good_requests(),
         wire::good_replies(),
+        ASSERTION.into(),
+        EDN.into(),
     ]
 }
+
+const ASSERTION: &str = concat!(
+    r#"{"antithesis_assert": {"assert_type": "always", "message": "m", "hit": true, "#,
+    r#""must_hit": true, "condition": false, "location": {"file": "f", "begin_line": 1}}}"#
+);
 
 const EDN: &str = "\
 {:process 0, :type :invoke, :f :write, :value 1}
@@ -60,7 +67,7 @@ fn each_parser_accepts_only_its_own_format() {
     let good = good();
     for (at, (name, read)) in ALL.iter().enumerate() {
         for (other, bytes) in good.iter().enumerate() {
-            assert_eq!(read(bytes), at == other, "{name}, {}", ALL[other].0);
+            assert_eq!(read(bytes), *bytes == good[at], "{name}, {}", ALL[other].0);
         }
     }
 }

@@ -13,7 +13,9 @@ use std::fmt;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
 use zabsim_types::text::{quoted, short};
-use zabsim_types::{ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, Time, Unaware};
+use zabsim_types::{
+    ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, Time, UNLIMITED_GRACE_US, Unaware,
+};
 
 pub(crate) const CHECK: Check = Check {
     name: "one-holder",
@@ -159,7 +161,10 @@ fn each_overlap<'a>(
     let periods = periods(events);
     let unaware = Spans::new(unaware);
     let mut by_object: Lookup<&str, Vec<&ClaimPeriod<'a>>> = Lookup::new();
-    for newer in &periods {
+    for newer in periods
+        .iter()
+        .filter(|period| period.grace_us() != UNLIMITED_GRACE_US)
+    {
         let open = by_object.entry(&newer.claim.what).or_default();
         open.retain(|older| older.until > newer.from);
         for older in open

@@ -34,6 +34,7 @@ pub(in super::super) fn passed(seed: u64) -> RunLine {
             ops: 40 * seed,
             election_ms: vec![250, 10 * seed],
             recovery_ms: BTreeMap::from([("crash".to_string(), vec![seed])]),
+            assertions: BTreeMap::new(),
         },
         failure: None,
     }

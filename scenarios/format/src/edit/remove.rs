@@ -8,7 +8,8 @@ use super::hosts::{names_host, rename_hosts};
 use super::visit::{each_client_list, each_target};
 use crate::format::Scenario;
 use std::ops::Range;
-use zabsim_simulator::plan::{Fault, Plan, Target, Trigger};
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::plan::{Expectation, Fault, Plan, ProgramKind, Target, Trigger};
 use zabsim_types::{ServerId, Time};
 
 /// Returns the scenario without the faults at these indices.
@@ -189,13 +190,24 @@ pub fn handed_over(scenario: &Scenario, pair: usize) -> Option<Scenario> {
     Some(out)
 }
 
+/// Whether a property of `program` could fail merely because some program has fewer copies.
+fn counts_copies(program: &ProgramSpec) -> bool {
+    let host = program.host();
+    let is_fixed = |expectation: &Expectation| match expectation {
+        Expectation::Znode { path, children, .. } => children.is_some() || !path.contains('{'),
+        Expectation::Prints { every_us, .. } => every_us.is_none(),
+        _ => false,
+    };
+    host.kind == Some(ProgramKind::Check) || host.expectations.iter().any(is_fixed)
+}
+
 /// Reduces the copies of a program. `at` enumerates three candidates per program: one copy, half of
 /// them, and one fewer. Returns `Some(None)` if the candidate is not a reduction, and `None` after
 /// the last program.
 pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenario>> {
     let program = scenario.programs.get(at / 3)?;
     let copies = [1, program.copies / 2, program.copies - 1][at % 3];
-    if !(1..program.copies).contains(&copies) {
+    if !(1..program.copies).contains(&copies) || scenario.programs.iter().any(counts_copies) {
         return Some(None);
     }
     let mut out = scenario.clone();

@@ -1,7 +1,7 @@
 //! Reads and writes the keys of `[[program]]` that configure its hosts.
 
 use super::reader::{FormatError, Table, Value};
-use super::{duration_text, hints, quoted};
+use super::{duration_text, hints, properties, quoted};
 use zabsim_simulator::plan::limits::PatternBudget;
 use zabsim_simulator::plan::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 
@@ -12,8 +12,11 @@ const POLICIES: [(&str, RestartPolicy); 4] = [
     ("always", RestartPolicy::Always),
 ];
 
-const KINDS: [(&str, ProgramKind); 2] =
-    [("service", ProgramKind::Service), ("job", ProgramKind::Job)];
+const KINDS: [(&str, ProgramKind); 3] = [
+    ("service", ProgramKind::Service),
+    ("job", ProgramKind::Job),
+    ("check", ProgramKind::Check),
+];
 
 pub(super) fn read(
     table: &Table<'_>,
@@ -68,6 +71,8 @@ pub(super) fn read(
         .map(|value| value.int(64, 1 << 20))
         .transpose()?;
     host.watchdog_us = timeout("watchdog")?;
+    host.logs = strings("logs")?;
+    properties::read(table, &mut host)?;
     Ok(host)
 }
 
@@ -98,17 +103,18 @@ fn read_file(value: &Value<'_>) -> Result<FileSource, FormatError> {
 
 fn read_ready(value: &Value<'_>, budget: &mut PatternBudget) -> Result<Readiness, FormatError> {
     let table = value.table("`ready`")?;
-    let keys = (table.get("port"), table.get("line"));
+    let keys = (table.get("port"), table.get("line"), table.get("sdk"));
     table.finish()?;
     match keys {
-        (Some(port), None) => port.int(1, u16::MAX.into()).map(Readiness::Port),
-        (None, Some(line)) => {
+        (None, None, Some(sdk)) if sdk.bool()? => Ok(Readiness::Sdk),
+        (Some(port), None, None) => port.int(1, u16::MAX.into()).map(Readiness::Port),
+        (None, Some(line), None) => {
             budget
                 .admit(line.str()?)
                 .map_err(|error| line.error(error.to_string()))?;
             string(&line).map(Readiness::Line)
         }
-        _ => Err(value.error("`ready` needs either `port` or `line`")),
+        _ => Err(value.error("`ready` needs either `port` or `line`, or `sdk = true`")),
     }
 }
 
@@ -139,6 +145,12 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("user", host.user.map(|id| id.to_string())),
         ("memory_mib", host.memory_mib.map(|mib| mib.to_string())),
         ("watchdog", time(host.watchdog_us)),
+        ("logs", list(&host.logs)),
+        (
+            "history",
+            host.history.as_ref().map(properties::write_history),
+        ),
+        ("expect", properties::write_expectations(&host.expectations)),
     ];
     let lines = keys
         .into_iter()
@@ -153,6 +165,7 @@ pub(super) fn write(host: &HostOptions) -> String {
 fn write_ready(ready: &Readiness) -> String {
     match ready {
         Readiness::Port(port) => format!("{{ port = {port} }}"),
+        Readiness::Sdk => "{ sdk = true }".to_string(),
         Readiness::Line(pattern) => format!("{{ line = {} }}", quoted(pattern)),
         other => unreachable!("{other:?} has no scenario syntax"),
     }

@@ -23,6 +23,7 @@ mod listing;
 mod op;
 mod outcome;
 mod program;
+mod properties;
 mod reader;
 mod server;
 mod source_locations;

@@ -2,10 +2,10 @@
 
 use super::reader::{FormatError, Table, Value};
 use super::source_locations::{SourceLocations, in_table};
-use super::{Scenario, action, duration_text, host, quoted};
+use super::{Scenario, action, duration_text, host, properties, quoted};
 use std::collections::BTreeSet;
-use zabsim_simulator::plan::Action;
 use zabsim_simulator::plan::limits::{PROCESSES_MAX, PatternBudget, PatternError};
+use zabsim_simulator::plan::{Action, ClaimOptions};
 use zabsim_simulator::{
     COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, RANDOM_PREFIX, WHAT,
     validate_host_targets, validate_programs,
@@ -29,11 +29,22 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
                 .map_or(Ok(1), |v| v.int(1, COPIES_MAX.into()))?,
             environment: read_environment(&table)?,
             restart_us: table.get("restart").map(|v| read_restart(&v)).transpose()?,
-            claims: table
-                .get("claims")
-                .map_or(Ok(Vec::new()), |v| read_claims(v, &mut budget))?,
+            claims: Vec::new(),
         };
-        program.set_host(&host::read(&table, &mut budget)?);
+        let claims = table
+            .get("claims")
+            .map_or(Ok(Vec::new()), |v| read_claims(v, &mut budget))?;
+        let mut host = host::read(&table, &mut budget)?;
+        (program.claims, host.claims) = claims.into_iter().unzip();
+        // A program with only plain claims must equal one that was built without host options.
+        if host
+            .claims
+            .iter()
+            .all(|options| *options == ClaimOptions::default())
+        {
+            host.claims.clear();
+        }
+        program.set_host(&host);
         table.finish()?;
         for name in program.names() {
             if !names.insert(name.clone()) {
@@ -171,7 +182,7 @@ pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
 fn read_claims(
     value: Value<'_>,
     budget: &mut PatternBudget,
-) -> Result<Vec<ClaimSpec>, FormatError> {
+) -> Result<Vec<(ClaimSpec, ClaimOptions)>, FormatError> {
     match value.is_list() {
         true => value
             .list()?
@@ -182,7 +193,10 @@ fn read_claims(
     }
 }
 
-fn read_claim(value: &Value<'_>, budget: &mut PatternBudget) -> Result<ClaimSpec, FormatError> {
+fn read_claim(
+    value: &Value<'_>,
+    budget: &mut PatternBudget,
+) -> Result<(ClaimSpec, ClaimOptions), FormatError> {
     let table = value.table("`claims`")?;
     let what = table.get("what");
     let from = table.require("from")?;
@@ -230,8 +244,9 @@ fn read_claim(value: &Value<'_>, budget: &mut PatternBudget) -> Result<ClaimSpec
         grace_us: table.get("grace").map(|v| v.duration_us()).transpose()?,
         within_us: within.map(|v| v.duration_us()).transpose()?,
     };
+    let options = properties::read_claim_options(&table)?;
     table.finish()?;
-    Ok(claim)
+    Ok((claim, options))
 }
 
 fn read_expiry(table: &Table<'_>) -> Result<Option<Lapse>, FormatError> {
@@ -273,11 +288,17 @@ pub(super) fn write(program: &ProgramSpec) -> String {
         out.push_str(&format!("copies = {}\n", program.copies));
     }
     out.push_str(&write_environment(&program.variables()));
-    out.push_str(&host::write(&program.host()));
+    let host = program.host();
+    out.push_str(&host::write(&host));
     if let Some(restart_us) = program.restart_us {
         out.push_str(&format!("restart = \"{}\"\n", duration_text(restart_us)));
     }
-    let claims: Vec<String> = program.claims.iter().map(write_claim).collect();
+    let claims: Vec<String> = program
+        .claims
+        .iter()
+        .enumerate()
+        .map(|(index, claim)| write_claim(claim, host.claim(index)))
+        .collect();
     match &claims[..] {
         [] => {}
         [claim] => out.push_str(&format!("claims = {claim}\n")),
@@ -298,7 +319,7 @@ pub(super) fn write_environment(environment: &[(String, String)]) -> String {
     }
 }
 
-fn write_claim(claim: &ClaimSpec) -> String {
+fn write_claim(claim: &ClaimSpec, options: &ClaimOptions) -> String {
     let text = |key: &str, value: &Option<String>| {
         let value = value.as_ref()?;
         Some(format!("{key} = {}", quoted(value)))
@@ -315,6 +336,10 @@ fn write_claim(claim: &ClaimSpec) -> String {
         text("grace", &grace),
         text("within", &within),
     ];
-    let keys: Vec<String> = keys.into_iter().flatten().collect();
+    let keys: Vec<String> = keys
+        .into_iter()
+        .flatten()
+        .chain(properties::write_claim_options(options))
+        .collect();
     format!("{{ {} }}", keys.join(", "))
 }

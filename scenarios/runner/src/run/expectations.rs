@@ -11,7 +11,7 @@ use zabsim_format::library::{BUG_SCRIPTS, LIBRARY};
 use zabsim_model::holders::vacancy;
 use zabsim_simulator::{
     ExternalInput, NOT_EXERCISED, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome, calm_period,
-    hold_to_claims,
+    check_properties, hold_to_claims,
 };
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
@@ -60,6 +60,7 @@ pub(super) fn evaluate(
     let expect = &scenario.expect;
     let mut findings = Findings::default();
     let ended_early = run.ended_early(outcome);
+    check_properties(&generated.programs, outcome);
     hold_to_claims(&generated.programs, &[], outcome);
     if outcome.report.verdict == Verdict::Pass || outcome.report.verdict == expect.verdict {
         run.check_holders(outcome, ended_early, &mut findings);

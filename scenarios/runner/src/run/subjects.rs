@@ -1,5 +1,5 @@
-//! The parts of a scenario that a run may fail to exercise: scripted faults, operations, holds and
-//! claims.
+//! The parts of a scenario that a run may fail to exercise: scripted faults, operations, holds,
+//! claims and application properties.
 //!
 //! One run that misses a subject only gets a note, because random faults can legitimately prevent
 //! it. A subject that no run of a series exercises fails the series: the scenario does not test
@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::{FaultOutcome, Scenario};
-use zabsim_simulator::{ClaimSpec, RANDOM_PREFIX, Unclaimed};
+use zabsim_simulator::{ClaimSpec, PropertyCheck, RANDOM_PREFIX, Unclaimed};
 use zabsim_types::cause::Cause;
 use zabsim_types::run::RunReport;
 use zabsim_types::text::{self, quoted};
@@ -33,6 +33,7 @@ enum Kind {
     Name(String, Vec<CallId>),
     /// The `from` pattern of a program's claim.
     Pattern(Box<ClaimSpec>),
+    Property(PropertyCheck),
 }
 
 impl Subject {
@@ -89,6 +90,10 @@ impl Subject {
                 add(Kind::Pattern(Box::new(claim.clone())), complaint);
             }
         }
+        for check in PropertyCheck::all(&scenario.programs) {
+            let complaint = check.complaint();
+            add(Kind::Property(check), complaint);
+        }
         all
     }
 
@@ -106,6 +111,7 @@ impl Subject {
                 .with("path", &hold.path)
                 .with("client", hold.client)
                 .with("at-us", hold.at_us),
+            Kind::Property(check) => Cause::new("nothing-examined").with("property", check.name()),
             Kind::Name(name, _) => Cause::new("never-claimed").with("claim", name),
             Kind::Pattern(claim) => Cause::new("pattern-never-matched")
                 .with("from", &claim.from)
@@ -130,6 +136,7 @@ impl Subject {
         let untriggered: BTreeSet<&String> = report.untriggered.iter().collect();
         let is_missed = |subject: &Subject| match &subject.kind {
             Kind::Fault(label) => untriggered.contains(label),
+            Kind::Property(check) => check.is_idle(report),
             Kind::Op(call) => !seen.calls.contains(call),
             Kind::Hold(hold) if hold.recipe == Recipe::Claim => {
                 !seen.claims.contains(&(hold.path.as_str(), hold.client))

@@ -6,7 +6,7 @@
 use super::external::{ProgramEvent, ProgramOrder};
 use crate::plan::{Hint, HintLevel, Unsynced};
 use serde::{Deserialize, Serialize};
-use zabsim_types::ServerId;
+use zabsim_types::{ServerId, Zxid};
 
 /// A recorded fact about a program's host.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -57,6 +57,26 @@ pub enum HostEvent {
     NotRunning,
     /// The job had not finished at the end.
     NotFinished,
+    /// A line that an assertion SDK wrote.
+    Assertion(String),
+    /// A line of the program's history.
+    Operation(String),
+    /// A counted, shared, polled or fenced claim started, was renewed or ended.
+    Claim(ClaimChange),
+    /// ZooKeeper's last committed zxid, which dates the tree for expectations. It is recorded for
+    /// the first host, from the end of the faults on.
+    Committed(Zxid),
+}
+
+/// The details of a claim that the run's history does not have.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ClaimChange {
+    /// The index in the program's claims.
+    pub(crate) rule: usize,
+    pub(crate) what: String,
+    pub(crate) held: bool,
+    /// The captured fencing token, which may not be a number.
+    pub(crate) token: Option<String>,
 }
 
 /// `ProgramEvent` was released as an exhaustive enum and cannot gain a variant. A host event

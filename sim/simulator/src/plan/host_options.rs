@@ -3,6 +3,8 @@
 use super::hints::{Hint, HintLevel};
 use serde::{Deserialize, Serialize};
 use std::path::{Component, Path};
+use std::sync::LazyLock;
+use zabsim_properties::{ClaimOptions, Expectation, HistorySpec};
 
 /// How each copy of a program is provisioned and supervised.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -39,6 +41,14 @@ pub struct HostOptions {
     /// The CPU time that a thread may use between two system calls, and the virtual time for which
     /// the program may run without blocking, in microseconds. `None` means 2 s.
     pub watchdog_us: Option<u64>,
+    /// Files whose lines count as the program's output. Relative paths start in its directory.
+    pub logs: Vec<String>,
+    /// Requirements on the program's output and on ZooKeeper's tree.
+    pub expectations: Vec<Expectation>,
+    /// The model of the history that the program writes, or `None` if it writes none.
+    pub history: Option<HistorySpec>,
+    /// The options of the program's claims, in the same order. Missing entries are the default.
+    pub claims: Vec<ClaimOptions>,
 }
 
 /// The contents of a file on a host. Relative paths start where zabsim was started.
@@ -61,6 +71,8 @@ pub enum Readiness {
     Port(u16),
     /// The program prints a line that matches this regular expression.
     Line(String),
+    /// The program calls `setup_complete` of an Antithesis SDK.
+    Sdk,
 }
 
 /// The exits after which a program is restarted, like systemd's `Restart=`.
@@ -86,12 +98,27 @@ pub enum ProgramKind {
     Service,
     /// The program must have exited with code 0. Programs that start after it wait for that.
     Job,
+    /// A protected job that starts after the recovery period, to verify the final state.
+    Check,
 }
 
 impl HostOptions {
+    /// Returns the options of the program's claim with this index.
+    pub fn claim(&self, index: usize) -> &ClaimOptions {
+        static EXCLUSIVE: LazyLock<ClaimOptions> = LazyLock::new(ClaimOptions::default);
+        self.claims.get(index).unwrap_or(&EXCLUSIVE)
+    }
+
+    /// Returns the command of each polled claim.
+    pub(crate) fn poll_commands(&self) -> Vec<Vec<String>> {
+        let polls = self.claims.iter().flat_map(|claim| &claim.poll);
+        polls.map(|poll| poll.command()).collect()
+    }
+
     /// Whether the host has a startup phase that faults must wait for.
     pub(crate) fn delays_faults(&self) -> bool {
-        self.ready.is_some() || !self.setup.is_empty() || !self.after.is_empty()
+        self.kind != Some(ProgramKind::Check)
+            && (self.ready.is_some() || !self.setup.is_empty() || !self.after.is_empty())
     }
 
     /// Returns the first path of a file or volume that would leave the host's directory.

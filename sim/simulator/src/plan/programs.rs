@@ -3,9 +3,14 @@
 use super::Action;
 use super::host_options::{HostOptions, ProgramKind, RestartPolicy};
 use super::host_target::HostTarget;
+use super::limits::PatternBudget;
+use super::properties::{validate_claim, validate_host};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::sync::LazyLock;
 use zabsim_collections::Lookup;
+use zabsim_properties::Expectation;
 use zabsim_types::text::quoted;
 
 /// `ProgramSpec` was released with only public fields and cannot gain one. Its [`HostOptions`] are
@@ -75,7 +80,9 @@ impl ProgramSpec {
     pub fn set_host(&mut self, host: &HostOptions) {
         self.environment = self.variables();
         if *host != HostOptions::default() {
-            let json = serde_json::to_string(host).expect("the options contain no maps");
+            let mut host = host.clone();
+            host.protected |= host.kind == Some(ProgramKind::Check);
+            let json = serde_json::to_string(&host).expect("the options contain no maps");
             self.environment.push((HOST_OPTIONS.to_string(), json));
         }
     }
@@ -175,6 +182,21 @@ pub(crate) fn regex(pattern: &str) -> Regex {
     super::limits::compiled(pattern).expect("the pattern was validated")
 }
 
+/// Removes ANSI escape sequences (ECMA-48) from a line.
+pub(crate) fn without_escapes(line: &str) -> Cow<'_, str> {
+    static ESCAPES: LazyLock<Regex> = LazyLock::new(|| {
+        regex(concat!(
+            // Control sequences, such as colors.
+            r"(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]",
+            // Control strings, such as hyperlinks and window titles.
+            r"|\x1b[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\)",
+            // Character set selection, which `tput sgr0` emits, and other short sequences.
+            r"|\x1b[ -/]*[0-~]|[\x0e\x0f]",
+        ))
+    });
+    ESCAPES.replace_all(line, "")
+}
+
 /// A program's settings are inconsistent.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{message}")]
@@ -199,6 +221,9 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
         .zip(0..)
         .collect();
     let mut dependencies = Vec::new();
+    let mut budget = PatternBudget::default();
+    let is_check = |program: &ProgramSpec| program.host().kind == Some(ProgramKind::Check);
+    let checks: Vec<bool> = programs.iter().map(is_check).collect();
     for (index, program) in programs.iter().enumerate() {
         let invalid = |key, message| InvalidProgram {
             index,
@@ -221,13 +246,34 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             host.restart_on,
             RestartPolicy::Always | RestartPolicy::Success
         );
-        if repeats && host.kind == Some(ProgramKind::Job) {
+        if repeats && matches!(host.kind, Some(ProgramKind::Job | ProgramKind::Check)) {
             let message =
                 "a job that restarts after success never finishes\nhint: remove `restart_on`";
             return Err(invalid("restart_on", message.into()));
         }
+        validate_host(&host, &mut budget).map_err(|(key, message)| invalid(key, message))?;
+        for (claim, options) in program.claims.iter().zip(&host.claims) {
+            validate_claim(options, &claim.from, claim.until.is_some(), &mut budget)
+                .map_err(|message| invalid("claims", message))?;
+        }
+        for expectation in &host.expectations {
+            if let Expectation::Items {
+                processed_by: Some(name),
+                ..
+            } = expectation
+                && !indexes.contains_key(name.as_str())
+            {
+                return Err(invalid("expect", unknown_program(name, programs)));
+            }
+        }
         let find = |name: &String| {
             let found = indexes.get(name.as_str()).copied();
+            if found.is_some_and(|index| checks[index]) {
+                return Err(invalid(
+                    "after",
+                    format!("{name} is a check, which starts last\nhint: remove it from `after`"),
+                ));
+            }
             found.ok_or_else(|| invalid("after", unknown_program(name, programs)))
         };
         dependencies.push(host.after.iter().map(find).collect::<Result<Vec<_>, _>>()?);

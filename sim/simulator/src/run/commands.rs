@@ -56,8 +56,10 @@ impl ResolvedCommands {
         };
         for program in programs {
             let (host, variables) = (program.host(), program.variables());
+            let polls = host.poll_commands();
             let commands = [program.run.first(), host.setup.first()]
                 .into_iter()
+                .chain(polls.iter().map(|poll| poll.first()))
                 .flatten();
             // An executable in the host's directory does not exist yet.
             for command in commands.filter(|command| {
@@ -134,7 +136,15 @@ impl ProgramSpec {
             for (index, name) in (1..).zip(&names) {
                 let placeholders = Placeholders::before_run(programs, (name, index));
                 let values = variables.iter().map(|(_, value)| value);
-                for text in program.run.iter().chain(&host.setup).chain(values) {
+                let polls = host.poll_commands().concat();
+                for text in program
+                    .run
+                    .iter()
+                    .chain(&host.setup)
+                    .chain(values)
+                    .chain(&polls)
+                    .chain(&host.logs)
+                {
                     placeholders.check(&owner, text)?;
                 }
                 check_files(&owner, &host, &placeholders)?;

@@ -7,15 +7,16 @@ use crate::environment::external::{
 };
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
-use crate::plan::Plan;
 use crate::plan::programs::{HeldInCalm, ProgramSpec, validate_programs};
+use crate::plan::{Expectation, Plan};
 use crate::run::live::{Live, run_live};
 use crate::run::{RunOptions, RunOutcome};
+use crate::simulator::Simulator;
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
 use zabsim_types::run::Verdict;
 use zabsim_types::text::quoted;
-use zabsim_types::{ProgramId, Time};
+use zabsim_types::{ProgramId, Time, Zxid};
 
 /// Programs start once all servers serve, as they would against a long-running ensemble, but no
 /// later than this virtual time in microseconds.
@@ -57,6 +58,9 @@ pub fn run_with_programs(
 
 fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64) {
     declare(live, &programs);
+    let examines_tree = live.ensemble().servers() > 0
+        && !live.ensemble().is_opaque()
+        && expectations(&programs).any(|expectation| expectation.path().is_some());
     if let Err(why) = live.simulator.add_programs(programs) {
         let failed = ProgramEvent::Ends(ProgramEnd::Failed(why));
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
@@ -77,16 +81,43 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         live.advance(begin.plus(duration_us));
     }
     live.heal();
-    advance_while(live, live.now().plus(recovery_us), |live| {
-        live.simulator.has_live_programs()
-    });
+    let mut recorded = None;
+    let mut continue_while = |live: &mut Live<'_>, end, condition: fn(&Simulator) -> bool| {
+        advance_while(live, end, |live| {
+            if examines_tree {
+                record_commit(live, &mut recorded);
+            }
+            condition(live.simulator)
+        });
+    };
+    continue_while(
+        live,
+        live.now().plus(recovery_us),
+        Simulator::has_live_programs,
+    );
     let deadline = live.simulator.await_services();
-    advance_while(live, deadline, |live| {
-        live.simulator.has_restarting_services()
-    });
+    continue_while(live, deadline, Simulator::has_restarting_services);
+    let deadline = live.simulator.start_checks();
+    continue_while(live, deadline, Simulator::has_running_checks);
     live.simulator.finish_programs();
     // A replay handles all events of the last instant too.
     live.advance(live.now());
+}
+
+/// Records the last committed zxid if it differs from `recorded`.
+fn record_commit(live: &mut Live<'_>, recorded: &mut Option<Zxid>) {
+    let last = live.simulator.log.committed_so_far().txns.last();
+    let zxid = last.map_or(Zxid::ZERO, |txn| txn.zxid);
+    if recorded.replace(zxid) != Some(zxid) {
+        let event = HostEvent::Committed(zxid).into();
+        live.input(live.now(), ExternalInput::Program(ProgramId(1), event));
+    }
+}
+
+fn expectations(programs: &[ProgramSpec]) -> impl Iterator<Item = Expectation> {
+    programs
+        .iter()
+        .flat_map(|program| program.host().expectations)
 }
 
 fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
@@ -117,8 +148,8 @@ fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
 }
 
 /// Advances one instant at a time while `condition` holds, but not beyond `end`.
-fn advance_while(live: &mut Live<'_>, end: Time, condition: impl Fn(&Live<'_>) -> bool) {
-    while !live.is_over() && live.now() < end && condition(live) {
+fn advance_while(live: &mut Live<'_>, end: Time, mut condition: impl FnMut(&mut Live<'_>) -> bool) {
+    while !live.is_over() && condition(live) && live.now() < end {
         live.advance(live.next_at().map_or(end, |next| next.min(end)));
     }
 }
@@ -132,7 +163,8 @@ fn all_held(programs: &[ProgramSpec], held: &[HeldInCalm]) -> impl Iterator<Item
 /// How long the programs run after all faults have ended, in microseconds.
 fn recovery_us(programs: &[ProgramSpec], held: &[HeldInCalm]) -> u64 {
     let within_us = all_held(programs, held).map(|held| held.within_us);
-    within_us.fold(RECOVERY_US, u64::max)
+    let deadlines_us = expectations(programs).filter_map(|expectation| expectation.deadline_us());
+    within_us.chain(deadlines_us).fold(RECOVERY_US, u64::max)
 }
 
 /// The check name for a part of a scenario that a run did not exercise or could not evaluate.

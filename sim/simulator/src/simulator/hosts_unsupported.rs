@@ -19,6 +19,14 @@ impl Simulator {
     pub(crate) fn await_services(&mut self) -> zabsim_types::Time {
         self.now
     }
+    pub(crate) fn start_checks(&mut self) -> Time {
+        self.now
+    }
+
+    pub(crate) fn has_running_checks(&self) -> bool {
+        false
+    }
+
     pub(crate) fn has_restarting_services(&self) -> bool {
         false
     }

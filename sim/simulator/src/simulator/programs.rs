@@ -231,8 +231,9 @@ impl Simulator {
             }
             HostEvent::PowerLost(_) => return self.log_text(Topic::Process, name, summary),
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
+            HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}
             // These are read only after the run, and stay out of the trace hash too.
-            HostEvent::HintLevels(_) | HostEvent::Listening(_) => return,
+            HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
             HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
                 self.log_text(Topic::Process, name, summary)

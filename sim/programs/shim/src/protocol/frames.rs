@@ -41,10 +41,12 @@ pub struct Setup {
     pub mounts: Vec<Mount>,
     /// Whether to report [`Event::Read`].
     pub report_reads: bool,
+    /// The visible paths of the files whose writes are also reported as text, from stream 3 on.
+    pub tapped_files: Vec<String>,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
-    address host names disk user mounts report_reads
+    address host names disk user mounts report_reads tapped_files
 });
 
 /// Maps a directory of the machine into the program's file system. Paths have no trailing slash.

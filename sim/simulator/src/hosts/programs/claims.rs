@@ -1,27 +1,16 @@
-//! Derives claims from a program's output, using patterns that mark the start and end of each
-//! claim.
+//! Derives claims from a program's output or from polls, using patterns that mark the start and end
+//! of each claim.
 
+use super::taps::END_OF_POLL;
 use crate::environment::external::ProgramEvent;
-use crate::plan::programs::{ClaimSpec, Lapse, WHAT, regex};
+use crate::environment::host_event::{ClaimChange, HostEvent};
+use crate::plan::programs::{ClaimSpec, Lapse, WHAT, regex, without_escapes};
+use crate::plan::{ClaimOptions, HostOptions};
 use regex::Regex;
-use std::borrow::Cow;
-use std::collections::BTreeSet;
-use std::sync::{Arc, LazyLock};
-
-/// Removes ANSI escape sequences (ECMA-48) from a line.
-pub(super) fn without_escapes(line: &str) -> Cow<'_, str> {
-    static ESCAPES: LazyLock<Regex> = LazyLock::new(|| {
-        regex(concat!(
-            // Control sequences, such as colors.
-            r"(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]",
-            // Control strings, such as hyperlinks and window titles.
-            r"|\x1b[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\)",
-            // Character set selection, which `tput sgr0` emits, and other short sequences.
-            r"|\x1b[ -/]*[0-~]|[\x0e\x0f]",
-        ))
-    });
-    ESCAPES.replace_all(line, "")
-}
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use zabsim_properties::TOKEN;
+use zabsim_types::UNLIMITED_GRACE_US;
 
 /// Extracts claims from the output lines of one program.
 #[derive(Default)]
@@ -30,78 +19,176 @@ pub(crate) struct ClaimReader {
 }
 
 struct Rule {
+    index: usize,
     what: Option<Arc<str>>,
     from: Regex,
     until: Option<Regex>,
     lapse: Option<Lapse>,
     grace_us: Option<u64>,
-    held: BTreeSet<Arc<str>>,
+    options: ClaimOptions,
+    /// Whether the check `holders` replaces `one-holder` for this rule.
+    may_overlap: bool,
+    /// The number of unreleased acquisitions of each resource. For a polled claim, it is the number
+    /// of matches in the current poll.
+    held: BTreeMap<Arc<str>, u32>,
 }
 
 impl ClaimReader {
-    pub(crate) fn new(specs: &[ClaimSpec]) -> ClaimReader {
-        let rules = specs.iter().map(|spec| Rule {
+    /// `overlapping` has the resources of all programs' counted, shared and polled claims. `None`
+    /// stands for a captured name, which can be any.
+    pub(crate) fn new(
+        specs: &[ClaimSpec],
+        host: &HostOptions,
+        overlapping: &BTreeSet<Option<&str>>,
+    ) -> ClaimReader {
+        let rules = specs.iter().enumerate().map(|(index, spec)| Rule {
+            index,
             what: spec.what.as_deref().map(Into::into),
             from: regex(&spec.from),
             until: spec.until.as_deref().map(regex),
             lapse: spec.lapse,
             grace_us: spec.grace_us,
-            held: BTreeSet::new(),
+            options: host.claim(index).clone(),
+            may_overlap: match spec.what.as_deref() {
+                None => !overlapping.is_empty(),
+                what => overlapping.contains(&what) || overlapping.contains(&None),
+            },
+            held: BTreeMap::new(),
         });
         ClaimReader {
             rules: rules.collect(),
         }
     }
 
-    /// Drops all held claims because the program has ended.
-    pub(crate) fn forget(&mut self) {
-        self.rules.iter_mut().for_each(|rule| rule.held.clear());
+    /// Drops all held claims because the program has ended, and returns their [`ClaimChange`]s.
+    pub(crate) fn forget(&mut self) -> Vec<ProgramEvent> {
+        let mut events = Vec::new();
+        for rule in &mut self.rules {
+            let held = std::mem::take(&mut rule.held);
+            events.extend(
+                held.keys()
+                    .filter_map(|what| rule.change(what, false, None)),
+            );
+        }
+        events
     }
 
-    /// Returns the claims that `line` starts or releases.
+    /// Returns the claims that an output line starts or releases.
     pub(crate) fn read(&mut self, line: &str) -> Vec<ProgramEvent> {
-        if self.rules.is_empty() {
+        self.apply(line, |rule| rule.options.poll.is_none())
+    }
+
+    /// Like [`read`](Self::read), for a line of the poll results of the rule `index`.
+    pub(crate) fn read_polled(&mut self, index: usize, line: &str) -> Vec<ProgramEvent> {
+        let Some(rule) = self.rules.get_mut(index).filter(|_| !line.is_empty()) else {
             return Vec::new();
+        };
+        if line != END_OF_POLL {
+            return self.apply(line, |rule| rule.index == index);
+        }
+        let unmatched = rule
+            .held
+            .iter_mut()
+            .filter_map(|(what, matches)| (std::mem::take(matches) == 0).then(|| what.clone()));
+        let ended: Vec<_> = unmatched.collect();
+        self.release(index, ended)
+    }
+
+    fn apply(&mut self, line: &str, is_selected: impl Fn(&Rule) -> bool) -> Vec<ProgramEvent> {
+        let mut events = Vec::new();
+        if self.rules.is_empty() {
+            return events;
         }
         let plain = without_escapes(line);
         // A pattern that spells out the escape sequences matches only the raw line.
         let forms = [plain.trim_end_matches('\r'), line];
         let forms = &forms[..if forms[0] == line { 1 } else { 2 }];
-        let rules = self.rules.iter_mut();
-        rules.flat_map(|rule| rule.read(forms)).collect()
+        for index in 0..self.rules.len() {
+            let rule = &mut self.rules[index];
+            if is_selected(rule) {
+                events.extend(match rule.ended_by(forms) {
+                    Some(ended) => self.release(index, ended),
+                    None => rule.acquire(forms).unwrap_or_default(),
+                });
+            }
+        }
+        events
+    }
+
+    fn release(&mut self, index: usize, ended: Vec<Arc<str>>) -> Vec<ProgramEvent> {
+        let mut events = Vec::new();
+        for what in ended {
+            self.rules[index].held.remove(&what);
+            events.extend(self.rules[index].change(&what, false, None));
+            // After a downgrade, the program still holds the resource in another mode.
+            if !self
+                .rules
+                .iter()
+                .any(|rule| rule.may_overlap && rule.held.contains_key(&what))
+            {
+                events.push(ProgramEvent::Releases(what));
+            }
+        }
+        events
     }
 }
 
+/// In these methods, `forms` holds the variants of one line, the preferred one first.
 impl Rule {
-    /// Applies the rule to one line. `forms` holds the variants of the line, the preferred one
-    /// first.
-    fn read(&mut self, forms: &[&str]) -> Vec<ProgramEvent> {
-        let find = |pattern: &Regex| {
-            let mut forms = forms.iter();
-            forms.find_map(|line| Some((*line, pattern.captures(line)?)))
-        };
-        if let Some((_, found)) = self.until.as_ref().and_then(find) {
+    /// Returns the resources that the line releases, or `None` if it does not match `until`.
+    fn ended_by(&mut self, forms: &[&str]) -> Option<Vec<Arc<str>>> {
+        let until = self.until.as_ref()?;
+        let found = forms.iter().find_map(|line| until.captures(line))?;
+        let Some(what) = found
+            .name(WHAT)
+            .map(|what| what.as_str())
+            .or(self.what.as_deref())
+        else {
             // A release that names no resource ends all claims of this rule.
-            let ended = match found.name(WHAT) {
-                Some(what) => self.held.take(what.as_str()).into_iter().collect(),
-                None => std::mem::take(&mut self.held),
-            };
-            return ended.into_iter().map(ProgramEvent::Releases).collect();
-        }
-        let Some((line, found)) = find(&self.from) else {
-            return Vec::new();
+            return Some(self.held.keys().cloned().collect());
         };
-        let named = || found.name(WHAT).map(|what| what.as_str().into());
-        let Some(what) = self.what.clone().or_else(named) else {
-            return Vec::new();
-        };
-        self.held.insert(what.clone());
-        vec![ProgramEvent::Claims {
+        Some(match self.held.get_mut(what) {
+            None => Vec::new(),
+            Some(depth) if self.options.reentrant && *depth > 1 => {
+                *depth -= 1;
+                Vec::new()
+            }
+            Some(_) => vec![what.into()],
+        })
+    }
+
+    fn acquire(&mut self, forms: &[&str]) -> Option<Vec<ProgramEvent>> {
+        let (line, found) = forms
+            .iter()
+            .find_map(|line| Some((*line, self.from.captures(line)?)))?;
+        let group = |name| found.name(name).map(|text| text.as_str());
+        let what = self.what.clone().or_else(|| group(WHAT).map(Into::into))?;
+        *self.held.entry(what.clone()).or_default() += 1;
+        let mut events = Vec::from_iter(self.change(&what, true, group(TOKEN)));
+        events.push(ProgramEvent::Claims {
             what,
             line: line.into(),
-            grace_us: self.grace_us,
+            grace_us: self
+                .may_overlap
+                .then_some(UNLIMITED_GRACE_US)
+                .or(self.grace_us),
             lapse: self.lapse,
-        }]
+        });
+        Some(events)
+    }
+
+    /// Returns the event for the checks `holders` and `fencing-tokens`, if either one applies.
+    fn change(&self, what: &str, held: bool, token: Option<&str>) -> Option<ProgramEvent> {
+        (self.may_overlap || self.options.fencing).then(|| {
+            let token = token.filter(|_| self.options.fencing).map(String::from);
+            HostEvent::Claim(ClaimChange {
+                rule: self.index,
+                what: what.into(),
+                held,
+                token,
+            })
+            .into()
+        })
     }
 }
 
@@ -111,14 +198,15 @@ mod tests {
 
     /// Returns the resources that `lines` claim (`+`) and release (`-`).
     fn read(what: Option<&str>, from: &str, until: Option<&str>, lines: &[&str]) -> String {
-        let mut reader = ClaimReader::new(&[ClaimSpec {
+        let specs = [ClaimSpec {
             what: what.map(String::from),
             from: from.to_string(),
             until: until.map(String::from),
             lapse: None,
             grace_us: None,
             within_us: None,
-        }]);
+        }];
+        let mut reader = ClaimReader::new(&specs, &HostOptions::default(), &BTreeSet::new());
         let events = lines.iter().flat_map(|line| reader.read(line));
         let words = events.map(|event| match event {
             ProgramEvent::Claims { what, .. } => format!("+{what}"),

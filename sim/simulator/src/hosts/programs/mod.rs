@@ -4,16 +4,18 @@ mod claims;
 mod files;
 mod launch;
 mod placeholders;
+mod taps;
 mod traffic;
 
 pub(crate) use files::{check_files, placed_executable, provision};
 pub(crate) use launch::{configure, program_host};
 pub(crate) use placeholders::Placeholders;
+pub(crate) use taps::{Tap, add_pollers, tap_files};
 
 use super::network::HostId;
 use super::zookeeper::EnsembleConnection;
 use crate::environment::external::{ConnectionId, ProgramEnd};
-use crate::plan::programs::{ProgramSpec, regex};
+use crate::plan::programs::{ProgramSpec, regex, without_escapes};
 use crate::plan::random::Stream;
 use crate::plan::{HostOptions, ProgramKind, Readiness, RestartPolicy, streams};
 use regex::Regex;
@@ -25,6 +27,9 @@ use zabsim_types::Time;
 /// All copies of programs start in slots of this many microseconds, each in the first half of
 /// its own. No two read the same millisecond, so generators seeded from the clock differ.
 const STAGGER_US: u64 = 2_000;
+
+/// The default of `start_timeout`, in microseconds.
+pub(crate) const START_TIMEOUT_US: u64 = 120_000_000;
 
 /// The programs of a run.
 #[derive(Default)]
@@ -94,6 +99,7 @@ pub(crate) struct Unit {
     /// Whether it is a service that has not been ready since the recovery period ended.
     pub(crate) is_overdue: bool,
     pub(crate) lines: u32,
+    pub(crate) tapped_lines: u32,
     pub(crate) claims: claims::ClaimReader,
     /// Its connections to the ensemble, by socket number.
     pub(crate) connections: BTreeMap<u32, EnsembleConnection>,
@@ -108,6 +114,14 @@ impl Programs {
     pub(crate) fn new(specs: Vec<ProgramSpec>, seed: u64) -> Programs {
         let options: Vec<_> = specs.iter().map(|spec| Arc::new(spec.host())).collect();
         let awaited: BTreeSet<&String> = options.iter().flat_map(|host| &host.after).collect();
+        let claims = specs
+            .iter()
+            .zip(&options)
+            .flat_map(|(spec, host)| spec.claims.iter().zip(&host.claims));
+        let overlapping = claims
+            .filter(|(_, options)| options.allows_overlap())
+            .map(|(claim, _)| claim.what.as_deref())
+            .collect();
         let mut units = Vec::new();
         let mut stream = Stream::new(seed, streams::PROGRAM_START, 0);
         let mut slots: Vec<u64> =
@@ -131,7 +145,8 @@ impl Programs {
                 late_failures: 0,
                 is_overdue: false,
                 lines: 0,
-                claims: claims::ClaimReader::new(&spec.claims),
+                tapped_lines: 0,
+                claims: claims::ClaimReader::new(&spec.claims, options, &overlapping),
                 connections: BTreeMap::new(),
                 traffic: traffic::Traffic::default(),
                 warnings: BTreeSet::new(),
@@ -144,7 +159,9 @@ impl Programs {
         }
         let unready = specs
             .iter()
-            .map(|spec| (spec.name.clone(), spec.copies))
+            .zip(&options)
+            .filter(|(_, host)| host.kind != Some(ProgramKind::Check))
+            .map(|(spec, _)| (spec.name.clone(), spec.copies))
             .collect();
         Programs {
             specs,
@@ -178,7 +195,7 @@ impl Unit {
             .ready_line
             .as_ref()
             .filter(|_| !self.is_ready && self.phase == Phase::Running);
-        pattern.is_some_and(|pattern| pattern.is_match(&claims::without_escapes(line)))
+        pattern.is_some_and(|pattern| pattern.is_match(&without_escapes(line)))
     }
 
     /// Returns the delay before the restart that follows `end`, or `None` if there is no restart.

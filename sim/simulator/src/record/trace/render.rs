@@ -79,6 +79,10 @@ fn host_event(event: &HostEvent) -> String {
             format!("sent {bytes} bytes to other hosts, with hash {digest:08x}")
         }
         HostEvent::Warning(text) => format!("warning: {text}"),
+        HostEvent::Assertion(line) => format!("reports through its SDK: {line}"),
+        HostEvent::Operation(line) => format!("adds to its history: {line}"),
+        HostEvent::Claim(change) => format!("matches its claim {}", change.rule.saturating_add(1)),
+        HostEvent::Committed(zxid) => format!("the ensemble has committed {zxid}"),
         HostEvent::NeverReady => "never became ready".into(),
         HostEvent::NotRunning => "is a service, but is not running steadily at the end".into(),
         HostEvent::NotFinished => "is a job, but has not finished at the end".into(),

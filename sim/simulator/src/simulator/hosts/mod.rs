@@ -11,6 +11,7 @@
 mod backend;
 mod client_port;
 mod programs;
+mod properties;
 mod quorum;
 mod quorum_port;
 mod rolling_restart;

@@ -5,7 +5,7 @@ use crate::environment::event_queue::Event;
 use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::hosts::network::{Delivery, Flow, HostId};
-use crate::hosts::programs::{Phase, Programs, Unit, program_host};
+use crate::hosts::programs::{Phase, Programs, Tap, Unit, program_host};
 use crate::hosts::{Effect, FLOODED, Hosts};
 use crate::plan::programs::ProgramSpec;
 use crate::plan::{ProgramKind, Readiness};
@@ -69,8 +69,8 @@ impl Simulator {
                     None
                 }
                 (Some(ProgramKind::Service), _) => Some(HostEvent::NotRunning),
-                (Some(ProgramKind::Job), Phase::Exited) | (None, _) => None,
-                (Some(ProgramKind::Job), _) => Some(HostEvent::NotFinished),
+                (Some(_), Phase::Exited) | (None, _) => None,
+                (Some(ProgramKind::Job | ProgramKind::Check), _) => Some(HostEvent::NotFinished),
             };
             for event in unit
                 .traffic
@@ -253,6 +253,9 @@ impl Simulator {
 
     fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
         let unit = self.unit(host);
+        if let Some(tap) = Tap::of(stream, &unit.options) {
+            return self.program_writes(host, tap, bytes);
+        }
         unit.lines += 1;
         if unit.lines > LINES_MAX {
             return self.program_exited(host, ProgramEnd::Failed(FLOODED.to_string()));
@@ -261,8 +264,8 @@ impl Simulator {
         let line = line.trim_end_matches(['\n', '\r']).to_string();
         let (claims, is_ready) = (unit.claims.read(&line), unit.is_ready_line(&line));
         let printed = match stream {
-            1 => ProgramEvent::Prints(line),
-            _ => ProgramEvent::PrintsError(line),
+            2 => ProgramEvent::PrintsError(line),
+            _ => ProgramEvent::Prints(line),
         };
         for event in std::iter::once(printed).chain(claims) {
             self.report(host, event);

@@ -3,15 +3,14 @@
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::hosts::network::HostId;
-use crate::hosts::programs::{Phase, Placeholders, configure, provision};
+use crate::hosts::programs::{
+    Phase, Placeholders, START_TIMEOUT_US, add_pollers, configure, provision, tap_files,
+};
 use crate::plan::{ProgramKind, Readiness, Unsynced};
 use crate::simulator::Simulator;
 use zabsim_types::Time;
 
 const SIGKILL: i32 = 9;
-
-/// The default of `start_timeout`, in microseconds.
-const START_TIMEOUT_US: u64 = 120_000_000;
 
 impl Simulator {
     /// Starts the programs that no longer wait for another one.
@@ -21,7 +20,10 @@ impl Simulator {
             let programs = &mut self.hosts().programs;
             let unit = &mut programs.units[number];
             let is_unready = |name: &String| programs.unready.contains_key(name);
-            if unit.phase == Phase::Waiting && !unit.options.after.iter().any(is_unready) {
+            if unit.phase == Phase::Waiting
+                && unit.options.kind != Some(ProgramKind::Check)
+                && !unit.options.after.iter().any(is_unready)
+            {
                 unit.phase = Phase::Backoff(now);
                 unit.ready_by =
                     Some(now.plus(unit.options.start_timeout_us.unwrap_or(START_TIMEOUT_US)));
@@ -135,6 +137,10 @@ impl Simulator {
         };
         unit.phase = phase;
         configure(&mut machine.launch, spec, argv, &placeholders);
+        tap_files(machine, &unit.options, &placeholders);
+        if phase == Phase::Running {
+            add_pollers(machine, &unit.options, &placeholders);
+        }
         Ok(())
     }
 
@@ -202,7 +208,10 @@ impl Simulator {
         self.close_ensemble_connections(host);
         let unit = self.unit(host);
         unit.is_ready = false;
-        unit.claims.forget();
+        for event in unit.claims.forget() {
+            self.report(host, event);
+        }
+        let unit = self.unit(host);
         let power_lost = loss.map(|loss| HostEvent::PowerLost(loss.to_string()));
         for event in unit.traffic.take_summary().into_iter().chain(power_lost) {
             self.report(host, event);

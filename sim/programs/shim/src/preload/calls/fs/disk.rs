@@ -57,6 +57,16 @@ impl Task {
         });
     }
 
+    /// Reports the `length` bytes that were written if `file` is tapped, and returns `length`.
+    fn report_text(self, file: &Identity, buffers: &Buffers, length: usize) -> SysResult {
+        let mut streams = (3..).zip(&self.setup.tapped_files);
+        if let Some((stream, _)) = streams.find(|(_, path)| path.as_bytes() == file.path) {
+            let bytes = buffers.gather(0, length)?;
+            self.output(Output::Text { stream, bytes });
+        }
+        Ok(length)
+    }
+
     /// `flags` are those of `pwritev2`.
     pub fn write_native(
         mut self,
@@ -85,7 +95,9 @@ impl Task {
             return write();
         }
         if !self.is_on_disk(&file) {
-            return write().inspect(|_| self.contents_changed(fd, &file));
+            let length = write()?;
+            self.contents_changed(fd, &file);
+            return self.report_text(&file, buffers, length);
         }
         if let delay @ (_, 1..) = self.fs.disk.write_delay {
             let delay = self.disk_latency.between(delay);
@@ -106,6 +118,7 @@ impl Task {
         let old = old_contents(fd, at, buffers.length.min(size.saturating_sub(at)));
         let length = write()?;
         self.report_write(&file, at, length, size, old);
+        self.report_text(&file, buffers, length)?;
         self.contents_changed(fd, &file);
         if mode & O_DSYNC != 0 || flags & (RWF_SYNC | RWF_DSYNC) != 0 {
             self.fsync(fd)?;

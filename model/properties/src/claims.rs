@@ -1,0 +1,226 @@
+//! Checks the claims that `one-holder` cannot: counted, shared and polled claims, and fencing
+//! tokens. As in that check, a holder does not count while it cannot know that it lost its claim.
+
+use crate::evaluation::{Evaluation, excerpt};
+use crate::spec::ClaimOptions;
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_model::holders::calm;
+use zabsim_types::cause::Diagnosis;
+use zabsim_types::{Time, Unaware, diagnosis};
+
+/// The periods in which copies held claims. Add the events of a run in order.
+#[derive(Debug, Default)]
+pub struct Claims<'a> {
+    periods: Vec<Period<'a>>,
+    /// The index of the unreleased period of each holder, rule and resource.
+    open: BTreeMap<(&'a str, usize, String), usize>,
+}
+
+/// One copy's use of one entry in its program's `claims`.
+#[derive(Clone, Copy, Debug)]
+pub struct Holder<'a> {
+    name: &'a str,
+    rule: usize,
+    options: &'a ClaimOptions,
+    grace_us: u64,
+}
+
+impl<'a> Holder<'a> {
+    /// `rule` is the entry's index, and `grace_us` the time allowed to react after a pause.
+    pub fn new(name: &'a str, rule: usize, options: &'a ClaimOptions, grace_us: u64) -> Self {
+        Holder {
+            name,
+            rule,
+            options,
+            grace_us,
+        }
+    }
+
+    fn excuses(self, unaware: &[Unaware]) -> Vec<(Time, Time)> {
+        let own = unaware
+            .iter()
+            .filter(|span| span.who.as_deref().is_none_or(|who| who == self.name));
+        own.map(|span| (span.from, span.until.plus(self.grace_us)))
+            .collect()
+    }
+}
+
+#[derive(Debug)]
+struct Period<'a> {
+    holder: Holder<'a>,
+    what: String,
+    token: Option<String>,
+    from: Time,
+    until: Time,
+    renewed: Time,
+    /// For a polled claim, the start of the last query that matched. Its result may be that old.
+    confirmed: Option<Time>,
+}
+
+impl<'a> Claims<'a> {
+    /// Starts or renews a claim at `at`. It lasts until `until` unless it is released.
+    pub fn acquire(
+        &mut self,
+        holder: Holder<'a>,
+        what: String,
+        token: Option<String>,
+        (at, until): (Time, Time),
+    ) {
+        let (key, poll) = (
+            (holder.name, holder.rule, what.clone()),
+            holder.options.poll.as_ref(),
+        );
+        let open = self.open.get(&key).map(|index| &mut self.periods[*index]);
+        if let Some(period) = open.filter(|period| period.until > at) {
+            period.confirmed = poll.map(|poll| at.min(period.renewed.plus(poll.every_us)));
+            if period.token == token {
+                (period.until, period.renewed) = (until, at);
+                return;
+            }
+            period.until = at;
+        }
+        self.open.insert(key, self.periods.len());
+        self.periods.push(Period {
+            holder,
+            what,
+            token,
+            from: at,
+            until,
+            renewed: at,
+            confirmed: poll.map(|_| at),
+        });
+    }
+
+    /// Ends a claim, if it is held.
+    pub fn release(&mut self, holder: Holder<'a>, what: String, at: Time) {
+        if let Some(index) = self.open.remove(&(holder.name, holder.rule, what)) {
+            self.periods[index].until = self.periods[index].until.min(at);
+        }
+    }
+
+    /// Checks the number and the modes of each resource's concurrent holders.
+    pub fn check_holders(&self, unaware: &[Unaware]) -> Evaluation {
+        let (mut edges, mut examined) = (Vec::new(), 0);
+        for (index, period) in self.periods.iter().enumerate() {
+            let mut excluded = period.holder.excuses(unaware);
+            excluded.push((Time::ZERO, period.from));
+            let counted = calm(
+                &excluded,
+                period.until.min(period.confirmed.unwrap_or(period.until)),
+            );
+            examined += usize::from(!counted.is_empty());
+            edges.extend(
+                counted
+                    .into_iter()
+                    .flat_map(|(from, until)| [(from, true, index), (until, false, index)]),
+            );
+        }
+        // Within an instant, ends sort before starts.
+        edges.sort_unstable();
+        let mut active: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
+        let failure = edges.into_iter().find_map(|(at, starts, index)| {
+            let period = &self.periods[index];
+            let active = active.entry(&period.what).or_default();
+            if !starts {
+                active.remove(&index);
+                return None;
+            }
+            active.insert(index);
+            let all: Vec<_> = active.iter().map(|index| &self.periods[*index]).collect();
+            Some((at, conflict(period, &all)?.with("claim", &period.what)))
+        });
+        Evaluation::new(examined, "counted, shared or polled claims").failing(failure)
+    }
+
+    /// Checks that each acquisition has a higher token than all earlier ones of its resource. The
+    /// latest holder may repeat its own token.
+    pub fn check_tokens(&self, unaware: &[Unaware]) -> Evaluation {
+        let mut highest: BTreeMap<&str, (i128, &Period<'_>)> = BTreeMap::new();
+        let mut fenced = self
+            .periods
+            .iter()
+            .filter(|period| period.holder.options.fencing);
+        let evaluation = Evaluation::new(fenced.clone().count(), "fencing tokens");
+        evaluation.failing(fenced.find_map(|period| {
+            let (who, what, at) = (period.holder.name, excerpt(&period.what), period.from);
+            let text = period.token.as_deref().unwrap_or_default();
+            let token = text
+                .strip_prefix("0x")
+                .map_or_else(|| text.parse(), |hex| i128::from_str_radix(hex, 16));
+            let found = match (token, highest.get(&*period.what)) {
+                (Err(_), _) => diagnosis!(
+                    "invalid-token",
+                    "{who}'s token {} for {what} is not an integer",
+                    excerpt(text)
+                ),
+                (Ok(token), Some(&(before, earlier))) if token <= before => {
+                    // A pause can delay the report of an old token, but cannot duplicate a token.
+                    let is_allowed = match token == before {
+                        true => earlier.holder.name == who,
+                        false => period
+                            .holder
+                            .excuses(unaware)
+                            .iter()
+                            .any(|(from, until)| (*from..*until).contains(&at)),
+                    };
+                    if is_allowed {
+                        return None;
+                    }
+                    diagnosis!(
+                        "token-not-increasing",
+                        "{who} acquired {what} with token {token}, but {} had token {before} at {}",
+                        earlier.holder.name,
+                        earlier.from
+                    )
+                }
+                (Ok(token), _) => {
+                    highest.insert(&period.what, (token, period));
+                    return None;
+                }
+            };
+            Some((at, found.with("claim", &period.what)))
+        }))
+    }
+}
+
+/// Returns the violation that `new` causes among the concurrent periods `all`, which include it.
+fn conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
+    let is_shared = |period: &Period<'_>| period.holder.options.shared;
+    let since = |period: &Period<'_>| format!("{} (since {})", period.holder.name, period.from);
+    let (same_mode, other_mode): (Vec<&Period<'_>>, Vec<_>) = all
+        .iter()
+        .partition(|period| is_shared(period) == is_shared(new));
+    if let Some(other) = other_mode
+        .into_iter()
+        .find(|other| other.holder.name != new.holder.name)
+    {
+        let (reader, writer) = match is_shared(new) {
+            true => (since(new), since(other)),
+            false => (since(other), since(new)),
+        };
+        return Some(diagnosis!(
+            "shared-and-exclusive",
+            "{writer} holds {} exclusively while {reader} shares it",
+            excerpt(&new.what)
+        ));
+    }
+    let default = (!is_shared(new)).then_some(1);
+    let limit = same_mode
+        .iter()
+        .filter_map(|period| period.holder.options.holders.or(default))
+        .min()?;
+    let holders: BTreeMap<_, _> = same_mode
+        .iter()
+        .map(|period| (period.holder.name, *period))
+        .collect();
+    (holders.len() > limit as usize).then(|| {
+        let holders: Vec<String> = holders.into_values().map(since).collect();
+        diagnosis!(
+            "too-many-holders",
+            "{} has {} holders, but the limit is {limit}: {}",
+            excerpt(&new.what),
+            holders.len(),
+            holders.join(", ")
+        )
+    })
+}

@@ -1,0 +1,211 @@
+//! The properties that a scenario or a test can declare for a program.
+
+use serde::{Deserialize, Serialize};
+
+/// The name of the capture group that contains a fencing token.
+pub const TOKEN: &str = "token";
+pub(crate) const VIEW: &str = "view";
+pub(crate) const ITEM: &str = "item";
+
+/// A requirement on a program's output or on ZooKeeper's tree. Patterns are regular expressions.
+/// Paths can contain `{name}` and `{host.index}`, and then apply to each copy.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Expectation {
+    /// A matching line is printed.
+    Prints {
+        /// The pattern of the line.
+        pattern: String,
+        /// Whether every copy must print it, rather than any.
+        each: bool,
+        /// The longest fault-free time without it, in microseconds. With `None`, once is enough.
+        every_us: Option<u64>,
+    },
+    /// No line matches this pattern.
+    NeverPrints(String),
+    /// A node exists after the faults end.
+    Znode {
+        /// The node's path.
+        path: String,
+        /// Its exact number of children, or `None` for any number.
+        children: Option<u32>,
+        /// The time from the end of the faults to the check, in microseconds.
+        within_us: u64,
+    },
+    /// The last view that each running copy printed agrees with the tree.
+    View {
+        /// A pattern with a group named `view`.
+        pattern: String,
+        /// The node's path.
+        path: String,
+        /// The part of the node that the view shows.
+        of: ViewOf,
+        /// How far the view may lag, in microseconds.
+        within_us: u64,
+    },
+    /// Every submitted item is processed.
+    Items {
+        /// The pattern of a submission, with a group named `item`.
+        submitted: String,
+        /// The pattern of a completion, with a group named `item`.
+        processed: String,
+        /// The program that prints completions, or `None` for the one that submits.
+        processed_by: Option<String>,
+        /// Whether a second completion is a violation.
+        exactly_once: bool,
+        /// Items submitted this close to the end may still be pending, in microseconds.
+        within_us: u64,
+    },
+}
+
+/// The part of a node that a view shows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ViewOf {
+    /// Its data, as text.
+    Data,
+    /// The names of its children, in any order.
+    Children,
+}
+
+impl Expectation {
+    /// Returns the first part of the name of its check.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Expectation::Prints { .. } => "prints",
+            Expectation::NeverPrints(_) => "never-prints",
+            Expectation::Znode { .. } => "znode",
+            Expectation::View { .. } => "view",
+            Expectation::Items { .. } => "items",
+        }
+    }
+
+    /// Returns its patterns, each with the capture group that it must have, if any.
+    pub fn patterns(&self) -> Vec<(&str, Option<&'static str>)> {
+        match self {
+            Expectation::Prints { pattern, .. } | Expectation::NeverPrints(pattern) => {
+                vec![(pattern, None)]
+            }
+            Expectation::Znode { .. } => Vec::new(),
+            Expectation::View { pattern, .. } => vec![(pattern, Some(VIEW))],
+            Expectation::Items {
+                submitted,
+                processed,
+                ..
+            } => vec![(submitted, Some(ITEM)), (processed, Some(ITEM))],
+        }
+    }
+
+    /// Returns the path of its node, or `None` if it does not depend on the tree.
+    pub fn path(&self) -> Option<&str> {
+        match self {
+            Expectation::Znode { path, .. } | Expectation::View { path, .. } => Some(path),
+            _ => None,
+        }
+    }
+
+    /// Returns the fault-free time that it needs in microseconds, or `None` if it has no deadline.
+    pub fn deadline_us(&self) -> Option<u64> {
+        match self {
+            Expectation::Prints { every_us, .. } => *every_us,
+            Expectation::NeverPrints(_) => None,
+            Expectation::Znode { within_us, .. }
+            | Expectation::View { within_us, .. }
+            | Expectation::Items { within_us, .. } => Some(*within_us),
+        }
+    }
+}
+
+/// The model that a program's history is checked against.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct HistorySpec {
+    /// The model's name, as for `zabsim check --model`.
+    pub model: String,
+    /// The initial state in JSON or EDN, or `None` for the model's default.
+    pub initial: Option<String>,
+    /// The number of permits of a semaphore. `None` for other models.
+    pub permits: Option<u32>,
+}
+
+impl HistorySpec {
+    /// Selects a model with its default initial state.
+    pub fn new(model: &str) -> HistorySpec {
+        HistorySpec {
+            model: model.to_string(),
+            initial: None,
+            permits: None,
+        }
+    }
+}
+
+/// How a claim differs from an exclusive one that a program prints.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ClaimOptions {
+    /// The maximum number of concurrent holders. `None` means one, or any number if `shared`.
+    pub holders: Option<u32>,
+    /// Whether it may overlap other shared claims, and no others.
+    pub shared: bool,
+    /// Whether each acquisition needs its own release.
+    pub reentrant: bool,
+    /// Whether the integer in the group `token` must increase with each acquisition.
+    pub fencing: bool,
+    /// The source of the lines to match, or `None` for the program's output.
+    pub poll: Option<Poll>,
+}
+
+impl ClaimOptions {
+    /// Whether claims can overlap in the run's history without violating the property.
+    pub fn allows_overlap(&self) -> bool {
+        self.holders.is_some() || self.shared || self.poll.is_some()
+    }
+}
+
+/// A periodic query for a program's role, which runs on the program's host.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Poll {
+    /// What to query.
+    pub source: PollSource,
+    /// The pause between two queries, in microseconds.
+    pub every_us: u64,
+}
+
+/// What a [`Poll`] queries.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum PollSource {
+    /// The stdout of a command.
+    Command(Vec<String>),
+    /// The body of the response to a GET request for this URL.
+    Http(String),
+}
+
+impl Poll {
+    /// Creates a poll that runs every second.
+    pub fn new(source: PollSource) -> Poll {
+        Poll {
+            source,
+            every_us: 1_000_000,
+        }
+    }
+
+    /// Returns the command that performs one query.
+    pub fn command(&self) -> Vec<String> {
+        match &self.source {
+            PollSource::Command(command) => command.clone(),
+            PollSource::Http(url) => [
+                "curl",
+                "--silent",
+                "--fail",
+                "--max-time",
+                "5",
+                "--url",
+                url,
+            ]
+            .map(String::from)
+            .into(),
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! Reads and writes the application properties of a `[[program]]`. The simulator validates them.
+
+use super::reader::{FormatError, Table, Value};
+use super::{duration_text, quoted};
+use zabsim_simulator::plan::{
+    ClaimOptions, Expectation, HistorySpec, HostOptions, Poll, PollSource, ViewOf,
+};
+
+/// The default of an expectation's `within`, in microseconds.
+const WITHIN_US: u64 = 20_000_000;
+
+fn text(table: &Table<'_>, key: &'static str) -> Result<Option<String>, FormatError> {
+    table
+        .get(key)
+        .map(|value| value.str().map(String::from))
+        .transpose()
+}
+
+fn flag(table: &Table<'_>, key: &'static str) -> Result<bool, FormatError> {
+    table.get(key).map_or(Ok(false), |value| value.bool())
+}
+
+fn time_us(table: &Table<'_>, key: &'static str) -> Result<Option<u64>, FormatError> {
+    table.get(key).map(|value| value.duration_us()).transpose()
+}
+
+fn count(table: &Table<'_>, key: &'static str, min: i64) -> Result<Option<u32>, FormatError> {
+    table
+        .get(key)
+        .map(|value| value.int(min, 1_000_000))
+        .transpose()
+}
+
+/// Reads `expect` and `history`.
+pub(super) fn read(program: &Table<'_>, host: &mut HostOptions) -> Result<(), FormatError> {
+    if let Some(expect) = program.get("expect") {
+        host.expectations = expect.one_or_more(read_expectation)?;
+    }
+    if let Some(history) = program.get("history") {
+        let table = history.table("`history`")?;
+        let mut spec = HistorySpec::new(table.require("model")?.str()?);
+        (spec.initial, spec.permits) = (text(&table, "initial")?, count(&table, "permits", 1)?);
+        table.finish()?;
+        host.history = Some(spec);
+    }
+    Ok(())
+}
+
+fn read_expectation(value: &Value<'_>) -> Result<Expectation, FormatError> {
+    const KINDS: [&str; 5] = ["prints", "never_prints", "znode", "view", "submitted"];
+    let table = value.table("[[program.expect]]")?;
+    let given: Vec<_> = KINDS.into_iter().filter(|key| table.has(key)).collect();
+    let [kind] = given[..] else {
+        return Err(table.error(format!(
+            "each expectation needs exactly one of these keys: {}",
+            KINDS.join(", ")
+        )));
+    };
+    let subject = table.require(kind)?.str()?.to_string();
+    let within_us = || time_us(&table, "within").map(|us| us.unwrap_or(WITHIN_US));
+    let expectation = match kind {
+        "prints" => Expectation::Prints {
+            pattern: subject,
+            each: flag(&table, "each")?,
+            every_us: time_us(&table, "every")?,
+        },
+        "never_prints" => Expectation::NeverPrints(subject),
+        "znode" => Expectation::Znode {
+            path: subject,
+            children: count(&table, "children", 0)?,
+            within_us: within_us()?,
+        },
+        "view" => {
+            let (path, of) = match (text(&table, "data_of")?, text(&table, "children_of")?) {
+                (Some(path), None) => (path, ViewOf::Data),
+                (None, Some(path)) => (path, ViewOf::Children),
+                _ => return Err(table.error("`view` needs either `data_of` or `children_of`")),
+            };
+            Expectation::View {
+                pattern: subject,
+                path,
+                of,
+                within_us: within_us()?,
+            }
+        }
+        _ => Expectation::Items {
+            submitted: subject,
+            processed: table.require("processed")?.str()?.to_string(),
+            processed_by: text(&table, "processed_by")?,
+            exactly_once: flag(&table, "exactly_once")?,
+            within_us: within_us()?,
+        },
+    };
+    table.finish()?;
+    Ok(expectation)
+}
+
+/// Reads the keys of a claim that make it more than an exclusive, printed one.
+pub(super) fn read_claim_options(claim: &Table<'_>) -> Result<ClaimOptions, FormatError> {
+    let mut options = ClaimOptions::default();
+    options.holders = count(claim, "holders", 1)?;
+    options.shared = flag(claim, "shared")?;
+    options.reentrant = flag(claim, "reentrant")?;
+    options.fencing = flag(claim, "fencing")?;
+    options.poll = claim.get("poll").as_ref().map(read_poll).transpose()?;
+    Ok(options)
+}
+
+fn read_poll(value: &Value<'_>) -> Result<Poll, FormatError> {
+    let table = value.table("`poll`")?;
+    let (run, http, every_us) = (
+        table.get("run"),
+        text(&table, "http")?,
+        time_us(&table, "every")?,
+    );
+    table.finish()?;
+    let mut poll = Poll::new(match (run, http) {
+        (Some(run), None) => {
+            let words = run
+                .list()?
+                .into_iter()
+                .map(|word| word.str().map(String::from));
+            PollSource::Command(words.collect::<Result<_, _>>()?)
+        }
+        (None, Some(url)) => PollSource::Http(url),
+        _ => return Err(value.error("`poll` needs either `run` or `http`")),
+    });
+    poll.every_us = every_us.unwrap_or(poll.every_us);
+    Ok(poll)
+}
+
+/// The `key = value` pairs of an inline table. Unset values are omitted.
+#[derive(Default)]
+struct Pairs(Vec<String>);
+
+impl Pairs {
+    fn raw(mut self, key: &str, value: Option<impl std::fmt::Display>) -> Pairs {
+        self.0.extend(value.map(|value| format!("{key} = {value}")));
+        self
+    }
+
+    fn text<'a>(self, key: &str, value: impl Into<Option<&'a String>>) -> Pairs {
+        self.raw(key, value.into().map(|value| quoted(value)))
+    }
+
+    fn flag(self, key: &str, is_set: bool) -> Pairs {
+        self.raw(key, is_set.then_some(true))
+    }
+
+    fn time(self, key: &str, us: Option<u64>) -> Pairs {
+        self.text(key, &us.map(duration_text))
+    }
+
+    fn table(self) -> String {
+        format!("{{ {} }}", self.0.join(", "))
+    }
+}
+
+pub(super) fn write_history(spec: &HistorySpec) -> String {
+    Pairs::default()
+        .text("model", &spec.model)
+        .text("initial", &spec.initial)
+        .raw("permits", spec.permits)
+        .table()
+}
+
+/// Formats the value of `expect`, or returns `None` if there are no expectations.
+pub(super) fn write_expectations(all: &[Expectation]) -> Option<String> {
+    let tables: Vec<String> = all.iter().map(write_expectation).collect();
+    (!all.is_empty()).then(|| format!("[\n    {},\n]", tables.join(",\n    ")))
+}
+
+fn write_expectation(expectation: &Expectation) -> String {
+    let pairs = Pairs::default();
+    let pairs = match expectation {
+        Expectation::Prints {
+            pattern,
+            each,
+            every_us,
+        } => {
+            return pairs
+                .text("prints", pattern)
+                .flag("each", *each)
+                .time("every", *every_us)
+                .table();
+        }
+        Expectation::NeverPrints(pattern) => pairs.text("never_prints", pattern),
+        Expectation::Znode { path, children, .. } => {
+            pairs.text("znode", path).raw("children", *children)
+        }
+        Expectation::View {
+            pattern, path, of, ..
+        } => {
+            let key = if *of == ViewOf::Data {
+                "data_of"
+            } else {
+                "children_of"
+            };
+            pairs.text("view", pattern).text(key, path)
+        }
+        Expectation::Items {
+            submitted,
+            processed,
+            processed_by,
+            exactly_once,
+            ..
+        } => pairs
+            .text("submitted", submitted)
+            .text("processed", processed)
+            .text("processed_by", processed_by)
+            .flag("exactly_once", *exactly_once),
+        other => unreachable!("{other:?} has no scenario syntax"),
+    };
+    pairs.time("within", expectation.deadline_us()).table()
+}
+
+/// Formats the `key = value` pairs of the options that are set.
+pub(super) fn write_claim_options(options: &ClaimOptions) -> Vec<String> {
+    let poll = options.poll.as_ref().map(|poll| {
+        let words: Vec<String> = poll.command().iter().map(|word| quoted(word)).collect();
+        let source = match &poll.source {
+            PollSource::Http(url) => Pairs::default().text("http", url),
+            _ => Pairs::default().raw("run", Some(format!("[{}]", words.join(", ")))),
+        };
+        source.time("every", Some(poll.every_us)).table()
+    });
+    let pairs = Pairs::default()
+        .raw("holders", options.holders)
+        .flag("shared", options.shared)
+        .flag("reentrant", options.reentrant)
+        .flag("fencing", options.fencing);
+    pairs.raw("poll", poll).0
+}

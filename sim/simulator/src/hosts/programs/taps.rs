@@ -1,0 +1,105 @@
+//! The files whose writes zabsim observes like stdout: SDK output, the history, poll results and
+//! logs. zabsim's own files are in the host's `/dev/shm`, where no disk fault affects them.
+
+use super::placeholders::Placeholders;
+use crate::hosts::host::Host;
+use crate::hosts::launch::{HOST_DIRECTORY, command, set};
+use crate::plan::HostOptions;
+use std::env;
+use std::path::{Path, PathBuf};
+use zabsim_programs::FIRST_TAPPED_STREAM;
+
+const SDK_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+const HISTORY_VARIABLE: &str = "ZABSIM_HISTORY";
+
+/// The line that follows the result of each poll: an ASCII record separator.
+pub(super) const END_OF_POLL: &str = "\x1e";
+
+/// The meaning of an output stream.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Tap {
+    Assertions,
+    History,
+    /// The poll results of the claim with this index.
+    Poll(usize),
+}
+
+impl Tap {
+    /// Returns `None` for stdout, stderr and logs. The order is the one in [`tap_files`].
+    pub(crate) fn of(stream: u32, options: &HostOptions) -> Option<Tap> {
+        match stream.checked_sub(FIRST_TAPPED_STREAM)? as usize {
+            0 => Some(Tap::Assertions),
+            1 => Some(Tap::History),
+            index => (index - 2 < options.claims.len()).then_some(Tap::Poll(index - 2)),
+        }
+    }
+}
+
+fn poll_file(claim: usize) -> String {
+    format!("/dev/shm/zabsim-poll-{claim}")
+}
+
+/// Selects the files to observe, and names them in the environment. If the scenario sets one of
+/// those variables itself, zabsim observes that file instead.
+pub(crate) fn tap_files(host: &mut Host, options: &HostOptions, placeholders: &Placeholders<'_>) {
+    let mut files = Vec::new();
+    for (name, default, is_wanted) in [
+        (SDK_VARIABLE, "/dev/shm/zabsim-assertions", true),
+        (
+            HISTORY_VARIABLE,
+            "/dev/shm/zabsim-history",
+            options.history.is_some(),
+        ),
+    ] {
+        let known = host
+            .launch
+            .environment
+            .iter()
+            .find(|(known, _)| known == name);
+        let file = known.map_or(default, |(_, file)| file).to_string();
+        if is_wanted {
+            set(&mut host.launch, name.to_string(), file.clone());
+        }
+        files.push(file);
+    }
+    files.extend((0..options.claims.len()).map(poll_file));
+    files.extend(options.logs.iter().map(|log| placeholders.expand(log)));
+    let absolute = |file| PathBuf::from_iter(Path::new(HOST_DIRECTORY).join(file).components());
+    host.options.tapped_files = files.iter().map(absolute).collect();
+}
+
+/// Makes the host's command start a background loop for each polled claim first. The loops are not
+/// children of the program, and they pause and end with the host.
+pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: &Placeholders<'_>) {
+    let mut script = String::new();
+    for (index, claim) in options.claims.iter().enumerate() {
+        let Some(poll) = &claim.poll else { continue };
+        let words: Vec<_> = poll
+            .command()
+            .iter()
+            .map(|word| placeholders.expand_lists(word))
+            .collect();
+        let words = command(
+            &words,
+            &placeholders.values,
+            &env::current_dir().unwrap_or_default(),
+        );
+        let words: Vec<_> = words
+            .iter()
+            .map(|word| format!("'{}'", word.replace('\'', r"'\''")))
+            .collect();
+        script += &format!(
+            "(while :; do result=$({} 2>/dev/null) || result=; \
+             printf '%s\\n{END_OF_POLL}\\n' \"$result\" >{}; command -p sleep {}; done &)\n",
+            words.join(" "),
+            poll_file(index),
+            poll.every_us as f64 / 1e6
+        );
+    }
+    if !script.is_empty() {
+        script += "exec \"$0\" \"$@\"";
+        host.launch
+            .command
+            .splice(..0, ["/bin/sh".into(), "-c".into(), script]);
+    }
+}

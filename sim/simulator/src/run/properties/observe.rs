@@ -1,0 +1,121 @@
+//! Converts a run's recorded inputs to the observations that properties are checked against.
+
+use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::environment::host_event::{ClaimChange, HostEvent};
+use crate::plan::HostOptions;
+use crate::plan::programs::{Lapse, ProgramSpec, without_escapes};
+use crate::run::RunOutcome;
+use std::collections::BTreeMap;
+use zabsim_model::holders::calm;
+use zabsim_properties::claims::{Claims, Holder};
+use zabsim_properties::{Instance, Observed};
+use zabsim_types::run::Verdict;
+use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
+
+/// The changes of claims, each with its time and the index of its copy.
+type ClaimEvents = Vec<(Time, usize, ClaimChange)>;
+
+pub(super) fn observe<'a>(
+    inputs: &RecordedInputs,
+    outcome: &'a RunOutcome,
+    needs_output: bool,
+) -> (Observed<'a>, ClaimEvents) {
+    let (mut run, mut claims, mut begin) = (Observed::default(), Vec::new(), None);
+    (run.end, run.log) = (inputs.end, outcome.log.as_ref());
+    for (at, input) in inputs.inputs.iter().map(|(at, input)| (*at, input)) {
+        let (index, event) = match input {
+            ExternalInput::Program(id, event) => ((id.0 as usize).wrapping_sub(1), event),
+            ExternalInput::Heal if outcome.report.verdict == Verdict::Pass => {
+                run.healed.get_or_insert(at);
+                continue;
+            }
+            _ => continue,
+        };
+        match (HostEvent::of(event), event) {
+            (Some(HostEvent::Declared { name, program, .. }), _) => {
+                run.instances.push(Instance::new(name, program))
+            }
+            // Earlier releases saved no declarations, and had no properties.
+            _ if index >= run.instances.len() => {}
+            (Some(HostEvent::AllReady), _) => begin = Some(at),
+            (Some(HostEvent::Assertion(text)), _) => run.assertions.push(run.line(at, index, text)),
+            (Some(HostEvent::Operation(text)), _) => run.operations.push(run.line(at, index, text)),
+            (Some(HostEvent::Committed(zxid)), _) => run.commits.push((at, zxid)),
+            (Some(HostEvent::Claim(change)), _) => claims.push((at, index, change)),
+            (_, ProgramEvent::Prints(text) | ProgramEvent::PrintsError(text)) if needs_output => {
+                let plain = without_escapes(text).trim_end_matches('\r').to_string();
+                run.output.push(run.line(at, index, plain));
+            }
+            (_, ProgramEvent::Starts(_)) => {
+                begin.get_or_insert(at);
+                run.instances[index].starts += 1;
+                run.instances[index].running_since = Some(at);
+            }
+            (_, ProgramEvent::Stops(_) | ProgramEvent::Ends(_)) => {
+                run.instances[index].running_since = None;
+                run.instances[index].has_exited = matches!(event, ProgramEvent::Ends(_));
+            }
+            _ => {}
+        }
+    }
+    let mut disrupted = vec![(Time::ZERO, begin.unwrap_or(run.end))];
+    disrupted.extend(
+        outcome
+            .options
+            .staleness
+            .iter()
+            .flat_map(|staleness| &staleness.unrest),
+    );
+    run.fault_free = calm(&disrupted, run.end);
+    (run, claims)
+}
+
+/// Builds the periods of claims. `history` shows when an exit or a session's end released them.
+pub(super) fn claims<'a>(
+    run: &'a Observed<'_>,
+    events: ClaimEvents,
+    (programs, hosts): (&[ProgramSpec], &'a [HostOptions]),
+    history: &[HistoryEvent],
+) -> Claims<'a> {
+    let mut recorded: BTreeMap<(&str, &str, bool), Vec<Time>> = BTreeMap::new();
+    for event in history {
+        if let HistoryKind::Claim(claim) = &event.kind {
+            recorded
+                .entry((&claim.who, &claim.what, claim.held))
+                .or_default()
+                .push(event.time);
+        }
+    }
+    let owners = programs.iter().zip(hosts);
+    let owners: Vec<_> = owners
+        .flat_map(|owner| std::iter::repeat_n(owner, owner.0.copies as usize))
+        .collect();
+    let mut claims = Claims::default();
+    for (at, index, change) in events {
+        let rule = owners.get(index).and_then(|(program, host)| {
+            Some((program.claims.get(change.rule)?, host.claim(change.rule)))
+        });
+        let Some((spec, options)) = rule else {
+            continue;
+        };
+        let who = run.instances[index].name.as_str();
+        let holder = Holder::new(who, change.rule, options, spec.grace_us.unwrap_or(GRACE_US));
+        let [releases, starts] = [false, true].map(|held| {
+            recorded
+                .get(&(who, &change.what, held))
+                .map_or(&[][..], Vec::as_slice)
+        });
+        if !change.held {
+            claims.release(holder, change.what, at);
+        // The history omits a claim whose session had already ended.
+        } else if starts.binary_search(&at).is_ok() {
+            let released = releases.get(releases.partition_point(|time| *time <= at));
+            let mut until = released.copied().unwrap_or(run.end);
+            if let Some(Lapse::AfterUs(us)) = spec.lapse {
+                until = until.min(at.plus(us));
+            }
+            claims.acquire(holder, change.what, change.token, (at, until));
+        }
+    }
+    claims
+}

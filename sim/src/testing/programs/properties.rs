@@ -1,0 +1,90 @@
+//! The methods of [`Programs`] that declare application properties. SDK assertions need none.
+
+use super::Programs;
+use zabsim_simulator::plan::{
+    ClaimOptions, Expectation, HistorySpec, Poll, ProgramKind, Readiness,
+};
+
+impl Programs {
+    /// Adds a requirement on the program's output or on ZooKeeper's tree.
+    pub fn expect(self, expectation: Expectation) -> Programs {
+        self.host(|host| host.expectations.push(expectation))
+    }
+
+    /// Checks the operations that the program appends to the file in `ZABSIM_HISTORY` against a
+    /// model of `zabsim check`, such as `register`.
+    pub fn history(self, model: &str) -> Programs {
+        self.host(|host| host.history = Some(HistorySpec::new(model)))
+    }
+
+    /// Treats the lines that the program writes to the file `path` as its output.
+    pub fn log(self, path: &str) -> Programs {
+        self.host(|host| host.logs.push(path.to_string()))
+    }
+
+    /// Starts the program only after the recovery period, and requires exit code 0.
+    pub fn final_check(self) -> Programs {
+        self.host(|host| host.kind = Some(ProgramKind::Check))
+    }
+
+    /// Makes the program ready once it calls `setup_complete` of an Antithesis SDK.
+    pub fn ready_on_setup_complete(self) -> Programs {
+        self.host(|host| host.ready = Some(Readiness::Sdk))
+    }
+
+    /// Makes the last claim counted, shared, reentrant or fenced.
+    ///
+    /// # Panics
+    /// If the program has no claim.
+    pub fn claim_options(mut self, change: impl FnOnce(&mut ClaimOptions)) -> Programs {
+        let count = self.last().claims.len();
+        self.host(|host| {
+            host.claims.resize(count, ClaimOptions::default());
+            change(
+                host.claims
+                    .last_mut()
+                    .expect("no claim to configure: call `claims` first"),
+            );
+        })
+    }
+
+    /// Declares that the program holds `what` while the results of `poll` match `pattern`.
+    ///
+    /// # Panics
+    /// Under the same conditions as [`claims`](Self::claims).
+    pub fn polled_claim(self, what: &str, pattern: &str, poll: Poll) -> Programs {
+        self.add_claim(what, pattern, None)
+            .claim_options(|claim| claim.poll = Some(poll))
+    }
+}
+
+#[cfg(all(test, target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    fn workers(script: &str) -> Programs {
+        let test = crate::programs().faults("calm", Duration::from_secs(2));
+        test.seeds(1..=2).start("worker", 3, ["sh", "-c", script])
+    }
+
+    #[test]
+    fn a_counted_claim_allows_its_number_of_holders() {
+        for (limit, expected) in [(3, None), (2, Some("holders"))] {
+            let test = workers("echo in; sleep 1").claims("pool", "in", "out");
+            let outcome = test
+                .claim_options(|claim| claim.holders = Some(limit))
+                .outcome(1);
+            assert_eq!(
+                outcome.report.violation.map(|found| found.check).as_deref(),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "the property history:register examined nothing")]
+    fn a_property_that_examines_nothing_fails_the_test() {
+        workers("true").history("register").run();
+    }
+}

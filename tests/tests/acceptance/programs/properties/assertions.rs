@@ -1,0 +1,63 @@
+//! Tests SDK assertions, with records in the SDKs' format.
+
+use super::support::{assert_result, fault, outcome, shell};
+
+fn write(record: &str) -> String {
+    format!("echo '{record}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; ")
+}
+
+fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -> String {
+    let record = serde_json::json!({ "antithesis_assert": {
+        "assert_type": kind, "message": message, "id": message,
+        "must_hit": must_hit, "hit": hit, "condition": condition,
+        "location": { "file": "bank.py", "begin_line": 7 }, "details": { "balance": -5 },
+    }});
+    write(&record.to_string())
+}
+
+#[test]
+fn only_a_false_always_or_a_reached_unreachable_fails() {
+    let failed = Err("assertion-failed");
+    for (script, expected) in [
+        (assertion("always", "m", [true, true, true]), Ok(1)),
+        (assertion("always", "m", [true, false, false]), Ok(0)),
+        (assertion("always", "m", [false, true, false]), failed),
+        (
+            assertion("always", "m", [true, true, false]).replace("-5", "NaN"),
+            failed,
+        ),
+        (assertion("sometimes", "m", [true, true, false]), Ok(1)),
+        (assertion("reachability", "m", [true, true, true]), Ok(1)),
+        (assertion("reachability", "m", [false, false, false]), Ok(0)),
+        (assertion("reachability", "m", [false, true, false]), failed),
+        (write(r#"{"custom": {"a": 1}}"#), Ok(0)),
+        (write(r#"{"antithesis_assert": {}}"#), Err("unreadable")),
+        (write(&"[".repeat(50_000)), Err("unreadable")),
+    ] {
+        assert_result(&outcome(&shell("app", "", &script)), "assertions", expected);
+    }
+}
+
+#[test]
+fn a_failure_survives_a_full_disk_and_explains_the_exit_that_follows() {
+    let script = format!(
+        "sleep 2; {} exit 3",
+        assertion("always", "solvent", [true, true, false])
+    );
+    let found = outcome(&(shell("app", "", &script) + &fault("1s", "disk_full = 'app'", "5s")));
+    assert_eq!(
+        found.report.violation.unwrap().message,
+        r#"app failed the assertion always "solvent" at bank.py:7; details: {"balance":-5}"#
+    );
+}
+
+#[test]
+fn setup_complete_starts_the_dependent_programs() {
+    let script = format!(
+        "sleep 3; {}",
+        write(r#"{"antithesis_setup": {"status": "complete"}}"#)
+    );
+    let programs = shell("app", "ready = { sdk = true }", &script)
+        + &shell("user", "after = ['app']", "date +%S");
+    assert_eq!(outcome(&programs).printed("user"), "03");
+}

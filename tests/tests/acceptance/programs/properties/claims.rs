@@ -1,0 +1,124 @@
+//! Tests counted, shared, reentrant, fenced and polled claims.
+
+use super::support::{assert_result, fault, outcome, shell};
+
+fn holder(name: &str, copies: u32, options: &str, script: &str) -> String {
+    let claim = format!("what = 'lock', from = '^in ?(?<token>.*)', {options}");
+    shell(
+        name,
+        &format!("copies = {copies}\nclaims = {{ {claim} }}"),
+        script,
+    )
+}
+
+#[test]
+fn holders_are_counted_unless_paused_or_expired() {
+    let pool = |options| holder("app", 3, options, "sleep {host.index}; echo in; sleep 3");
+    assert_result(&outcome(&pool("holders = 3")), "holders", Ok(3));
+    assert_result(
+        &outcome(&pool("holders = 2")),
+        "holders",
+        Err("too-many-holders"),
+    );
+    assert_result(
+        &outcome(&pool("holders = 2, for = '1500ms'")),
+        "holders",
+        Ok(3),
+    );
+    let paused = pool("holders = 2") + &fault("1500ms", "pause = 'app-1'", "3s");
+    assert_result(&outcome(&paused), "holders", Ok(3));
+}
+
+#[test]
+fn readers_exclude_only_writers() {
+    let readers = holder(
+        "reader",
+        2,
+        "shared = true, until = 'out'",
+        "echo in; sleep 2; echo out; sleep 9",
+    );
+    for (copies, delay, expected) in [
+        (1, 3, Ok(3)),
+        (1, 1, Err("shared-and-exclusive")),
+        (2, 3, Err("too-many-holders")),
+    ] {
+        let writers = holder(
+            "writer",
+            copies,
+            "until = 'out'",
+            &format!("sleep {delay}; echo in; sleep 1"),
+        );
+        assert_result(&outcome(&(writers + &readers)), "holders", expected);
+    }
+}
+
+#[test]
+fn a_downgraded_lock_is_still_shared() {
+    let claims = "claims = [{ what = 'lock', from = 'write', until = 'done' },
+                            { what = 'lock', from = 'read', shared = true }]";
+    let first = shell(
+        "first",
+        claims,
+        "echo write; sleep 1; echo read; sleep 1; echo done; sleep 5",
+    );
+    for (mode, expected) in [("read", Ok(3)), ("write", Err("shared-and-exclusive"))] {
+        let second = shell("second", claims, &format!("sleep 3; echo {mode}; sleep 1"));
+        assert_result(&outcome(&(second + &first)), "holders", expected);
+    }
+}
+
+#[test]
+fn a_reentrant_claim_needs_every_release() {
+    for (last, expected) in [("out", Ok(2)), ("", Err("overlapping-claims"))] {
+        let script = format!(
+            "sleep {{host.index}}; echo in; echo in; sleep 0.1; echo out; echo {last}; sleep 5"
+        );
+        assert_result(
+            &outcome(&holder(
+                "app",
+                2,
+                "until = 'out', reentrant = true",
+                &script,
+            )),
+            "one-holder",
+            expected,
+        );
+    }
+}
+
+#[test]
+fn fencing_tokens_must_increase() {
+    for (token, expected) in [
+        ("$((8 + {host.index}))", Ok(2)),
+        ("$((8 - {host.index}))", Err("token-not-increasing")),
+        ("7", Err("token-not-increasing")),
+        ("x", Err("invalid-token")),
+    ] {
+        let script = format!("sleep {{host.index}}; echo in {token}; sleep 0.1");
+        assert_result(
+            &outcome(&holder("app", 2, "fencing = true", &script)),
+            "fencing-tokens",
+            expected,
+        );
+    }
+}
+
+/// With 3.9 s, the second copy's first matching poll can precede the poll that ends the first claim.
+#[test]
+fn a_polled_handover_is_not_an_overlap() {
+    for (seconds, expected) in [("3.9", Ok(2)), ("8", Err("too-many-holders"))] {
+        let script = format!(
+            "sleep $((4 * {{host.index}})).5; echo in >role; sleep {seconds}; rm role; sleep 2"
+        );
+        assert_result(
+            &outcome(&holder(
+                "app",
+                2,
+                "poll = { run = ['cat', 'role'] }",
+                &script,
+            )),
+            "holders",
+            expected,
+        );
+    }
+}

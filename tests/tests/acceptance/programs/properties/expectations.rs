@@ -1,0 +1,125 @@
+//! Tests `[[program.expect]]`, `logs` and check commands.
+
+use super::support::{Outcome, assert_result, fault, outcome, shell};
+
+fn app(expectation: &str, keys: &str, script: &str) -> String {
+    shell(
+        "app",
+        &format!("{keys}\nexpect = {{ {expectation} }}"),
+        script,
+    )
+}
+
+#[test]
+fn required_and_forbidden_lines() {
+    for (expectation, check, expected) in [
+        ("prints = '^app-2$'", "prints:app", Ok(1)),
+        ("prints = '^app-3$'", "prints:app", Err("missing-line")),
+        ("prints = '^app', each = true", "prints:app", Ok(2)),
+        (
+            "prints = '^app-2$', each = true",
+            "prints:app",
+            Err("missing-line"),
+        ),
+        ("never_prints = 'secret'", "never-prints:app", Ok(6)),
+        (
+            "never_prints = '^rotated$'",
+            "never-prints:app",
+            Err("forbidden-line"),
+        ),
+    ] {
+        let script = "echo {name} >&2; echo secret >other; echo first >{name}.log; mv *.log old
+                      printf rot >{name}.log; echo ated >>{name}.log";
+        assert_result(
+            &outcome(&app(
+                expectation,
+                "copies = 2\nlogs = ['./{name}.log']",
+                script,
+            )),
+            check,
+            expected,
+        );
+    }
+}
+
+#[test]
+fn a_line_must_recur_only_without_faults() {
+    let ticker = |script| app("prints = 'tick', every = '5s'", "", script);
+    let steady = ticker("while sleep 4; do echo tick; done");
+    assert_eq!(
+        outcome(&(steady + &fault("1s", "pause = 'app'", "8s"))).code,
+        0
+    );
+    for script in ["while sleep 6; do echo tick; done", "sleep 1; echo tick"] {
+        assert_result(&outcome(&ticker(script)), "prints:app", Err("no-progress"));
+    }
+}
+
+#[test]
+fn items_are_processed_at_least_or_exactly_once() {
+    for (done, exactly_once, expected) in [
+        ("a b", true, Ok(2)),
+        ("a b a", false, Ok(2)),
+        ("a b a", true, Err("processed-twice")),
+        ("a", false, Err("never-processed")),
+    ] {
+        let expectation = format!(
+            "submitted = 'put (?<item>.+)', processed = 'did (?<item>.+)', \
+             processed_by = 'worker', exactly_once = {exactly_once}"
+        );
+        let programs = app(
+            &expectation,
+            "",
+            "echo put a; echo put b; sleep 35; echo put late; sleep 99",
+        ) + &shell("worker", "", &format!("sleep 1; printf 'did %s\\n' {done}"));
+        assert_result(&outcome(&programs), "items:app", expected);
+    }
+}
+
+#[test]
+fn nodes_and_views_are_compared_with_the_tree() {
+    let ops = [
+        "create = '/a', data = 'old'",
+        "create = '/a/app'",
+        "create = '/a/b'",
+        "create = '/a/c'",
+        "delete = '/a/c'",
+        "set = '/a', data = 'new'",
+    ];
+    let ops = ops
+        .map(|op| format!("[[op]]\nclient = 1\nat = '2s'\ndo = {{ {op} }}\n"))
+        .concat();
+    let data = "view = '^is (?<view>.*)', data_of = '/a'";
+    let children = "view = '^is (?<view>.*)', children_of = '/a'";
+    for (expectation, line, expected) in [
+        ("znode = '/a/{name}'", "", Ok(1)),
+        ("znode = '/a/c'", "", Err("missing-znode")),
+        ("znode = '/a', children = 2", "", Ok(1)),
+        ("znode = '/a', children = 3", "", Err("too-few-children")),
+        (data, "is old; echo is new", Ok(1)),
+        (data, "is new; echo is old", Err("stale-view")),
+        (data, "", Err("no-view")),
+        (children, "is [b, app]", Ok(1)),
+        (children, "is app b c", Err("stale-view")),
+    ] {
+        let program = app(expectation, "", &format!("echo {line}; sleep 99"));
+        let found = Outcome::of(&format!("servers = 1\nclients = 1\n{ops}{program}"));
+        let kind = expectation.split(' ').next().unwrap();
+        assert_result(&found, &format!("{kind}:app"), expected);
+    }
+}
+
+#[test]
+fn a_check_command_sees_the_final_state() {
+    let app = shell(
+        "app",
+        "volumes = ['v']",
+        "sleep 35; echo done >v/state; sleep 999",
+    );
+    let check = |script| {
+        outcome(&(app.clone() + &shell("audit", "kind = 'check'\nvolumes = ['v']", script)))
+    };
+    assert_result(&check("grep done v/state"), "check:audit", Ok(1));
+    assert_result(&check("grep other v/state"), "check:audit", Err("exited"));
+    assert_result(&check("sleep 999"), "check:audit", Err("not-finished"));
+}

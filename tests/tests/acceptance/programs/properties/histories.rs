@@ -1,0 +1,140 @@
+//! Tests the histories that client programs write.
+
+use super::support::{assert_result, fault, outcome, run, shell, text};
+use std::fs;
+use zabsim_tests::zabsim;
+
+const JSON: &str = r#"{"process": 0, "type": "%s", "f": "%s", "value": %s}"#;
+
+/// A client whose script can call `log TYPE F VALUE` and `op F ARGUMENT RESULT`.
+fn client(name: &str, model: &str, format: &str, script: &str) -> String {
+    let script = format!(
+        "log() {{ printf '{format}\\n' \"$@\" >>$ZABSIM_HISTORY; }}
+         op() {{ log invoke $1 $2; sleep 0.1; log ok $1 $3; }}; {script}"
+    );
+    shell(name, &format!("history = {{ model = '{model}' }}"), &script)
+}
+
+#[test]
+fn hosts_are_merged_in_virtual_time_in_every_format() {
+    for (format, header) in [
+        (JSON, ""),
+        ("{:process 0, :type :%s, :f :%s, :value %s}", ""),
+        ("INFO  jepsen.util - 0\\t:%s\\t:%s\\t%s", ""),
+        ("0,%s,%s,%s", "echo process,type,f,value >$ZABSIM_HISTORY;"),
+    ] {
+        for (delay, expected) in [(1, Ok(3)), (3, Err("not-linearizable"))] {
+            let programs = client(
+                "writer",
+                "register",
+                format,
+                &format!("{header} op write 1 1; sleep 2; op write 2 2"),
+            ) + &client(
+                "reader",
+                "register",
+                JSON,
+                &format!("sleep {delay}; op read null 1"),
+            );
+            assert_result(&outcome(&programs), "history:register", expected);
+        }
+    }
+}
+
+#[test]
+fn an_operation_of_a_crashed_client_is_indeterminate() {
+    for (value, expected) in [
+        ("null", Ok(1)),
+        ("1", Ok(1)),
+        ("2", Err("not-linearizable")),
+    ] {
+        let script = format!(
+            "if [ $(date +%S) = 00 ]; then log invoke write 1; sleep 9; else op read null {value}; fi"
+        );
+        let programs =
+            client("app", "register", JSON, &script) + &fault("1s", "crash = 'app'", "1s");
+        assert_result(&outcome(&programs), "history:register", expected);
+    }
+}
+
+#[test]
+fn each_model_accepts_and_rejects() {
+    let wrong = "not-linearizable";
+    for (model, script, [good, bad], code) in [
+        ("set", "op add 1 1; op read null", ["[1]", "[]"], wrong),
+        (
+            "queue",
+            "op enqueue 1 1; op dequeue null",
+            ["1", "2"],
+            wrong,
+        ),
+        (
+            "queue",
+            "op enqueue 1 1; op drain null",
+            ["[1]", "[]"],
+            "lost-elements",
+        ),
+        (
+            "bank",
+            r#"op read null '{"a":5}'; op read null"#,
+            [r#"{"a":5}"#, r#"{"a":4}"#],
+            wrong,
+        ),
+        (
+            "multi-register",
+            r#"w='[["w","x",1]]'; op txn $w $w; op txn '[["r","x",null]]'"#,
+            [r#"[["r","x",1]]"#, r#"[["r","x",2]]"#],
+            wrong,
+        ),
+    ] {
+        for (result, expected) in [(good, Ok(2)), (bad, Err(code))] {
+            let found = outcome(&client(
+                "app",
+                model,
+                JSON,
+                &format!("{script} '{result}';"),
+            ));
+            assert_result(&found, &format!("history:{model}"), expected);
+        }
+    }
+}
+
+#[test]
+fn an_invalid_or_uninformative_history_does_not_pass_silently() {
+    for script in [
+        "log ok read 1",
+        "op fly 1 1",
+        "echo { >$ZABSIM_HISTORY",
+        "seq 3 >$ZABSIM_HISTORY",
+    ] {
+        assert_result(
+            &outcome(&client("app", "register", JSON, script)),
+            "history:register",
+            Err("unreadable"),
+        );
+    }
+    let (only_writes, complaint) = (
+        client("app", "register", JSON, "op write 1 1"),
+        "history:register examined nothing",
+    );
+    assert!(outcome(&only_writes).text.contains(complaint));
+}
+
+#[test]
+fn the_report_has_the_diagram_and_keeps_values_inert() {
+    let temp = tempfile::tempdir().unwrap();
+    let saved = temp.path().join("saved");
+    let programs = client(
+        "app",
+        "register",
+        JSON,
+        r#"op write 1 1; op read null '"<img>"';"#,
+    );
+    assert_eq!(
+        run(temp.path(), &programs, &["--out", text(&saved)]).code,
+        1
+    );
+    assert_eq!(zabsim(["report", text(&saved)]).code, 0);
+    let page = fs::read_to_string(saved.join("report.html")).unwrap();
+    assert!(page.contains("<svg") && page.contains("app/0") && page.contains("&lt;img&gt;"));
+    assert!(!page.contains("<img>"));
+}
