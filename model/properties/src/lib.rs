@@ -11,6 +11,8 @@ pub mod expectations;
 pub mod history;
 mod observed;
 mod spec;
+#[cfg(test)]
+mod tests;
 mod znodes;
 
 pub use evaluation::{Evaluation, Failure};

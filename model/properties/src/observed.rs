@@ -75,7 +75,8 @@ impl Observed<'_> {
         }
     }
 
-    pub(crate) fn author(&self, line: &Line) -> &Instance {
+    /// Returns the copy that wrote `line`.
+    pub fn author(&self, line: &Line) -> &Instance {
         &self.instances[line.instance]
     }
 

@@ -10,6 +10,7 @@ use super::reporter::Reporter;
 use super::search::search;
 use super::seeds::{Seeds, choose_seeds, variable};
 use super::{Setup, ensemble};
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::future::Future;
 use std::sync::Mutex;
@@ -317,6 +318,7 @@ impl Programs {
         let unexercised = Mutex::new(Unexercised {
             claims: Unclaimed::new(claims.filter(|claim| claim.what.is_some())),
             properties: PropertyCheck::all(&self.specs),
+            marks: BTreeMap::new(),
         });
         let runs = match wanted {
             Seeds::List(seeds) => {
@@ -336,6 +338,9 @@ impl Programs {
             }),
         };
         let unexercised = unexercised.into_inner().expect("the mutex is not poisoned");
+        for (mark, _) in unexercised.marks.iter().filter(|(_, hits)| **hits == 0) {
+            reporter.warn(&format!("no run hit the assertion {mark}"));
+        }
         match unexercised.complaint() {
             Some(why) if runs > 1 => panic!("{why}"),
             Some(why) => reporter.warn(&why),
@@ -402,10 +407,15 @@ impl Programs {
 struct Unexercised {
     claims: Unclaimed,
     properties: Vec<PropertyCheck>,
+    /// The total hits of each coverage mark. Only those of SDK assertions can have none.
+    marks: BTreeMap<String, u64>,
 }
 
 impl Unexercised {
     fn see(&mut self, outcome: &RunOutcome) {
+        for reached in &outcome.report.reached {
+            *self.marks.entry(reached.mark.clone()).or_default() += reached.count;
+        }
         self.claims.see(&outcome.history);
         self.properties
             .retain(|check| check.is_idle(&outcome.report));

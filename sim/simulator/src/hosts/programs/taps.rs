@@ -96,10 +96,24 @@ pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: 
             poll.every_us as f64 / 1e6
         );
     }
-    if !script.is_empty() {
-        script += "exec \"$0\" \"$@\"";
-        host.launch
-            .command
-            .splice(..0, ["/bin/sh".into(), "-c".into(), script]);
+    if script.is_empty() {
+        return;
     }
+    script += "exec \"$0\" \"$@\"";
+    let mut wrapper = vec!["/bin/sh".to_string(), "-c".into(), script];
+    // dash drops variables with names such as `node.name`, so `env` sets them again.
+    let is_dropped = |name: &str| name.contains(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let dropped = host
+        .launch
+        .environment
+        .iter()
+        .filter(|(name, _)| is_dropped(name));
+    let assignments: Vec<_> = dropped
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    if !assignments.is_empty() {
+        wrapper.push("/usr/bin/env".into());
+        wrapper.extend(assignments);
+    }
+    host.launch.command.splice(..0, wrapper);
 }

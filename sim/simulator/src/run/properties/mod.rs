@@ -9,7 +9,8 @@ use crate::run::RunOutcome;
 use std::collections::BTreeMap;
 use zabsim_properties::history::Model;
 use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
-use zabsim_types::run::{CheckReport, Reached, RunReport, Verdict};
+use zabsim_types::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::timeline::TimelineEvent;
 
 enum Property<'a> {
     Expectation(&'a str, &'a Expectation),
@@ -149,6 +150,19 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
         .collect();
     if !run.assertions.is_empty() {
         let (evaluation, marks) = assertions::check(&run);
+        if evaluation.examined == 0 && evaluation.failures.is_empty() {
+            let summary =
+                "loaded an assertion SDK, but no program evaluated an assertion".to_string();
+            let warning = TimelineEvent::Warning { summary };
+            let entry = TimelineEntry::new(
+                run.end,
+                run.author(&run.assertions[0]).name.clone(),
+                Topic::Process,
+                &warning,
+            );
+            let timeline = &mut outcome.report.timeline;
+            timeline.insert(timeline.partition_point(|line| line.at <= entry.at), entry);
+        }
         results.push(("assertions".into(), evaluation));
         outcome.report.reached.extend(
             marks

@@ -34,7 +34,12 @@ fn only_a_false_always_or_a_reached_unreachable_fails() {
         (write(r#"{"antithesis_assert": {}}"#), Err("unreadable")),
         (write(&"[".repeat(50_000)), Err("unreadable")),
     ] {
-        assert_result(&outcome(&shell("app", "", &script)), "assertions", expected);
+        let found = outcome(&shell("app", "", &script));
+        assert_result(&found, "assertions", expected);
+        assert_eq!(
+            found.text.contains("no program evaluated"),
+            expected == Ok(0)
+        );
     }
 }
 

@@ -103,7 +103,14 @@ fn fencing_tokens_must_increase() {
     }
 }
 
-/// With 3.9 s, the second copy's first matching poll can precede the poll that ends the first claim.
+#[test]
+fn polling_leaves_the_environment_intact() {
+    let program = holder("app", 1, "poll = { run = ['true'] }", "printenv node.name");
+    let found = outcome(&(program + "environment = { 'node.name' = 'a' }"));
+    assert_eq!(found.printed("app"), "a");
+}
+
+/// The new holder's first matching poll can precede the poll that ends the old claim.
 #[test]
 fn a_polled_handover_is_not_an_overlap() {
     for (seconds, expected) in [("3.9", Ok(2)), ("8", Err("too-many-holders"))] {

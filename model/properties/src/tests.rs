@@ -1,0 +1,123 @@
+//! Tests the boundaries that depend on exact times, and the limits. The acceptance tests run each
+//! property with real programs.
+
+use crate::claims::{Claims, Holder};
+use crate::{ClaimOptions, Evaluation, Expectation, Instance, Observed, Poll, PollSource, ViewOf};
+use crate::{assertions, expectations};
+use regex::Regex;
+use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_types::{SessionId, Time, Unaware, Xid, Zxid};
+
+fn code(result: &Evaluation) -> Option<&str> {
+    Some(&result.failures.first()?.diagnosis.cause.code)
+}
+
+fn one_program<'a>() -> Observed<'a> {
+    let mut copy = Instance::new("app".into(), "app".into());
+    copy.running_since = Some(Time::ZERO);
+    Observed {
+        instances: vec![copy],
+        healed: Some(Time::ZERO),
+        end: Time(100),
+        ..Observed::default()
+    }
+}
+
+#[test]
+fn a_view_may_lag_by_less_than_its_deadline() {
+    let set = |counter, data: &str| CommittedTxn {
+        zxid: Zxid::new(1, counter),
+        session: SessionId::NONE,
+        cxid: Xid(0),
+        time_ms: 0,
+        what: TxnKind::SetData {
+            path: "/".into(),
+            data: Some(data.as_bytes().into()),
+        },
+    };
+    let log = CommittedLog {
+        txns: vec![set(1, "old"), set(2, "new")],
+    };
+    let view = Expectation::View {
+        pattern: "(?<view>.+)".into(),
+        path: "/".into(),
+        of: ViewOf::Data,
+        within_us: 20,
+    };
+    for (changed, expected) in [(81, None), (80, Some("stale-view"))] {
+        let mut run = one_program();
+        run.log = Some(&log);
+        run.commits = vec![
+            (Time::ZERO, Zxid::new(1, 1)),
+            (Time(changed), Zxid::new(1, 2)),
+        ];
+        run.output.push(run.line(Time(1), 0, "old".into()));
+        let result = expectations::check(&run, "app", &view, |text| Regex::new(text).unwrap());
+        assert_eq!(code(&result), expected);
+    }
+}
+
+#[test]
+fn a_pause_excuses_an_old_token_but_not_a_duplicate() {
+    let options = ClaimOptions {
+        fencing: true,
+        ..ClaimOptions::default()
+    };
+    let paused = [Unaware {
+        who: Some("b".into()),
+        from: Time(0),
+        until: Time(10),
+    }];
+    for (token, at, is_allowed) in [("1", 14, true), ("1", 15, false), ("2", 14, false)] {
+        let mut claims = Claims::default();
+        for (who, token, at) in [("a", "2", 1), ("b", token, at)] {
+            claims.acquire(
+                Holder::new(who, 0, &options, 5),
+                "lock".into(),
+                Some(token.into()),
+                (Time(at), Time(99)),
+            );
+        }
+        assert_eq!(claims.check_tokens(&paused).failures.is_empty(), is_allowed);
+    }
+}
+
+#[test]
+fn a_slow_poll_counts_only_until_its_query_started() {
+    let poll = Some(Poll {
+        source: PollSource::Http(String::new()),
+        every_us: 10,
+    });
+    let options = ClaimOptions {
+        poll,
+        ..ClaimOptions::default()
+    };
+    for (elected, expected) in [(10, None), (9, Some("too-many-holders"))] {
+        let mut claims = Claims::default();
+        for (who, at) in [("a", 0), ("b", elected), ("b", 20), ("a", 50)] {
+            claims.acquire(
+                Holder::new(who, 0, &options, 0),
+                "lock".into(),
+                None,
+                (Time(at), Time(99)),
+            );
+        }
+        assert_eq!(code(&claims.check_holders(&[])), expected);
+    }
+}
+
+#[test]
+fn the_number_of_distinct_assertions_is_limited() {
+    for (count, expected) in [(5_000, None), (5_001, Some("too-many-assertions"))] {
+        let mut run = one_program();
+        for number in 0..count {
+            let record = serde_json::json!({ "antithesis_assert": {
+                "assert_type": "sometimes", "message": number.to_string(),
+                "hit": true, "must_hit": true, "condition": true,
+            }});
+            run.assertions
+                .push(run.line(Time::ZERO, 0, record.to_string()));
+        }
+        assert_eq!(code(&assertions::check(&run).0), expected);
+    }
+}
