@@ -18,6 +18,9 @@ const ASSERTIONS_MAX: usize = 5_000;
 /// Maximum number of characters of an assertion's details or location in a message.
 const DETAILS_MAX: usize = 500;
 
+/// The Go SDK's assertion about its own build. Only the Antithesis platform needs cgo.
+const GO_BUILD_CHECK: &str = "Go application under test compiled with CGO enabled";
+
 /// A line of output. Version records, guidance and custom events have neither field.
 #[derive(Deserialize)]
 struct Record {
@@ -74,8 +77,8 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
     {
         let who = &run.author(line).name;
         let assertion = match parse(&line.text).map(|record| record.antithesis_assert) {
-            Ok(Some(assertion)) => assertion,
-            Ok(None) => continue,
+            Ok(Some(assertion)) if assertion.message != GO_BUILD_CHECK => assertion,
+            Ok(_) => continue,
             Err(error) => {
                 let (text, error) = (excerpt(&line.text), short(error.to_string(), DETAILS_MAX));
                 let found = diagnosis!(
@@ -127,6 +130,7 @@ fn failure(who: &str, name: &str, line: &str) -> Diagnosis {
     let (location, details) = (&assertion["location"], &assertion["details"]);
     let mut message = format!("{who} failed the assertion {name}");
     if let (Some(file), Some(number)) = (location["file"].as_str(), location["begin_line"].as_u64())
+        && !file.is_empty()
     {
         message += &format!(
             " at {}:{number}",

@@ -280,8 +280,8 @@ impl Merged {
             shown.place = format!("process {}, line {}", call.process, call.line);
             shown.conflicts = example.shown.contains(index);
             message += &format!(
-                "; line {} is {} by {} at {from}",
-                call.line, shown.text, shown.client
+                "; line {} is {} by process {} ({}) at {from}",
+                call.line, shown.text, call.process, shown.client
             );
             at = at.max(until.unwrap_or(from));
             is_buffered |= until == Some(from);

@@ -5,6 +5,7 @@ use crate::html_head::head;
 use crate::visible;
 use maud::{DOCTYPE, Markup, html};
 use std::collections::BTreeSet;
+use zabsim_types::Time;
 use zabsim_types::presentation::ShownOperation;
 
 /// The inputs of a history's HTML report.
@@ -102,18 +103,19 @@ pub(crate) fn embedded_diagram(operations: &[ShownOperation]) -> Option<(String,
         include_str!("page.css"),
         "}"
     );
-    let bar = |operation: &ShownOperation| Bar {
+    // Within one instant, operations appear in the order of their invocation.
+    let slots = 2 * operations.len() as u64;
+    let position = |at: Time, slot: u64| at.0.saturating_mul(slots).saturating_add(slot);
+    let bar = |(index, operation): (u64, &ShownOperation)| Bar {
         client: operation.client.clone(),
         text: operation.text.clone(),
         place: format!("{}, at {}", operation.place, operation.from),
-        call: operation.from.0,
-        end: operation
-            .until
-            .map(|until| until.0.max(operation.from.0.saturating_add(1))),
+        call: position(operation.from, 2 * index),
+        end: operation.until.map(|until| position(until, 2 * index + 1)),
         is_marked: operation.conflicts,
         is_named: !operation.conflicts,
     };
-    let bars: Vec<Bar> = operations.iter().map(bar).collect();
+    let bars: Vec<Bar> = (0..).zip(operations).map(bar).collect();
     let markup = html! { section id="history" { (conflict_list(&bars)) (diagrams(&bars, 0)) } };
     (!bars.is_empty()).then(|| (markup.into_string(), STYLE))
 }

@@ -18,7 +18,9 @@ fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -
 #[test]
 fn only_a_false_always_or_a_reached_unreachable_fails() {
     let failed = Err("assertion-failed");
+    let of_go = "Go application under test compiled with CGO enabled";
     for (script, expected) in [
+        (assertion("always", of_go, [true, true, false]), Ok(0)),
         (assertion("always", "m", [true, true, true]), Ok(1)),
         (assertion("always", "m", [true, false, false]), Ok(0)),
         (assertion("always", "m", [false, true, false]), failed),
