@@ -84,9 +84,9 @@ impl Disk {
             Output::Synced { file: 0, .. } => self.flush(),
             Output::Synced { file, .. } => {
                 self.writes.remove(&file);
-                let mut names = std::mem::take(&mut self.names);
-                names.retain(|(_, change)| !self.is_synced_with(change, file));
-                self.names = names;
+                if !self.directory_sync {
+                    self.names.clear();
+                }
             }
             Output::Wrote { file, .. } => self
                 .writes
@@ -100,18 +100,36 @@ impl Disk {
         }
     }
 
-    /// Whether syncing the file or directory `inode` makes `change` durable.
-    fn is_synced_with(&self, change: &Output, inode: u64) -> bool {
-        let is_in_it = |path: &[u8]| {
-            let directory = self.path(path).parent().map(fs::metadata);
-            matches!(directory, Some(Ok(directory)) if directory.ino() == inode)
-        };
-        match change {
-            _ if !self.directory_sync => true,
-            // A rename is atomic, and the old name may already belong to another file.
-            Output::Moved { from, to, .. } => is_in_it(from) || is_in_it(to),
-            Output::Made { path } | Output::Removed { path, .. } => is_in_it(path),
-            _ => true,
+    /// Makes the changes to a directory's entries durable. It compares only reported paths, because
+    /// the real files may be ahead of virtual time.
+    pub(crate) fn sync_directory(&mut self, path: &[u8]) {
+        let mut directory = self.path(path);
+        let mut earlier = std::mem::take(&mut self.names);
+        while let Some((number, mut change)) = earlier.pop() {
+            // A rename is atomic, so syncing either of its directories is enough.
+            let paths: Vec<_> = paths_of(&mut change).map(|path| self.path(path)).collect();
+            let is_synced = paths.iter().any(|path| path.parent() == Some(&*directory));
+            if let [from, to] = &paths[..] {
+                if is_synced {
+                    Self::move_changes(&mut earlier, from, to);
+                } else if let Ok(rest) = directory.strip_prefix(to) {
+                    directory = from.join(rest);
+                }
+            }
+            if !is_synced {
+                self.names.push((number, change));
+            }
+        }
+        self.names.reverse();
+    }
+
+    /// Updates the changes inside a directory whose rename has become durable.
+    fn move_changes(changes: &mut [(u64, Output)], from: &Path, to: &Path) {
+        let [from, to] = [from, to].map(|path| [path.as_os_str().as_bytes(), b"/"].concat());
+        for path in changes.iter_mut().flat_map(|(_, change)| paths_of(change)) {
+            if let Some(rest) = path.strip_prefix(&from[..]) {
+                *path = [&to[..], rest].concat();
+            }
         }
     }
 
@@ -283,6 +301,16 @@ impl Disk {
     }
 }
 
+/// Iterates over the path of a directory change, or the old and new paths of a rename.
+fn paths_of(change: &mut Output) -> impl Iterator<Item = &mut Vec<u8>> {
+    let paths = match change {
+        Output::Made { path } | Output::Removed { path, .. } => [Some(path), None],
+        Output::Moved { from, to, .. } => [Some(from), Some(to)],
+        _ => [None, None],
+    };
+    paths.into_iter().flatten()
+}
+
 /// Undoes a write by restoring the `old` bytes and the previous `size`.
 fn write_back(file: &File, (at, length): (u64, u64), size: u64, old: &[u8]) -> io::Result<()> {
     let now = file.metadata()?.len();
@@ -427,6 +455,10 @@ mod tests {
         }
 
         fn sync(&mut self, name: &str) {
+            let path = self.path(name).canonicalize().unwrap();
+            if path.is_dir() {
+                self.disk.sync_directory(path.as_os_str().as_bytes());
+            }
             let (file, name) = (self.inode(name), name.to_string());
             self.disk.record(Output::Synced { file, name });
         }

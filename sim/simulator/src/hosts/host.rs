@@ -46,8 +46,8 @@ pub(crate) struct Host {
     /// The active disk faults, by injection.
     slowdowns: Vec<(u32, (u64, u64))>,
     full: Vec<u32>,
-    /// Whether an fsync error is waiting for a process to start.
-    fails_next_sync: bool,
+    /// Whether an fsync error is pending. It outlasts the processes.
+    pub(crate) fails_next_sync: bool,
     pauses: u32,
     starts: u64,
     process: Option<Process>,
@@ -107,7 +107,7 @@ impl Host {
             reopened: 0,
             is_online: false,
         });
-        self.update_disk();
+        self.update_disk(self.fails_next_sync);
         if self.is_independent() {
             self.begin_step(at, at);
         }
@@ -163,7 +163,7 @@ impl Host {
             HostOrder::FailNextSync => self.fails_next_sync = true,
             _ => unreachable!("{order:?} is the supervisor's job"),
         }
-        self.update_disk();
+        self.update_disk(order == HostOrder::FailNextSync);
     }
 
     /// Sets the wall clock, in microseconds since the Unix epoch.
@@ -171,7 +171,7 @@ impl Host {
         self.wall_offset_us = wall_us.saturating_sub(self.clock.read(now));
     }
 
-    fn update_disk(&mut self) {
+    fn update_disk(&mut self, fails_next_sync: bool) {
         let Some(process) = &mut self.process else {
             return;
         };
@@ -182,7 +182,7 @@ impl Host {
         process.inputs.push(Input::Disk {
             extra_least: min_ns,
             extra_most: max_ns,
-            fails_next: std::mem::take(&mut self.fails_next_sync).into(),
+            fails_next: fails_next_sync.into(),
             is_full: (!self.full.is_empty()).into(),
         });
         process.program.control(Control::WriteDelay {

@@ -95,6 +95,11 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         live.now().plus(recovery_us),
         Simulator::has_live_programs,
     );
+    while !live.is_over()
+        && let Some(end) = live.simulator.probation_end()
+    {
+        continue_while(live, end, Simulator::has_live_programs);
+    }
     let deadline = live.simulator.await_services();
     continue_while(live, deadline, Simulator::has_restarting_services);
     let deadline = live.simulator.start_checks();

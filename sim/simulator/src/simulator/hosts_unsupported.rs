@@ -27,6 +27,9 @@ impl Simulator {
         false
     }
 
+    pub(crate) fn probation_end(&self) -> Option<zabsim_types::Time> {
+        None
+    }
     pub(crate) fn has_restarting_services(&self) -> bool {
         false
     }

@@ -68,3 +68,45 @@ fn machine_faults_reach_a_host_whose_process_is_killed() {
         );
     }
 }
+
+#[test]
+fn an_fsync_covers_only_its_own_directory_or_file_system() {
+    let (strict, volume) = ("directory_sync = true", "volumes = ['shared']");
+    for (keys, steps, after) in [
+        (strict, ": >a/f; sync a; mv a b", "./a/f"),
+        (strict, ": >a/f; mv a b; sync b", "./a/f"),
+        (strict, ": >a/f; mv a b; sync . b", "./b/f"),
+        (strict, ": >a/f; mv a b; sync .", ""),
+        (strict, "ln -s a link; : >link/f; sync a", "./a/f"),
+        (volume, ": >a/f; : >shared/g; sync shared/g", ""),
+    ] {
+        let script =
+            format!("if mkdir ran; then mkdir a; {steps}; else find . -name f; fi; sleep 99");
+        let scenario = shell("store", keys, &script) + &fault("1s", POWER_LOSS, "");
+        assert_eq!(
+            Outcome::passing(&scenario).printed("store"),
+            after,
+            "{steps}"
+        );
+    }
+}
+
+#[test]
+fn an_fsync_error_outlasts_a_restart_and_fires_once() {
+    let scenario = [
+        shell("store", "", "sleep 3; sync .; echo $?; sleep 99"),
+        fault("1s", "fsync_error = 'store'", ""),
+        fault("2s", "restart = 'store'", ""),
+        fault("6s", "restart = 'store'", ""),
+    ];
+    assert_eq!(Outcome::passing(&scenario.concat()).printed("store"), "1|0");
+}
+
+#[test]
+fn a_result_can_be_renamed_out_of_the_simulation() {
+    let temp = tempfile::tempdir().unwrap();
+    let result = temp.path().join("result");
+    let script = format!("open('f', 'w').close(); os.rename('f', {result:?})");
+    Outcome::passing(&python("store", "", &script));
+    assert!(result.exists());
+}

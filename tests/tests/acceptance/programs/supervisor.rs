@@ -271,6 +271,8 @@ fn the_rust_api_configures_hosts() {
 fn a_service_may_be_restarting_at_the_end_but_not_in_a_crash_loop() {
     for (delay, script, code) in [
         ("60s", "true", 0),
+        ("60s", "sleep 3; false", 5),
+        ("60s", "[ -e f ] && sleep 999; : >f; false", 0),
         ("100ms", ": </dev/tcp/s1/2181; sleep 7; false", 5),
     ] {
         let keys = format!("kind = 'service'\nrestart = '{delay}'\nrestart_on = 'always'");

@@ -343,6 +343,16 @@ pub enum Event {
         /// The restriction and its effect.
         message: String,
     },
+    /// An fsync returned the error that [`Input::Disk`] requested.
+    SyncFailed {
+        /// The file's native inode number, or 0 for `sync` and `syncfs`.
+        file: u64,
+    },
+    /// The [`Output::Synced`] with the same time is that of a directory.
+    DirectorySynced {
+        /// The directory's native path at that time, without symbolic links.
+        path: Vec<u8>,
+    },
     /// The program listens on a TCP port of a loopback address.
     LocalListen {
         /// The port.
@@ -359,6 +369,8 @@ encode_enum!(Event {
     4 WroteOutside { path }
     5 Read { path }
     8 Listed { path digest }
+    9 SyncFailed { file }
+    10 DirectorySynced { path }
     6 Warning { message }
     7 LocalListen { port }
 });

@@ -96,6 +96,9 @@ pub(crate) struct Unit {
     pub(crate) stagger_us: u64,
     /// The number of times that it has failed since all faults ended.
     pub(crate) late_failures: u32,
+    pub(crate) started_at: Time,
+    /// The time until which it must keep running to show that its last failure does not recur.
+    pub(crate) probation_until: Time,
     /// Whether it is a service that has not been ready since the recovery period ended.
     pub(crate) is_overdue: bool,
     pub(crate) lines: u32,
@@ -143,6 +146,8 @@ impl Programs {
                 ready_by: None,
                 stagger_us: slot * STAGGER_US + stream.below(STAGGER_US / 2),
                 late_failures: 0,
+                started_at: Time::ZERO,
+                probation_until: Time::ZERO,
                 is_overdue: false,
                 lines: 0,
                 tapped_lines: 0,

@@ -35,6 +35,9 @@ use std::io;
 use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
 use zabsim_types::{Time, diagnosis};
 
+/// A service that fails this often after all faults have ended is in a crash loop.
+const CRASH_LOOP_FAILURES: u32 = 3;
+
 const SIGTERM: i32 = 15;
 
 /// The default time from SIGTERM to SIGKILL, in microseconds.
@@ -219,6 +222,8 @@ impl Simulator {
             GuestEvent::Datagram { from, to, bytes } => {
                 network.send_datagram(now, host, from.port(), to, bytes)
             }
+            GuestEvent::SyncFailed { .. } => self.host(host).fails_next_sync = false,
+            GuestEvent::DirectorySynced { path } => self.host(host).disk.sync_directory(&path),
             GuestEvent::Aborted { connection } if network.flow(host, connection).is_some() => {
                 aborting.insert((host, connection));
             }

@@ -1,5 +1,6 @@
 //! Observes the programs on hosts, and turns what they do into recorded inputs.
 
+use super::CRASH_LOOP_FAILURES;
 use crate::environment::client_process::program_address;
 use crate::environment::event_queue::Event;
 use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
@@ -16,9 +17,6 @@ use zabsim_types::ProgramId;
 /// Maximum number of lines that a program may print. Every line is kept, with overhead beyond its
 /// bytes.
 const LINES_MAX: u32 = 100_000;
-
-/// A service that fails this often after all faults have ended is in a crash loop.
-const CRASH_LOOP_FAILURES: u32 = 3;
 
 /// Maximum number of warnings about one host.
 const WARNINGS_MAX: usize = 20;

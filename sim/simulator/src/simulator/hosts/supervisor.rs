@@ -1,5 +1,6 @@
 //! The supervisor of programs: start order, setup, readiness, restarts and graceful stops.
 
+use super::CRASH_LOOP_FAILURES;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::{HostEvent, HostOrder};
 use crate::hosts::network::HostId;
@@ -11,6 +12,10 @@ use crate::simulator::Simulator;
 use zabsim_types::Time;
 
 const SIGKILL: i32 = 9;
+
+/// After a failure, a service must run for twice its previous uptime, within these bounds.
+const PROBATION_US_MIN: u64 = 1_000_000;
+const PROBATION_US_MAX: u64 = 120_000_000;
 
 impl Simulator {
     /// Starts the programs that no longer wait for another one.
@@ -30,6 +35,19 @@ impl Simulator {
                 self.schedule_host(host);
             }
         }
+    }
+
+    /// Returns the time until which the run must continue to detect a crash loop, or `None` if every
+    /// service has either recovered or failed for good.
+    pub(crate) fn probation_end(&self) -> Option<Time> {
+        let units = self.hosts.iter().flat_map(|hosts| &hosts.programs.units);
+        let undecided = units.filter(|unit| {
+            unit.options.kind == Some(ProgramKind::Service)
+                && unit.phase != Phase::Exited
+                && unit.late_failures < CRASH_LOOP_FAILURES
+        });
+        let end = undecided.map(|unit| unit.probation_until).max()?;
+        (end > self.now && self.has_live_programs()).then_some(end)
     }
 
     /// Marks the services that are not ready as overdue. Returns the time by which those that are
@@ -81,6 +99,7 @@ impl Simulator {
     }
 
     fn start_unit(&mut self, host: HostId) {
+        self.unit(host).started_at = self.now;
         let name = self.hosts().names[host].clone();
         self.report(host, ProgramEvent::Starts(name));
         self.run_next_command(host);
@@ -187,6 +206,11 @@ impl Simulator {
             return self.run_next_command(host);
         }
         if let Some(delay_us) = unit.restart_delay_us(&end) {
+            if !has_succeeded && !matches!(unit.phase, Phase::Stopping(_)) {
+                let uptime_us = now.0 - unit.started_at.0;
+                let probation_us = (2 * uptime_us).clamp(PROBATION_US_MIN, PROBATION_US_MAX);
+                unit.probation_until = now.plus(delay_us).plus(probation_us);
+            }
             unit.phase = Phase::Backoff(now.plus(delay_us));
             return self.report(host, ProgramEvent::Stops(end));
         }

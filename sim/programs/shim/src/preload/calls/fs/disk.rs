@@ -4,7 +4,7 @@
 //! changes after a crash. Writes through a shared mapping are not seen.
 
 use super::inodes::Identity;
-use super::path::{Area, Path, file_name};
+use super::path::{Area, Path, below, file_name};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::preload::sys::user::Buffers;
@@ -182,7 +182,16 @@ impl Task {
         let file = self.native_file(fd, EINVAL)?;
         match file.file_type {
             S_IFREG | S_IFDIR if self.is_on_disk(&file) => {
-                self.sync(file.key.1, file_name(&file.path))
+                let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
+                self.wait_for_sync(file.key.1)?;
+                // Syncing another file system does not commit the journal of the host's disk.
+                if self.is_in_own_directory(&path) {
+                    self.report_sync(file.key.1, file_name(&file.path));
+                    if file.file_type == S_IFDIR {
+                        self.event(Event::DirectorySynced { path });
+                    }
+                }
+                Ok(0)
             }
             S_IFREG | S_IFDIR => Ok(0),
             _ => Err(EINVAL),
@@ -190,10 +199,21 @@ impl Task {
     }
 
     pub fn sync_all(self) -> SysResult {
-        self.sync(0, b"")
+        if self.setup.disk.is_some() {
+            self.wait_for_sync(0)?;
+            self.report_sync(0, b"");
+        }
+        Ok(0)
     }
 
-    fn sync(mut self, file: u64, name: &[u8]) -> SysResult {
+    /// The host's own directory is the only private one that is also visible at its native path.
+    fn is_in_own_directory(self, native: &[u8]) -> bool {
+        self.setup.mounts.iter().any(|mount| {
+            mount.private && mount.visible == mount.native && below(native, &mount.native).is_some()
+        })
+    }
+
+    fn wait_for_sync(mut self, file: u64) -> SysResult {
         let Some(setup) = &self.setup.disk else {
             return Ok(0);
         };
@@ -204,13 +224,17 @@ impl Task {
             .saturating_add(self.disk_latency.between(extra));
         self.block(Wait::Disk, Some(self.after(delay)));
         if std::mem::take(&mut self.fs.disk.next_sync_fails) {
+            self.event(Event::SyncFailed { file });
             return Err(EIO);
         }
+        Ok(0)
+    }
+
+    fn report_sync(self, file: u64, name: &[u8]) {
         self.output(Output::Synced {
             file,
             name: String::from_utf8_lossy(name).into_owned(),
         });
-        Ok(0)
     }
 
     /// Runs `remove` after giving the file a second name, so that the simulator can restore it.

@@ -1,7 +1,7 @@
 //! Creates, removes and renames directory entries.
 
 use super::inodes::Identity;
-use super::path::{Path, below, file_name};
+use super::path::{Area, Path, below, file_name, join, parent};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 
@@ -15,6 +15,15 @@ impl Task {
         ))
     }
 
+    /// Returns the native path of an entry, without symbolic links in its directory.
+    fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
+        let native = self.native_path(visible);
+        fs::open(parent(&native), O_PATH)
+            .and_then(|directory| fs::read_link(AT_FDCWD, &fs::descriptor_path(directory.0)))
+            .map(|directory| join(&directory, file_name(&native)))
+            .unwrap_or(native)
+    }
+
     fn directory_changed(self, entry: &Identity, event: u32, cookie: u32) {
         if let Ok(directory) = self.parent_of(&entry.path) {
             self.mark_modified(&directory, None);
@@ -26,7 +35,7 @@ impl Task {
         self.directory_changed(entry, IN_CREATE, 0);
         if entry.file_type != S_IFDIR && self.is_on_disk(entry) {
             self.output(Output::Made {
-                path: self.native_path(&entry.path),
+                path: self.resolved_path(&entry.path),
             });
         }
     }
@@ -134,7 +143,7 @@ impl Task {
         self.directory_changed(&entry, IN_DELETE, 0);
         if entry.file_type != S_IFDIR && self.is_on_disk(&entry) {
             self.output(Output::Removed {
-                path: self.native_path(&entry.path),
+                path: self.resolved_path(&entry.path),
                 kept,
             });
         }
@@ -146,7 +155,10 @@ impl Task {
             return self.unsupported("renameat2 with RENAME_EXCHANGE or RENAME_WHITEOUT", EINVAL);
         }
         let (old, _) = self.entry(from)?;
-        self.check_same_disk(from, to, 0)?;
+        // A program may move its results out of the simulation.
+        if !matches!(to.area, Area::Shared | Area::Machine) {
+            self.check_same_disk(from, to, 0)?;
+        }
         let new = Identity {
             path: to.visible.clone(),
             area: to.area,
@@ -177,8 +189,8 @@ impl Task {
         self.notify_inode(new.key, IN_MOVE_SELF, 0, b"");
         if self.is_on_disk(&old) || self.is_on_disk(&new) {
             self.output(Output::Moved {
-                from: self.native_path(&old.path),
-                to: self.native_path(&new.path),
+                from: self.resolved_path(&old.path),
+                to: self.resolved_path(&new.path),
                 kept,
             });
         }
