@@ -174,7 +174,8 @@ pub struct Config {
     pub timeout_ms: u32,
     /// The delay between connection attempts, in microseconds.
     pub reconnect_us: u64,
-    /// The seed for the GUIDs of protected creates. Must differ for every client in a run.
+    /// The seed for the GUIDs that recipes put in node names to find a node after a lost reply.
+    /// Must differ for every client in a run.
     pub guid_seed: u64,
     /// Whether to accept a read-only server until a read-write server is found (`canBeReadOnly`).
     pub read_only: bool,
@@ -183,6 +184,6 @@ pub struct Config {
 }
 
 /// Converts a caller's bytes to node data.
-pub(crate) fn bytes(data: impl AsRef<[u8]>) -> Data {
+pub(crate) fn to_data(data: impl AsRef<[u8]>) -> Data {
     Some(Arc::from(data.as_ref()))
 }

@@ -1,7 +1,7 @@
 //! The rules of the client and its recipes that an injected bug can break.
 //!
-//! The code that implements a rule first checks here whether the rule is enabled. Without injected
-//! bugs, all rules are.
+//! The code that implements a rule first checks here whether the rule is enabled. All rules are
+//! enabled unless a bug is injected.
 
 zabsim_bugs::breakable_rules! {
     // The session

@@ -1,7 +1,8 @@
 //! Claims: a program's declaration that it holds a resource exclusively.
 //!
 //! The `one-holder` check verifies that no two claims on a resource overlap in virtual time. Use
-//! claims to test your own lock or election. The recipes in this crate are checked without them.
+//! claims to test your own lock or election. The recipes in this crate need no claims, because they
+//! have their own checks.
 
 use crate::{Client, Command, Port};
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use zabsim_types::{ClaimEnd, SessionId};
 #[must_use = "the claim ends when this value is dropped"]
 pub struct Claim {
     port: Port,
+    /// The name of the claimed resource.
     what: Arc<str>,
 }
 
@@ -41,20 +43,21 @@ impl Client {
     fn claim_until(&self, what: &str, end: ClaimEnd) -> Claim {
         let (port, what) = (self.port().clone(), Arc::from(what));
         let claim = Claim { port, what };
-        claim.submit(Some(end));
+        claim.send_to_driver(Some(end));
         claim
     }
 }
 
 impl Claim {
-    fn submit(&self, end: Option<ClaimEnd>) {
+    /// Starts or renews the claim until `end`. `None` ends it now.
+    fn send_to_driver(&self, end: Option<ClaimEnd>) {
         let what = self.what.clone();
-        self.port.lock().command(Command::Claim { what, end });
+        self.port.lock().queue_command(Command::Claim { what, end });
     }
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        self.submit(None);
+        self.send_to_driver(None);
     }
 }

@@ -44,8 +44,8 @@ pub async fn join<A: Future, B: Future>(first: A, second: B) -> (A::Output, B::O
     let (mut first, mut second) = (pin!(first), pin!(second));
     let (mut a, mut b) = (None, None);
     poll_fn(|cx| {
-        poll_once(&mut a, first.as_mut(), cx);
-        poll_once(&mut b, second.as_mut(), cx);
+        poll_unless_done(&mut a, first.as_mut(), cx);
+        poll_unless_done(&mut b, second.as_mut(), cx);
         match (a.take(), b.take()) {
             (Some(a), Some(b)) => Poll::Ready((a, b)),
             (not_yet_a, not_yet_b) => {
@@ -63,7 +63,7 @@ pub async fn join_all<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F:
     let mut values: Vec<Option<F::Output>> = all.iter().map(|_| None).collect();
     poll_fn(|cx| {
         for (value, future) in values.iter_mut().zip(&mut all) {
-            poll_once(value, future.as_mut(), cx);
+            poll_unless_done(value, future.as_mut(), cx);
         }
         if values.iter().any(Option::is_none) {
             return Poll::Pending;
@@ -74,7 +74,7 @@ pub async fn join_all<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F:
 }
 
 /// Polls `future` into `value`, unless it has already finished.
-fn poll_once<F: Future>(
+fn poll_unless_done<F: Future>(
     value: &mut Option<F::Output>,
     future: Pin<&mut F>,
     cx: &mut std::task::Context<'_>,
@@ -92,7 +92,7 @@ mod tests {
     use std::future::{pending, ready};
     use std::task::{Context, Waker};
 
-    fn now<F: Future>(future: F) -> Option<F::Output> {
+    fn poll_now<F: Future>(future: F) -> Option<F::Output> {
         match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(value) => Some(value),
             Poll::Pending => None,
@@ -101,17 +101,17 @@ mod tests {
 
     #[test]
     fn select_prefers_the_first_argument() {
-        assert_eq!(now(select(ready(1), ready(2))), Some(Either::First(1)));
+        assert_eq!(poll_now(select(ready(1), ready(2))), Some(Either::First(1)));
         assert_eq!(
-            now(select(pending::<u8>(), ready(2))),
+            poll_now(select(pending::<u8>(), ready(2))),
             Some(Either::Second(2))
         );
     }
 
     #[test]
     fn a_join_waits_for_all_and_keeps_the_order() {
-        assert_eq!(now(join(ready(1), ready(2))), Some((1, 2)));
-        assert_eq!(now(join(ready(1), pending::<u8>())), None);
-        assert_eq!(now(join_all([ready(3), ready(1)])), Some(vec![3, 1]));
+        assert_eq!(poll_now(join(ready(1), ready(2))), Some((1, 2)));
+        assert_eq!(poll_now(join(ready(1), pending::<u8>())), None);
+        assert_eq!(poll_now(join_all([ready(3), ready(1)])), Some(vec![3, 1]));
     }
 }

@@ -18,8 +18,8 @@ pub enum ClientError {
     /// The connection broke. The session may still be alive.
     #[error("connection lost {}", if *.sent { "with the request in flight; it may have taken effect" } else { "before the request was sent" })]
     ConnectionLoss {
-        /// Whether the request was sent. If so, it may have taken effect, may take effect later, or
-        /// may never. If not, it never takes effect.
+        /// Whether the request was sent. A sent request may have taken effect, or may still do so.
+        /// An unsent request never takes effect.
         sent: bool,
     },
     /// The session has expired. Its ephemeral nodes and watches are or will be deleted. Call

@@ -9,40 +9,48 @@ use std::sync::Arc;
 use zabsim_types::{Acl, Data, OpResult, Reply, Stat};
 
 /// The size of a `ReplyHeader` (xid, zxid, error) in bytes.
-const HEADER: usize = 16;
-const STAT: usize = 68;
+const REPLY_HEADER_BYTES: usize = 16;
+const STAT_BYTES: usize = 68;
 /// The size of a `MultiHeader` (type, done, error) in bytes. One precedes each result and one ends
 /// the list.
-const PART_HEADER: usize = 9;
+const MULTI_HEADER_BYTES: usize = 9;
 
 /// Returns the size of the reply's frame in bytes, excluding its length prefix.
 pub(crate) fn reply_len(result: &OpResult) -> usize {
-    HEADER + result.as_ref().map_or(0, body)
+    REPLY_HEADER_BYTES + result.as_ref().map_or(0, body_len)
 }
 
-fn body(reply: &Reply) -> usize {
+fn body_len(reply: &Reply) -> usize {
     match reply {
-        Reply::Created { path, stat } => text(path) + optional(stat),
-        Reply::Set { .. } | Reply::AclSet { .. } | Reply::Exists { .. } => STAT,
-        Reply::Data { data, .. } | Reply::Reconfigured { data, .. } => buffer(data) + STAT,
-        Reply::Children { names, stat } => texts(names) + optional(stat),
-        Reply::Ephemerals { paths } => texts(paths),
-        Reply::Synced { path } => text(path),
-        Reply::Acl { acl, .. } => list(acl) + STAT,
+        Reply::Created { path, stat } => string_len(path) + optional_stat_len(stat),
+        Reply::Set { .. } | Reply::AclSet { .. } | Reply::Exists { .. } => STAT_BYTES,
+        Reply::Data { data, .. } | Reply::Reconfigured { data, .. } => {
+            buffer_len(data) + STAT_BYTES
+        }
+        Reply::Children { names, stat } => string_list_len(names) + optional_stat_len(stat),
+        Reply::Ephemerals { paths } => string_list_len(paths),
+        Reply::Synced { path } => string_len(path),
+        Reply::Acl { acl, .. } => acl_len(acl) + STAT_BYTES,
         Reply::Identities { ids } => {
-            let ids = ids.iter().map(|id| text(&id.scheme) + text(&id.id));
+            let ids = ids
+                .iter()
+                .map(|id| string_len(&id.scheme) + string_len(&id.id));
             4 + ids.sum::<usize>()
         }
         Reply::WatchAdded | Reply::ChildrenNumber { .. } => 4,
         Reply::Multi { results } => {
-            let parts = results.iter().map(|reply| PART_HEADER + body(reply));
-            parts.sum::<usize>() + PART_HEADER
+            let parts = results
+                .iter()
+                .map(|reply| MULTI_HEADER_BYTES + body_len(reply));
+            parts.sum::<usize>() + MULTI_HEADER_BYTES
         }
         Reply::MultiRead { results } => {
-            let part = |result: &OpResult| PART_HEADER + result.as_ref().map_or(4, body);
-            results.iter().map(part).sum::<usize>() + PART_HEADER
+            let part = |result: &OpResult| MULTI_HEADER_BYTES + result.as_ref().map_or(4, body_len);
+            results.iter().map(part).sum::<usize>() + MULTI_HEADER_BYTES
         }
-        Reply::MultiFailed { errors } => (PART_HEADER + 4) * errors.len() + PART_HEADER,
+        Reply::MultiFailed { errors } => {
+            (MULTI_HEADER_BYTES + 4) * errors.len() + MULTI_HEADER_BYTES
+        }
         Reply::Deleted
         | Reply::Checked
         | Reply::Closed
@@ -52,26 +60,26 @@ fn body(reply: &Reply) -> usize {
     }
 }
 
-fn optional(stat: &Option<Stat>) -> usize {
-    stat.map_or(0, |_| STAT)
+fn optional_stat_len(stat: &Option<Stat>) -> usize {
+    stat.map_or(0, |_| STAT_BYTES)
 }
 
-fn buffer(data: &Data) -> usize {
+fn buffer_len(data: &Data) -> usize {
     4 + data.as_ref().map_or(0, |bytes| bytes.len())
 }
 
-fn text(text: &str) -> usize {
+fn string_len(text: &str) -> usize {
     4 + text.len()
 }
 
-fn texts(texts: &[Arc<str>]) -> usize {
-    4 + texts.iter().map(|it| text(it)).sum::<usize>()
+fn string_list_len(texts: &[Arc<str>]) -> usize {
+    4 + texts.iter().map(|it| string_len(it)).sum::<usize>()
 }
 
-fn list(acl: &Acl) -> usize {
+fn acl_len(acl: &Acl) -> usize {
     let entries = acl.entries().iter();
     4 + entries
-        .map(|entry| 4 + text(&entry.id.scheme) + text(&entry.id.id))
+        .map(|entry| 4 + string_len(&entry.id.scheme) + string_len(&entry.id.id))
         .sum::<usize>()
 }
 

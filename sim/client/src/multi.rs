@@ -1,6 +1,6 @@
 //! Builders for compound requests: multi, multiRead and reconfig.
 
-use crate::api::bytes;
+use crate::api::to_data;
 use zabsim_types::{Acl, CreateMode, Op, ZPath};
 
 /// A list of writes and version checks that succeed or fail together, under one zxid.
@@ -29,9 +29,9 @@ impl Multi {
 
     /// Adds a `create` with an open ACL.
     pub fn create(self, path: impl Into<ZPath>, data: impl AsRef<[u8]>, mode: CreateMode) -> Multi {
-        self.part(Op::Create {
+        self.with_op(Op::Create {
             path: path.into(),
-            data: bytes(data),
+            data: to_data(data),
             mode,
             with_stat: false,
             acl: Acl::OPEN,
@@ -46,9 +46,9 @@ impl Multi {
         mode: CreateMode,
         acl: Acl,
     ) -> Multi {
-        self.part(Op::Create {
+        self.with_op(Op::Create {
             path: path.into(),
-            data: bytes(data),
+            data: to_data(data),
             mode,
             with_stat: false,
             acl,
@@ -57,7 +57,7 @@ impl Multi {
 
     /// Adds a `delete`. A version of −1 matches any.
     pub fn delete(self, path: impl Into<ZPath>, version: i32) -> Multi {
-        self.part(Op::Delete {
+        self.with_op(Op::Delete {
             path: path.into(),
             version,
         })
@@ -65,22 +65,22 @@ impl Multi {
 
     /// Adds a `setData`. A version of −1 matches any.
     pub fn set_data(self, path: impl Into<ZPath>, data: impl AsRef<[u8]>, version: i32) -> Multi {
-        self.part(Op::SetData {
+        self.with_op(Op::SetData {
             path: path.into(),
-            data: bytes(data),
+            data: to_data(data),
             version,
         })
     }
 
     /// Adds a check that the node exists and has `version`.
     pub fn check(self, path: impl Into<ZPath>, version: i32) -> Multi {
-        self.part(Op::Check {
+        self.with_op(Op::Check {
             path: path.into(),
             version,
         })
     }
 
-    fn part(mut self, op: Op) -> Multi {
+    fn with_op(mut self, op: Op) -> Multi {
         self.ops.push(op);
         self
     }
@@ -118,7 +118,7 @@ impl MultiRead {
 
     /// Adds a `getData`.
     pub fn get_data(self, path: impl Into<ZPath>) -> MultiRead {
-        self.part(Op::GetData {
+        self.with_op(Op::GetData {
             path: path.into(),
             watch: false,
         })
@@ -126,14 +126,14 @@ impl MultiRead {
 
     /// Adds a `getChildren`.
     pub fn get_children(self, path: impl Into<ZPath>) -> MultiRead {
-        self.part(Op::GetChildren {
+        self.with_op(Op::GetChildren {
             path: path.into(),
             watch: false,
             with_stat: false,
         })
     }
 
-    fn part(mut self, op: Op) -> MultiRead {
+    fn with_op(mut self, op: Op) -> MultiRead {
         self.ops.push(op);
         self
     }
@@ -165,6 +165,7 @@ pub struct Reconfig {
     joining: Option<String>,
     leaving: Option<String>,
     new_members: Option<String>,
+    /// The required configuration version, or −1 for any.
     from_config: i64,
 }
 
@@ -188,20 +189,20 @@ impl Reconfig {
     /// Adds or updates a server. `server` is a configuration line, such as
     /// `server.4=s4:2888:3888;2181`.
     pub fn join(mut self, server: &str) -> Reconfig {
-        append(&mut self.joining, server);
+        append_comma_separated(&mut self.joining, server);
         self
     }
 
     /// Removes the server with this ID, such as `"2"`.
     pub fn leave(mut self, server: &str) -> Reconfig {
-        append(&mut self.leaving, server);
+        append_comma_separated(&mut self.leaving, server);
         self
     }
 
     /// Adds a configuration line to a list that replaces the whole membership. Cannot be combined
     /// with `join` or `leave`.
     pub fn member(mut self, server: &str) -> Reconfig {
-        append(&mut self.new_members, server);
+        append_comma_separated(&mut self.new_members, server);
         self
     }
 
@@ -212,7 +213,7 @@ impl Reconfig {
     }
 }
 
-fn append(list: &mut Option<String>, item: &str) {
+fn append_comma_separated(list: &mut Option<String>, item: &str) {
     match list {
         None => *list = Some(item.to_owned()),
         Some(list) => {

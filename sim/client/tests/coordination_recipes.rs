@@ -47,7 +47,7 @@ fn faulty_labs() -> impl Iterator<Item = (u64, Lab)> {
                     4 => Fault::LoseReplyAndSession,
                     _ => Fault::Expire,
                 };
-                lab.rule(client, kinds[next(8) as usize], next(3) as usize, fault);
+                lab.inject_fault(client, kinds[next(8) as usize], next(3) as usize, fault);
             }
         }
         (seed, lab)
@@ -57,7 +57,7 @@ fn faulty_labs() -> impl Iterator<Item = (u64, Lab)> {
 /// A full round of clients enters, and clients that give up leave no nodes behind.
 #[test]
 fn double_barrier_admits_a_full_round_and_leaks_no_nodes() {
-    let mut largest = 0;
+    let mut largest_round = 0;
     for (seed, mut lab) in faulty_labs() {
         for _ in 0..CLIENTS {
             let client = lab.client();
@@ -86,12 +86,19 @@ fn double_barrier_admits_a_full_round_and_leaks_no_nodes() {
                 *rounds.entry(*round).or_default() += 1;
             }
         }
-        largest = largest.max(rounds.values().copied().max().unwrap_or_default());
+        largest_round = largest_round.max(rounds.values().copied().max().unwrap_or_default());
     }
-    assert!(largest >= 3, "at least one client made progress");
+    assert!(
+        largest_round >= 3,
+        "a full round entered for at least one seed"
+    );
 }
 
-async fn take_part(client: &Client, name: &str, yes: bool) -> Result<bool, ClientError> {
+async fn vote_and_await_outcome(
+    client: &Client,
+    name: &str,
+    yes: bool,
+) -> Result<bool, ClientError> {
     let sale = TwoPhaseCommit::new(client, "/sale", ["one", "two", "three"]);
     sale.begin().await?;
     sale.vote(name, yes).await?;
@@ -103,14 +110,15 @@ async fn take_part(client: &Client, name: &str, yes: bool) -> Result<bool, Clien
 
 #[test]
 fn participants_agree_on_the_outcome() {
-    let mut ends = BTreeSet::new();
+    let mut all_outcomes = BTreeSet::new();
     for (seed, mut lab) in faulty_labs() {
         for name in ["one", "two", "three"] {
             let client = lab.client();
             lab.spawn(async move {
                 loop {
                     client.open().await;
-                    match take_part(&client, name, seed % 4 > 0 || name != "two").await {
+                    match vote_and_await_outcome(&client, name, seed % 4 > 0 || name != "two").await
+                    {
                         Ok(_) => break,
                         Err(error) => assert!(error.ends_session(), "{error}"),
                     }
@@ -125,9 +133,9 @@ fn participants_agree_on_the_outcome() {
         });
         let outcomes: BTreeSet<bool> = outcomes.collect();
         assert_eq!(outcomes.len(), 1, "seed {seed}: {:?}", lab.steps);
-        ends.extend(outcomes);
+        all_outcomes.extend(outcomes);
     }
-    assert_eq!(ends.len(), 2, "some were committed, and some were not");
+    assert_eq!(all_outcomes.len(), 2, "both commits and aborts occurred");
 }
 
 /// If the last voter crashes before committing, a client that waits for the outcome commits.
@@ -158,8 +166,8 @@ fn waiter_commits_once_all_have_voted() {
 fn ambiguous_addition_stays_ambiguous_after_expiry() {
     let mut lab = Lab::new();
     let client = lab.client();
-    lab.rule(1, "setData", 0, Fault::LoseReply);
-    lab.rule(1, "sync", 0, Fault::Expire);
+    lab.inject_fault(1, "setData", 0, Fault::LoseReply);
+    lab.inject_fault(1, "sync", 0, Fault::Expire);
     lab.spawn(async move {
         client.open().await;
         let visits = DistributedAtomicLong::new(&client, "/visits");
@@ -170,7 +178,7 @@ fn ambiguous_addition_stays_ambiguous_after_expiry() {
         Ok::<(), ClientError>(())
     });
     lab.run();
-    assert_eq!(lab.rules_left(), 0);
+    assert_eq!(lab.unfired_faults(), 0);
 }
 
 /// When two tasks acquire a shared lock concurrently, one queues on behalf of both.
@@ -194,23 +202,23 @@ fn concurrent_acquisitions_share_one_reentrant_hold() {
 #[test]
 fn waiter_passes_a_briefly_removed_barrier() {
     let mut lab = Lab::new();
-    let (keeper, guest) = (lab.client(), lab.client());
-    lab.rule(2, "watch", 1, Fault::LoseRequest);
+    let (setter, waiter) = (lab.client(), lab.client());
+    lab.inject_fault(2, "watch", 1, Fault::LoseRequest);
     lab.spawn(async move {
-        keeper.open().await;
-        let gate = DistributedBarrier::new(&keeper, "/gate");
+        setter.open().await;
+        let gate = DistributedBarrier::new(&setter, "/gate");
         gate.set().await?;
-        keeper.sleep(ms(20)).await;
+        setter.sleep(ms(20)).await;
         gate.remove().await?;
         gate.set().await
     });
     lab.spawn(async move {
-        guest.open().await;
-        guest.sleep(ms(10)).await;
-        DistributedBarrier::new(&guest, "/gate").wait().await
+        waiter.open().await;
+        waiter.sleep(ms(10)).await;
+        DistributedBarrier::new(&waiter, "/gate").wait().await
     });
     lab.run();
-    assert_eq!(lab.rules_left(), 0);
+    assert_eq!(lab.unfired_faults(), 0);
 }
 
 /// Retries after lost replies cause no extra writes, as the node's version shows.
@@ -220,14 +228,14 @@ fn barrier_is_written_once_per_call() {
         let client = lab.client();
         lab.spawn(async move {
             let gate = DistributedBarrier::new(&client, "/yard/gate");
-            for turn in 0..6 {
+            for call in 0..6 {
                 loop {
                     client.open().await;
-                    let turned = match turn % 2 {
+                    let result = match call % 2 {
                         0 => gate.set().await,
                         _ => gate.remove().await,
                     };
-                    match turned {
+                    match result {
                         Ok(()) => break,
                         Err(error) => assert!(error.ends_session(), "{error}"),
                     }
@@ -281,7 +289,7 @@ fn ids_are_unique() {
 fn cache_syncs_after_an_unexpected_session_change() {
     let mut lab = Lab::new();
     let client = lab.client();
-    lab.rule(1, "getData", 1, Fault::LoseReplyAndSession);
+    lab.inject_fault(1, "getData", 1, Fault::LoseReplyAndSession);
     lab.spawn(async move {
         client.open().await;
         client.ensure_path("/tree").await?;
@@ -294,10 +302,10 @@ fn cache_syncs_after_an_unexpected_session_change() {
         Ok::<(), ClientError>(())
     });
     lab.run();
-    assert_eq!(lab.rules_left(), 0);
-    let asked: Vec<&str> = lab.requests.iter().map(|request| &request[2..]).collect();
-    let again = ["getData", "sync", "other", "getData", "list"];
-    assert!(asked.ends_with(&again), "{asked:?}");
+    assert_eq!(lab.unfired_faults(), 0);
+    let request_kinds: Vec<&str> = lab.requests.iter().map(|request| &request[2..]).collect();
+    let expected_tail = ["getData", "sync", "other", "getData", "list"];
+    assert!(request_kinds.ends_with(&expected_tail), "{request_kinds:?}");
 }
 
 #[test]

@@ -42,7 +42,7 @@ impl ManualDriver {
         self.port.changed(SessionId(session), &change);
     }
 
-    fn commands(&self) -> Vec<Command> {
+    fn take_commands(&self) -> Vec<Command> {
         let mut commands = Vec::new();
         self.port.take_commands(&mut commands);
         commands
@@ -59,31 +59,38 @@ impl ManualDriver {
     }
 
     /// Returns the only request among the pending commands.
-    fn request(&self) -> (CallId, Op) {
+    fn take_request(&self) -> (CallId, Op) {
         let submitted = |command| match command {
             Command::Submit { call, op } => Some((call, op)),
             _ => None,
         };
-        let mut requests: Vec<_> = self.commands().into_iter().filter_map(submitted).collect();
+        let mut requests: Vec<_> = self
+            .take_commands()
+            .into_iter()
+            .filter_map(submitted)
+            .collect();
         assert_eq!(requests.len(), 1, "{requests:?}");
         requests.remove(0)
     }
 
-    fn steps(&self) -> Vec<RecipeStep> {
+    fn take_steps(&self) -> Vec<RecipeStep> {
         let recorded = |command| match command {
             Command::Record(event) => Some(event.step),
             _ => None,
         };
-        self.commands().into_iter().filter_map(recorded).collect()
+        self.take_commands()
+            .into_iter()
+            .filter_map(recorded)
+            .collect()
     }
 
-    /// Starts an acquisition and runs it until its listing is in flight. Returns it with the
-    /// listing's call and the reply to give.
-    fn listing(&self) -> (Acquisition, CallId, OpResult) {
+    /// Starts an acquisition and runs it until its listing is in flight. Returns the acquisition,
+    /// the listing's call ID, and a reply that shows the contender first.
+    fn run_until_listing(&self) -> (Acquisition, CallId, OpResult) {
         let lock = Lock::new(&self.client, "/lock");
         let mut acquisition: Acquisition = Box::pin(async move { lock.acquire().await });
         assert!(poll(&mut acquisition).is_pending());
-        let (call, Op::Create { path, .. }) = self.request() else {
+        let (call, Op::Create { path, .. }) = self.take_request() else {
             panic!("expected a create");
         };
         let path: ZPath = format!("{path}0000000000").into();
@@ -95,20 +102,23 @@ impl ManualDriver {
             }),
         );
         assert!(poll(&mut acquisition).is_pending());
-        let (call, Op::GetChildren { .. }) = self.request() else {
+        let (call, Op::GetChildren { .. }) = self.take_request() else {
             panic!("expected a getChildren");
         };
         let names = vec![path["/lock/".len()..].into()];
         (acquisition, call, Ok(Reply::Children { names, stat: None }))
     }
 
-    fn held(&self) -> Guard {
-        let (mut acquisition, call, list) = self.listing();
+    fn acquire_lock(&self) -> Guard {
+        let (mut acquisition, call, list) = self.run_until_listing();
         self.reply(call, list);
         let Poll::Ready(Ok(guard)) = poll(&mut acquisition) else {
             panic!("the only contender must acquire the lock");
         };
-        assert_eq!(self.steps(), [RecipeStep::LockAcquired { token: TOKEN }]);
+        assert_eq!(
+            self.take_steps(),
+            [RecipeStep::LockAcquired { token: TOKEN }]
+        );
         guard
     }
 }
@@ -123,11 +133,11 @@ fn poll<T>(future: &mut Pin<Box<dyn Future<Output = T>>>) -> Poll<T> {
 #[test]
 fn close_ends_the_hold_before_it_is_sent() {
     let driver = ManualDriver::attached();
-    let guard = driver.held();
+    let guard = driver.acquire_lock();
     let client = driver.client.clone();
     let mut close: Pin<Box<dyn Future<Output = _>>> = Box::pin(async move { client.close().await });
     assert!(poll(&mut close).is_pending());
-    let commands = driver.commands();
+    let commands = driver.take_commands();
     let [Command::Record(event), Command::Submit { op, .. }] = &commands[..] else {
         panic!("{commands:?}");
     };
@@ -146,13 +156,13 @@ fn close_ends_the_hold_before_it_is_sent() {
 #[test]
 fn no_hold_begins_while_disconnected() {
     let driver = ManualDriver::attached();
-    let (mut acquisition, call, list) = driver.listing();
+    let (mut acquisition, call, list) = driver.run_until_listing();
     driver.reply(call, list.clone());
     driver
         .port
         .changed(SessionId(1), &SessionChange::Disconnected);
     assert!(poll(&mut acquisition).is_pending());
-    let (call, Op::GetChildren { .. }) = driver.request() else {
+    let (call, Op::GetChildren { .. }) = driver.take_request() else {
         panic!("expected another read");
     };
     driver.attach(1, true);
@@ -160,14 +170,17 @@ fn no_hold_begins_while_disconnected() {
     let Poll::Ready(Ok(_guard)) = poll(&mut acquisition) else {
         panic!("the only contender must acquire the lock");
     };
-    assert_eq!(driver.steps(), [RecipeStep::LockAcquired { token: TOKEN }]);
+    assert_eq!(
+        driver.take_steps(),
+        [RecipeStep::LockAcquired { token: TOKEN }]
+    );
 }
 
 /// The listing shows the contender first, but the session is replaced before the next poll.
 #[test]
 fn no_hold_begins_in_another_session() {
     let driver = ManualDriver::attached();
-    let (mut acquisition, call, list) = driver.listing();
+    let (mut acquisition, call, list) = driver.run_until_listing();
     driver.reply(call, list);
     driver
         .port
@@ -183,24 +196,24 @@ fn no_hold_begins_in_another_session() {
 /// The acquisition is dropped while its create is in flight. The reply arrives later or never.
 #[test]
 fn in_flight_create_is_cleaned_up_after_drop() {
-    for answered in [true, false] {
+    for gets_reply in [true, false] {
         let driver = ManualDriver::attached();
         let lock = Lock::new(&driver.client, "/lock");
         let mut acquisition: Acquisition = Box::pin(async move { lock.acquire().await });
         assert!(poll(&mut acquisition).is_pending());
-        let (call, Op::Create { path, .. }) = driver.request() else {
+        let (call, Op::Create { path, .. }) = driver.take_request() else {
             panic!("expected a create");
         };
         drop(acquisition);
-        assert_eq!(driver.commands(), []);
-        if answered {
+        assert_eq!(driver.take_commands(), []);
+        if gets_reply {
             let path: ZPath = format!("{path}0000000000").into();
             let reply = Reply::Created {
                 path: path.clone(),
                 stat: None,
             };
             driver.reply(call, Ok(reply));
-            assert_eq!(driver.request().1, Op::Delete { path, version: -1 });
+            assert_eq!(driver.take_request().1, Op::Delete { path, version: -1 });
         } else {
             let error = ErrorCode::ConnectionLoss;
             driver.port.complete(
@@ -211,7 +224,7 @@ fn in_flight_create_is_cleaned_up_after_drop() {
                     xid: None,
                 },
             );
-            assert!(matches!(driver.request().1, Op::Sync { .. }));
+            assert!(matches!(driver.take_request().1, Op::Sync { .. }));
         }
     }
 }
@@ -220,11 +233,11 @@ fn in_flight_create_is_cleaned_up_after_drop() {
 #[test]
 fn lost_hold_records_no_release() {
     let driver = ManualDriver::attached();
-    let guard = driver.held();
+    let guard = driver.acquire_lock();
     driver
         .port
         .changed(SessionId(1), &SessionChange::Disconnected);
-    assert_eq!(driver.steps(), [RecipeStep::LockLost { token: TOKEN }]);
+    assert_eq!(driver.take_steps(), [RecipeStep::LockLost { token: TOKEN }]);
     drop(guard);
-    assert_eq!(driver.steps(), []);
+    assert_eq!(driver.take_steps(), []);
 }

@@ -16,7 +16,7 @@ fn poll<F: Future + ?Sized>(future: Pin<&mut F>) -> Poll<F::Output> {
     future.poll(&mut Context::from_waker(Waker::noop()))
 }
 
-fn attached() -> (Port, Client) {
+fn attached_client() -> (Port, Client) {
     let port = Port::new(1);
     let change = SessionChange::Connected {
         server: ServerId(1),
@@ -55,7 +55,7 @@ fn reply(port: &Port, call: CallId, result: OpResult) {
 fn port_is_listed_as_ready_when_it_has_commands() {
     let calling = Calling::default();
     let [first, second] = [3, 7].map(|number| {
-        let (port, client) = attached();
+        let (port, client) = attached_client();
         port.call_by(&calling, number);
         (port, client)
     });
@@ -93,7 +93,7 @@ fn event(kind: WatchKind, path: &str) -> WatchEvent {
 
 #[test]
 fn methods_submit_their_request_and_convert_the_reply() {
-    let (port, client) = attached();
+    let (port, client) = attached_client();
     let acl = || Acl::one(Perms::READ, "world", "anyone");
     let stat = Stat {
         aversion: 3,
@@ -179,7 +179,7 @@ fn methods_submit_their_request_and_convert_the_reply() {
 
 #[test]
 fn auth_failure_ends_the_session() {
-    let (port, client) = attached();
+    let (port, client) = attached_client();
     let refused = client.add_auth("digest", "nonsense");
     let (_, outcome) = exchange(&port, refused, Err(ErrorCode::AuthFailed));
     assert_eq!(outcome, Err(ClientError::AuthFailed));
@@ -191,27 +191,30 @@ fn auth_failure_ends_the_session() {
         sent: false,
         xid: None,
     };
-    let mut behind = pin!(client.who_am_i());
-    assert!(poll(behind.as_mut()).is_pending());
+    let mut next_request = pin!(client.who_am_i());
+    assert!(poll(next_request.as_mut()).is_pending());
     port.complete(take_request(&port).0, lost);
-    assert_eq!(poll(behind), Poll::Ready(Err(ClientError::AuthFailed)));
+    assert_eq!(
+        poll(next_request),
+        Poll::Ready(Err(ClientError::AuthFailed))
+    );
 }
 
 #[test]
 fn check_watches_maps_no_watcher_to_false() {
-    let (port, client) = attached();
-    let ask = || client.check_watches("/a", WatcherType::Data);
+    let (port, client) = attached_client();
+    let check = || client.check_watches("/a", WatcherType::Data);
     assert_eq!(
-        exchange(&port, ask(), Ok(Reply::WatchesChecked)).1,
+        exchange(&port, check(), Ok(Reply::WatchesChecked)).1,
         Ok(true)
     );
     assert_eq!(
-        exchange(&port, ask(), Err(ErrorCode::NoWatcher)).1,
+        exchange(&port, check(), Err(ErrorCode::NoWatcher)).1,
         Ok(false)
     );
 }
 
-fn persistent(port: &Port, client: &Client, path: &str, mode: AddWatchMode) -> Standing {
+fn add_persistent_watch(port: &Port, client: &Client, path: &str, mode: AddWatchMode) -> Standing {
     let added = client.add_watch(path, mode);
     exchange(port, added, Ok(Reply::WatchAdded))
         .1
@@ -219,7 +222,7 @@ fn persistent(port: &Port, client: &Client, path: &str, mode: AddWatchMode) -> S
 }
 
 /// Drains a persistent watch. Returns its events and whether the stream has ended.
-fn events(persistent: &mut Standing) -> (Vec<String>, bool) {
+fn drain_events(persistent: &mut Standing) -> (Vec<String>, bool) {
     let mut events = Vec::new();
     loop {
         match poll(pin!(persistent.next())) {
@@ -235,9 +238,9 @@ fn events(persistent: &mut Standing) -> (Vec<String>, bool) {
 
 #[test]
 fn persistent_watch_delivers_until_its_session_ends() {
-    let (port, client) = attached();
-    let mut node = persistent(&port, &client, "/a", AddWatchMode::Persistent);
-    let mut tree = persistent(&port, &client, "/a", AddWatchMode::PersistentRecursive);
+    let (port, client) = attached_client();
+    let mut node = add_persistent_watch(&port, &client, "/a", AddWatchMode::Persistent);
+    let mut tree = add_persistent_watch(&port, &client, "/a", AddWatchMode::PersistentRecursive);
     for (kind, path) in [
         (WatchKind::NodeCreated, "/a"),
         (WatchKind::NodeCreated, "/a/b"),
@@ -246,10 +249,10 @@ fn persistent_watch_delivers_until_its_session_ends() {
     ] {
         port.event(Some(Zxid(3)), 1, event(kind, path));
     }
-    let of_the_node = ["NodeCreated /a", "NodeChildrenChanged /a"].map(String::from);
-    assert_eq!(events(&mut node), (of_the_node.to_vec(), false));
-    let of_the_tree = ["NodeCreated /a", "NodeCreated /a/b"].map(String::from);
-    assert_eq!(events(&mut tree), (of_the_tree.to_vec(), false));
+    let node_events = ["NodeCreated /a", "NodeChildrenChanged /a"].map(String::from);
+    assert_eq!(drain_events(&mut node), (node_events.to_vec(), false));
+    let tree_events = ["NodeCreated /a", "NodeCreated /a/b"].map(String::from);
+    assert_eq!(drain_events(&mut tree), (tree_events.to_vec(), false));
 
     port.changed(SessionId(1), &SessionChange::Disconnected);
     let set_again = SessionChange::WatchesSet {
@@ -258,16 +261,16 @@ fn persistent_watch_delivers_until_its_session_ends() {
         conn: 2,
     };
     port.changed(SessionId(1), &set_again);
-    assert_eq!(events(&mut node), (vec!["SetAgain".into()], false));
+    assert_eq!(drain_events(&mut node), (vec!["SetAgain".into()], false));
     port.changed(SessionId(1), &SessionChange::Expired);
-    assert_eq!(events(&mut node), (vec!["SessionEnded".into()], true));
+    assert_eq!(drain_events(&mut node), (vec!["SessionEnded".into()], true));
 }
 
 #[test]
-fn a_removal_ends_the_watches_that_it_names_and_no_others() {
-    let (port, client) = attached();
-    let mut node = persistent(&port, &client, "/a", AddWatchMode::Persistent);
-    let mut tree = persistent(&port, &client, "/a", AddWatchMode::PersistentRecursive);
+fn removal_ends_only_the_matching_watches() {
+    let (port, client) = attached_client();
+    let mut node = add_persistent_watch(&port, &client, "/a", AddWatchMode::Persistent);
+    let mut tree = add_persistent_watch(&port, &client, "/a", AddWatchMode::PersistentRecursive);
     let mut read = pin!(client.get_data_watch("/a"));
     assert!(poll(read.as_mut()).is_pending());
     let found = Reply::Data {
@@ -275,27 +278,27 @@ fn a_removal_ends_the_watches_that_it_names_and_no_others() {
         stat: Stat::default(),
     };
     reply(&port, take_request(&port).0, Ok(found));
-    let Poll::Ready(Ok((_, mut once))) = poll(read) else {
+    let Poll::Ready(Ok((_, mut one_time_watch))) = poll(read) else {
         panic!("the read did not complete");
     };
 
     let removal = client.remove_watches("/a", WatcherType::Persistent);
     exchange(&port, removal, Ok(Reply::WatchesRemoved))
         .1
-        .expect("removed");
+        .expect("removeWatches succeeds");
     let removed = vec!["PersistentWatchRemoved /a".to_owned()];
-    assert_eq!(events(&mut node), (removed, true));
-    assert_eq!(events(&mut tree), (vec![], false));
-    assert!(poll(Pin::new(&mut once)).is_pending());
+    assert_eq!(drain_events(&mut node), (removed, true));
+    assert_eq!(drain_events(&mut tree), (vec![], false));
+    assert!(poll(Pin::new(&mut one_time_watch)).is_pending());
 
     // The session emits this event when the removal of a one-time watch succeeds.
     port.event(None, 1, event(WatchKind::DataWatchRemoved, "/a"));
     assert_eq!(
-        poll(Pin::new(&mut once)),
+        poll(Pin::new(&mut one_time_watch)),
         Poll::Ready(Watched::Fired {
             zxid: None,
             event: event(WatchKind::DataWatchRemoved, "/a")
         })
     );
-    assert_eq!(events(&mut tree), (vec![], false));
+    assert_eq!(drain_events(&mut tree), (vec![], false));
 }

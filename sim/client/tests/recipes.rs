@@ -16,7 +16,7 @@ use zabsim_types::{Op, RecipeStep, Reply, SessionId, Xid, ZPath, Zxid};
 
 const LOCK: &str = "/locks/a";
 
-type Seen<T> = Arc<Mutex<Vec<T>>>;
+type SharedList<T> = Arc<Mutex<Vec<T>>>;
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -30,13 +30,14 @@ async fn hold_lock(client: Client, hold: Duration) -> Result<(), ClientError> {
     guard.release().await
 }
 
-fn acquired(lab: &Lab) -> Vec<(usize, Zxid)> {
-    let of = |(client, step): &(usize, RecipeStep)| match step {
+/// Returns the client number and the token or term of each recorded acquisition, in order.
+fn acquisitions(lab: &Lab) -> Vec<(usize, Zxid)> {
+    let acquisition = |(client, step): &(usize, RecipeStep)| match step {
         RecipeStep::LockAcquired { token } => Some((*client, *token)),
         RecipeStep::LeaderElected { term } => Some((*client, *term)),
         _ => None,
     };
-    lab.steps.iter().filter_map(of).collect()
+    lab.steps.iter().filter_map(acquisition).collect()
 }
 
 /// Asserts that the recorded holds never overlap.
@@ -60,14 +61,17 @@ fn assert_exclusive(lab: &Lab) {
 }
 
 #[test]
-fn holders_follow_in_order_and_a_release_wakes_only_the_next() {
+fn lock_is_fifo_and_a_release_wakes_only_the_successor() {
     let mut lab = Lab::new();
     for _ in 0..5 {
         let client = lab.client();
         lab.spawn(hold_lock(client, ms(10)));
     }
     lab.run();
-    let order: Vec<usize> = acquired(&lab).iter().map(|(client, _)| *client).collect();
+    let order: Vec<usize> = acquisitions(&lab)
+        .iter()
+        .map(|(client, _)| *client)
+        .collect();
     assert_eq!(order, [1, 2, 3, 4, 5]);
     assert_exclusive(&lab);
     // Each waiter received exactly one event, so there was no herd.
@@ -84,7 +88,7 @@ fn tokens_grow_from_hold_to_hold() {
         lab.spawn(hold_lock(client, ms(1)));
     }
     lab.run();
-    let tokens: Vec<Zxid> = acquired(&lab).iter().map(|(_, token)| *token).collect();
+    let tokens: Vec<Zxid> = acquisitions(&lab).iter().map(|(_, token)| *token).collect();
     assert_eq!(tokens.len(), 4);
     assert!(tokens.is_sorted_by(|a, b| a < b), "{tokens:?}");
 }
@@ -94,12 +98,12 @@ fn a_create_whose_reply_is_lost_is_found_by_its_guid() {
     let mut lab = Lab::new();
     let client = lab.client();
     // Skip the first create, which fails because the parent is missing.
-    lab.rule(1, "create", 1, Fault::LoseReply);
+    lab.inject_fault(1, "create", 1, Fault::LoseReply);
     lab.spawn(hold_lock(client, ms(1)));
     lab.run();
-    assert_eq!(lab.rules_left(), 0);
-    assert_eq!(lab.count(1, "create"), 2, "not created again");
-    assert_eq!(acquired(&lab).len(), 1);
+    assert_eq!(lab.unfired_faults(), 0);
+    assert_eq!(lab.count(1, "create"), 2, "the create is not retried");
+    assert_eq!(acquisitions(&lab).len(), 1);
     assert!(lab.children(LOCK).is_empty());
 }
 
@@ -107,44 +111,45 @@ fn a_create_whose_reply_is_lost_is_found_by_its_guid() {
 fn create_that_never_arrived_is_retried() {
     let mut lab = Lab::new();
     let client = lab.client();
-    lab.rule(1, "create", 1, Fault::LoseRequest);
+    lab.inject_fault(1, "create", 1, Fault::LoseRequest);
     lab.spawn(hold_lock(client, ms(1)));
     lab.run();
     assert_eq!(lab.count(1, "create"), 3);
-    assert_eq!(acquired(&lab).len(), 1);
+    assert_eq!(acquisitions(&lab).len(), 1);
     assert!(lab.children(LOCK).is_empty());
 }
 
 #[test]
-fn a_lagging_search_costs_a_second_node_that_is_deleted_again() {
+fn duplicate_node_after_a_stale_search_is_deleted() {
     let mut lab = Lab::new();
     let client = lab.client();
-    lab.rule(1, "create", 1, Fault::LoseReply);
-    lab.rule(1, "list", 0, Fault::Lag(1));
+    lab.inject_fault(1, "create", 1, Fault::LoseReply);
+    lab.inject_fault(1, "list", 0, Fault::Lag(1));
     lab.spawn(hold_lock(client, ms(1)));
     lab.run();
-    assert_eq!(lab.rules_left(), 0);
+    assert_eq!(lab.unfired_faults(), 0);
     assert_eq!(lab.count(1, "create"), 3);
     // The contender acquired the lock after its duplicate node was deleted.
-    assert_eq!(acquired(&lab).len(), 1);
+    assert_eq!(acquisitions(&lab).len(), 1);
     assert!(lab.children(LOCK).is_empty());
 }
 
 /// CURATOR-498: the search finds a node of the contender's own expired session, which the service
 /// is about to delete.
 #[test]
-fn the_node_of_a_dead_session_is_not_adopted() {
+fn the_node_of_an_expired_session_is_not_adopted() {
     let mut lab = Lab::new();
     let client = lab.client();
-    lab.rule(1, "create", 1, Fault::LoseReplyAndForgetSession);
+    lab.inject_fault(1, "create", 1, Fault::LoseReplyAndForgetSession);
     lab.spawn(hold_lock(client.clone(), ms(1)));
     lab.run();
-    assert_eq!(lab.rules_left(), 0);
+    assert_eq!(lab.unfired_faults(), 0);
     // The contender found the old node, rejected it and created a new one.
     assert_eq!(lab.count(1, "create"), 3);
-    assert_eq!(acquired(&lab).len(), 1);
-    let first_node_zxid = 4; // session, two levels of the lock's path, the node
-    assert!(acquired(&lab)[0].1 > Zxid(first_node_zxid));
+    assert_eq!(acquisitions(&lab).len(), 1);
+    // The session, the two levels of the lock's path and the node each take a zxid.
+    let first_node_zxid = 4;
+    assert!(acquisitions(&lab)[0].1 > Zxid(first_node_zxid));
     assert!(lab.children(LOCK).is_empty());
 }
 
@@ -153,26 +158,26 @@ fn the_node_of_a_dead_session_is_not_adopted() {
 fn stale_listing_of_an_expired_node_keeps_mutual_exclusion() {
     let mut lab = Lab::new();
     let (client, rival) = (lab.client(), lab.client());
-    lab.rule(1, "create", 1, Fault::LoseReplyAndSession);
+    lab.inject_fault(1, "create", 1, Fault::LoseReplyAndSession);
     // The stale reads predate the end of the old session.
-    lab.rule(1, "list", 0, Fault::Lag(1));
-    lab.rule(1, "getData", 0, Fault::Lag(1));
+    lab.inject_fault(1, "list", 0, Fault::Lag(1));
+    lab.inject_fault(1, "getData", 0, Fault::Lag(1));
     lab.spawn(hold_lock(client, ms(20)));
     lab.spawn(async move {
         rival.sleep(ms(5)).await;
         hold_lock(rival, ms(20)).await
     });
     lab.run();
-    assert_eq!(lab.rules_left(), 0);
+    assert_eq!(lab.unfired_faults(), 0);
     assert_exclusive(&lab);
-    assert_eq!(acquired(&lab).len(), 2);
+    assert_eq!(acquisitions(&lab).len(), 2);
 }
 
 #[test]
 fn a_session_that_expires_while_waiting_fails_the_acquisition() {
     let mut lab = Lab::new();
     let (holder, waiter) = (lab.client(), lab.client());
-    lab.rule(2, "watch", 0, Fault::Expire);
+    lab.inject_fault(2, "watch", 0, Fault::Expire);
     lab.spawn(hold_lock(holder, ms(10)));
     lab.spawn(async move {
         waiter.open().await;
@@ -186,7 +191,7 @@ fn a_session_that_expires_while_waiting_fails_the_acquisition() {
     });
     lab.run();
     assert_exclusive(&lab);
-    assert_eq!(acquired(&lab).len(), 2);
+    assert_eq!(acquisitions(&lab).len(), 2);
     assert!(lab.children(LOCK).is_empty());
 }
 
@@ -194,7 +199,7 @@ fn a_session_that_expires_while_waiting_fails_the_acquisition() {
 fn predecessor_deleted_between_list_and_watch_is_noticed() {
     let mut lab = Lab::new();
     let (holder, waiter) = (lab.client(), lab.client());
-    let node: Seen<String> = Seen::default();
+    let node: SharedList<String> = SharedList::default();
     let seen = node.clone();
     lab.spawn(async move {
         holder.open().await;
@@ -206,10 +211,13 @@ fn predecessor_deleted_between_list_and_watch_is_noticed() {
     });
     lab.run_until(500);
     let path = node.lock().unwrap()[0].clone();
-    lab.rule(2, "watch", 0, Fault::AfterDeleting(path));
+    lab.inject_fault(2, "watch", 0, Fault::AfterDeleting(path));
     lab.spawn(hold_lock(waiter, ms(1)));
     lab.run_until(100_000);
-    assert_eq!(acquired(&lab).last().map(|(client, _)| *client), Some(2));
+    assert_eq!(
+        acquisitions(&lab).last().map(|(client, _)| *client),
+        Some(2)
+    );
     assert_eq!(
         lab.events.get(&2),
         None,
@@ -232,11 +240,11 @@ fn fired_watch_does_not_grant_the_lock() {
     });
     lab.spawn(hold_lock(last, ms(1)));
     lab.run_until(50_000);
-    assert_eq!(lab.events.get(&3), Some(&1), "the one in the middle left");
-    assert_eq!(acquired(&lab).len(), 1);
+    assert_eq!(lab.events.get(&3), Some(&1), "the middle contender left");
+    assert_eq!(acquisitions(&lab).len(), 1);
     lab.run();
     assert_exclusive(&lab);
-    assert_eq!(acquired(&lab).len(), 2);
+    assert_eq!(acquisitions(&lab).len(), 2);
 }
 
 /// kazoo #732, CURATOR-45: the connection breaks during the cleanup itself.
@@ -245,24 +253,24 @@ fn release_retries_until_the_node_is_deleted() {
     for fault in [Fault::LoseRequest, Fault::LoseReply] {
         let mut lab = Lab::new();
         let (client, next) = (lab.client(), lab.client());
-        lab.rule(1, "delete", 0, fault.clone());
-        lab.rule(1, "delete", 0, Fault::LoseRequest);
+        lab.inject_fault(1, "delete", 0, fault.clone());
+        lab.inject_fault(1, "delete", 0, Fault::LoseRequest);
         lab.spawn(hold_lock(client, ms(10)));
         lab.spawn(hold_lock(next, ms(10)));
         lab.run();
-        assert_eq!(lab.rules_left(), 0);
+        assert_eq!(lab.unfired_faults(), 0);
         assert_eq!(lab.count(1, "delete"), 3, "{fault:?}");
         assert_exclusive(&lab);
-        assert_eq!(acquired(&lab).len(), 2);
+        assert_eq!(acquisitions(&lab).len(), 2);
         assert!(lab.children(LOCK).is_empty());
     }
 }
 
 #[test]
-fn a_release_in_a_session_that_expired_is_done() {
+fn release_succeeds_if_the_session_expires() {
     let mut lab = Lab::new();
     let client = lab.client();
-    lab.rule(1, "delete", 0, Fault::Expire);
+    lab.inject_fault(1, "delete", 0, Fault::Expire);
     lab.spawn(hold_lock(client, ms(10)));
     lab.run();
     assert!(lab.children(LOCK).is_empty());
@@ -291,7 +299,7 @@ fn an_abandoned_acquisition_leaves_nothing_behind() {
             lab.service.set_next_sequence(LOCK, 0);
             let (holder, client) = (lab.client(), lab.client());
             for (kind, skip, fault) in faults {
-                lab.rule(2, kind, *skip, fault.clone());
+                lab.inject_fault(2, kind, *skip, fault.clone());
             }
             lab.spawn(hold_lock(holder, ms(1_000)));
             lab.spawn(async move {
@@ -353,7 +361,7 @@ fn failed_try_acquire_leaves_the_queue() {
         client.sleep(ms(10)).await;
         assert!(lock.try_acquire().await?.is_none());
         client.sleep(ms(200)).await;
-        let guard = lock.try_acquire().await?.expect("it is free now");
+        let guard = lock.try_acquire().await?.expect("the lock is free");
         guard.release().await
     });
     lab.run_until(50_000);
@@ -363,10 +371,10 @@ fn failed_try_acquire_leaves_the_queue() {
 }
 
 #[test]
-fn a_dropped_guard_is_a_released_one() {
+fn dropping_a_guard_releases_the_lock() {
     let mut lab = Lab::new();
     let (client, next) = (lab.client(), lab.client());
-    lab.rule(1, "delete", 0, Fault::LoseRequest);
+    lab.inject_fault(1, "delete", 0, Fault::LoseRequest);
     lab.spawn(async move {
         client.open().await;
         let guard = Lock::new(&client, LOCK).acquire().await?;
@@ -376,11 +384,11 @@ fn a_dropped_guard_is_a_released_one() {
     lab.spawn(hold_lock(next, ms(1)));
     lab.run();
     assert_exclusive(&lab);
-    assert_eq!(acquired(&lab).len(), 2);
+    assert_eq!(acquisitions(&lab).len(), 2);
 }
 
 #[test]
-fn a_disconnection_makes_a_hold_uncertain_and_the_same_session_brings_it_back() {
+fn hold_is_uncertain_until_its_session_reattaches() {
     let mut lab = Lab::new();
     let client = lab.client();
     lab.spawn(async move {
@@ -395,7 +403,7 @@ fn a_disconnection_makes_a_hold_uncertain_and_the_same_session_brings_it_back() 
         guard.release().await
     });
     lab.run();
-    let token = acquired(&lab)[0].1;
+    let token = acquisitions(&lab)[0].1;
     let steps: Vec<RecipeStep> = lab.steps.iter().map(|(_, step)| *step).collect();
     assert_eq!(
         steps,
@@ -429,10 +437,10 @@ fn a_loss_between_two_polls_is_not_missed() {
 }
 
 #[test]
-fn a_hold_whose_session_expired_is_over_and_stays_so() {
+fn session_expiry_ends_a_hold_permanently() {
     let mut lab = Lab::new();
     let (client, next) = (lab.client(), lab.client());
-    let at_work = client.clone();
+    let holder = client.clone();
     lab.spawn(async move {
         client.open().await;
         let guard = Lock::new(&client, LOCK).acquire().await?;
@@ -447,12 +455,12 @@ fn a_hold_whose_session_expired_is_over_and_stays_so() {
         hold_lock(next, ms(1)).await
     });
     lab.run_until(20_000);
-    assert_ne!(at_work.session(), SessionId::NONE);
+    assert_ne!(holder.session(), SessionId::NONE);
     lab.expire(0);
     lab.run();
     assert_exclusive(&lab);
-    assert_eq!(acquired(&lab).len(), 2);
-    assert_eq!(lab.count(1, "delete"), 0, "its node went with the session");
+    assert_eq!(acquisitions(&lab).len(), 2);
+    assert_eq!(lab.count(1, "delete"), 0, "expiry deleted the node");
 }
 
 /// The server may grant the lock to another client before the reply to the close arrives.
@@ -472,7 +480,7 @@ fn close_ends_every_hold_before_it_is_sent() {
     lab.spawn(hold_lock(next, ms(1)));
     lab.run();
     assert_exclusive(&lab);
-    assert_eq!(acquired(&lab).len(), 2);
+    assert_eq!(acquisitions(&lab).len(), 2);
 }
 
 /// CURATOR-537: the first holder has not noticed that its session ended.
@@ -481,22 +489,22 @@ fn a_stale_holder_is_fenced_off() {
     let mut lab = Lab::new();
     let (slow, quick) = (lab.client(), lab.client());
     let resource = FencedResource::new(LOCK);
-    let (of_slow, of_quick) = (resource.clone(), resource.clone());
+    let (slow_resource, quick_resource) = (resource.clone(), resource.clone());
     lab.spawn(async move {
         slow.open().await;
         let guard = Lock::new(&slow, LOCK).acquire().await?;
-        of_slow
+        slow_resource
             .write(&slow, guard.token())
             .expect("the token is current");
         slow.sleep(ms(100)).await; // The session ends without notice.
         assert!(guard.is_certain(), "the client has not noticed yet");
-        assert!(of_slow.write(&slow, guard.token()).is_err());
+        assert!(slow_resource.write(&slow, guard.token()).is_err());
         Ok::<(), ClientError>(())
     });
     lab.spawn(async move {
         quick.open().await;
         let guard: Guard = Lock::new(&quick, LOCK).acquire().await?;
-        of_quick
+        quick_resource
             .write(&quick, guard.token())
             .expect("the token is current");
         guard.release().await
@@ -526,7 +534,10 @@ fn queue_order_survives_sequence_overflow() {
         "{names:?}"
     );
     lab.run();
-    let order: Vec<usize> = acquired(&lab).iter().map(|(client, _)| *client).collect();
+    let order: Vec<usize> = acquisitions(&lab)
+        .iter()
+        .map(|(client, _)| *client)
+        .collect();
     assert_eq!(order, [1, 2, 3, 4]);
     assert_exclusive(&lab);
 }
@@ -536,14 +547,14 @@ fn deleted_contender_gets_an_error() {
     let mut lab = Lab::new();
     let (holder, waiter) = (lab.client(), lab.client());
     lab.spawn(hold_lock(holder, ms(10)));
-    lab.rule(2, "list", 1, Fault::AfterDeletingOwn);
+    lab.inject_fault(2, "list", 1, Fault::AfterDeletingOwn);
     lab.spawn(async move {
         waiter.open().await;
         let lock = Lock::new(&waiter, LOCK);
         match lock.acquire().await {
             Err(ClientError::ContenderDeleted { .. }) => Ok(()),
             Err(other) => Err(other),
-            Ok(_) => panic!("its node is gone"),
+            Ok(_) => panic!("acquired the lock without a node"),
         }
     });
     lab.run();
@@ -566,11 +577,14 @@ fn crashed_holder_keeps_the_lock_until_expiry() {
     assert_eq!(lab.children(LOCK).len(), 2);
     lab.end_session(SessionId(1));
     lab.run();
-    assert_eq!(acquired(&lab).last().map(|(client, _)| *client), Some(2));
+    assert_eq!(
+        acquisitions(&lab).last().map(|(client, _)| *client),
+        Some(2)
+    );
 }
 
 #[test]
-fn leaders_follow_in_growing_terms_and_only_the_successor_wakes() {
+fn terms_increase_and_only_the_successor_wakes() {
     let mut lab = Lab::new();
     for number in 1..=4 {
         let client = lab.client();
@@ -594,7 +608,7 @@ fn leaders_follow_in_growing_terms_and_only_the_successor_wakes() {
     }
     lab.run();
     assert_exclusive(&lab);
-    let terms = acquired(&lab);
+    let terms = acquisitions(&lab);
     assert_eq!(terms.len(), 4);
     assert!(terms.is_sorted_by(|a, b| a.1 < b.1), "{terms:?}");
     assert_eq!(lab.events, [(2, 1), (3, 1), (4, 1)].into());
@@ -621,7 +635,10 @@ fn reconnected_leader_keeps_its_term() {
     });
     lab.run();
     assert_exclusive(&lab);
-    let leaders: Vec<usize> = acquired(&lab).iter().map(|(client, _)| *client).collect();
+    let leaders: Vec<usize> = acquisitions(&lab)
+        .iter()
+        .map(|(client, _)| *client)
+        .collect();
     assert_eq!(leaders, [1, 1, 2]);
     assert_eq!(
         lab.count(1, "create"),
@@ -671,7 +688,7 @@ fn lock_is_safe_and_live_under_random_faults() {
                     6 => Fault::Expire,
                     _ => Fault::LoseReply,
                 };
-                lab.rule(client, kinds[next(7) as usize], next(3) as usize, fault);
+                lab.inject_fault(client, kinds[next(7) as usize], next(3) as usize, fault);
             }
         }
         for _ in 0..4 {
@@ -684,7 +701,7 @@ fn lock_is_safe_and_live_under_random_faults() {
         let left = lab.children(LOCK);
         assert!(left.is_empty(), "seed {seed}: {left:?}");
         assert!(
-            acquired(&lab).len() >= 4,
+            acquisitions(&lab).len() >= 4,
             "seed {seed}: every client acquired the lock"
         );
     }
@@ -694,10 +711,10 @@ fn lock_is_safe_and_live_under_random_faults() {
 /// needed.
 async fn contend(client: Client, timeout: Duration, hold: Duration) -> Result<(), ClientError> {
     let lock = Lock::new(&client, LOCK);
-    let mut turns = 0;
-    while turns < 3 {
+    let mut attempts = 0;
+    while attempts < 3 {
         client.open().await;
-        let guard = match turns {
+        let guard = match attempts {
             0 => lock.acquire_within(timeout).await,
             _ => lock.acquire().await.map(Some),
         };
@@ -705,9 +722,9 @@ async fn contend(client: Client, timeout: Duration, hold: Duration) -> Result<()
             Ok(Some(guard)) => {
                 join_all([client.sleep(hold), client.sleep(hold / 2)]).await;
                 guard.release().await?;
-                turns += 1;
+                attempts += 1;
             }
-            Ok(None) => turns += 1,
+            Ok(None) => attempts += 1,
             Err(error) => assert!(error.ends_session(), "{error}"),
         }
     }

@@ -3,7 +3,7 @@
 //! `deleteContainer` has no method, because only servers issue it.
 
 use super::{Client, Standing, Watch};
-use crate::api::bytes;
+use crate::api::to_data;
 use crate::{ClientError, Multi, MultiRead, Reconfig};
 use std::sync::Arc;
 use zabsim_types::{
@@ -32,7 +32,7 @@ impl Client {
     ) -> Result<ZPath, ClientError> {
         let op = Op::Create {
             path: path.into(),
-            data: bytes(data),
+            data: to_data(data),
             mode,
             with_stat: false,
             acl,
@@ -52,7 +52,7 @@ impl Client {
     ) -> Result<(ZPath, Stat), ClientError> {
         let op = Op::Create {
             path: path.into(),
-            data: bytes(data),
+            data: to_data(data),
             mode,
             with_stat: true,
             acl: Acl::OPEN,
@@ -68,19 +68,21 @@ impl Client {
 
     /// Creates a persistent node and any missing ancestors. Retries after a connection loss.
     pub async fn ensure_path(&self, path: &str) -> Result<(), ClientError> {
-        let mut depth = path.len();
+        let mut prefix_len = path.len();
         loop {
-            let made = &path[..depth];
-            match self.create(made, b"", CreateMode::Persistent).await {
-                Ok(_) | Err(ClientError::Service(ErrorCode::NodeExists)) if depth == path.len() => {
+            let prefix = &path[..prefix_len];
+            match self.create(prefix, b"", CreateMode::Persistent).await {
+                Ok(_) | Err(ClientError::Service(ErrorCode::NodeExists))
+                    if prefix_len == path.len() =>
+                {
                     return Ok(());
                 }
                 Ok(_) | Err(ClientError::Service(ErrorCode::NodeExists)) => {
-                    let below = path[depth + 1..].find('/');
-                    depth = below.map_or(path.len(), |at| depth + 1 + at);
+                    let next_slash = path[prefix_len + 1..].find('/');
+                    prefix_len = next_slash.map_or(path.len(), |at| prefix_len + 1 + at);
                 }
                 Err(ClientError::Service(ErrorCode::NoNode)) => {
-                    depth = match zabsim_types::parent_of(made) {
+                    prefix_len = match zabsim_types::parent_of(prefix) {
                         Some(parent) if parent != "/" => parent.len(),
                         _ => return Err(ClientError::Service(ErrorCode::NoNode)),
                     };
@@ -113,7 +115,7 @@ impl Client {
     ) -> Result<Stat, ClientError> {
         let op = Op::SetData {
             path: path.into(),
-            data: bytes(data),
+            data: to_data(data),
             version,
         };
         match self.request(op).await?.0 {
@@ -143,7 +145,7 @@ impl Client {
         };
         let (response, watch) = self.request_with_watch(op).await;
         let read = data_and_stat(response?.0)?;
-        Ok((read, self.watch(watch, OpKind::GetData)?))
+        Ok((read, self.watch_future(watch, OpKind::GetData)?))
     }
 
     /// Returns a node's stat, or `None` if the node does not exist.
@@ -167,7 +169,7 @@ impl Client {
         };
         let (response, watch) = self.request_with_watch(op).await;
         let read = optional_stat(response.map(|(reply, _)| reply))?;
-        Ok((read, self.watch(watch, OpKind::Exists)?))
+        Ok((read, self.watch_future(watch, OpKind::Exists)?))
     }
 
     /// Returns the names of a node's children.
@@ -177,7 +179,7 @@ impl Client {
             watch: false,
             with_stat: false,
         };
-        children(self.request(op).await?.0).map(|(names, _)| names)
+        children_and_stat(self.request(op).await?.0).map(|(names, _)| names)
     }
 
     /// Returns the names of a node's children, and the node's stat (`getChildren2`).
@@ -190,7 +192,7 @@ impl Client {
             watch: false,
             with_stat: true,
         };
-        let (names, stat) = children(self.request(op).await?.0)?;
+        let (names, stat) = children_and_stat(self.request(op).await?.0)?;
         Ok((names, stat.ok_or(wrong_reply(OpKind::GetChildren))?))
     }
 
@@ -216,8 +218,8 @@ impl Client {
         };
         let (response, watch) = self.request_with_watch(op).await;
         let (reply, state) = response?;
-        let (names, _) = children(reply)?;
-        Ok((names, state, self.watch(watch, OpKind::GetChildren)?))
+        let (names, _) = children_and_stat(reply)?;
+        Ok((names, state, self.watch_future(watch, OpKind::GetChildren)?))
     }
 
     /// Waits until this client's server has caught up with the leader. Later reads see at least
@@ -414,7 +416,8 @@ impl Client {
         }
     }
 
-    fn watch(&self, id: Option<u64>, asked: OpKind) -> Result<Watch, ClientError> {
+    /// Returns the future for the watch `id`. Fails if the reply to `asked` set no watch.
+    fn watch_future(&self, id: Option<u64>, asked: OpKind) -> Result<Watch, ClientError> {
         let port = self.port.clone();
         let id = Some(id.ok_or(wrong_reply(asked))?);
         Ok(Watch { port, id })
@@ -441,7 +444,7 @@ fn optional_stat(response: Result<Reply, ClientError>) -> Result<Option<Stat>, C
     }
 }
 
-fn children(reply: Reply) -> Result<(Vec<Arc<str>>, Option<Stat>), ClientError> {
+fn children_and_stat(reply: Reply) -> Result<(Vec<Arc<str>>, Option<Stat>), ClientError> {
     match reply {
         Reply::Children { names, stat } => Ok((names, stat)),
         _ => Err(wrong_reply(OpKind::GetChildren)),

@@ -17,8 +17,8 @@
 //!        └─ connection lost ───┘
 //! ```
 //!
-//! The `sync` is needed because a lagging server may not list the node yet. A session's earlier
-//! request either takes effect before its later `sync` or never does. The end of the session
+//! The `sync` is needed because a lagging server may not list the node yet. Once the `sync`
+//! completes, the lost create has either taken effect or never will. The end of the session
 //! completes the cleanup at any step, because the node is ephemeral. Retries do not spin: a request
 //! waits for the next connection, and a request that a read-only server rejects waits for a
 //! read-write server.
@@ -32,7 +32,7 @@ use zabsim_types::{ErrorCode, Op, Reply, SyncMode, ZPath};
 
 /// The result of a cleanup: `true` if the node is deleted, or `false` if it will be deleted with
 /// its session, which has ended or is about to.
-pub(super) type Discard = Result<bool, ClientError>;
+pub(super) type CleanupResult = Result<bool, ClientError>;
 
 /// A contender node that must be deleted.
 pub(crate) struct AbandonedNode {
@@ -43,6 +43,7 @@ pub(crate) struct AbandonedNode {
     ticket: Option<u64>,
 }
 
+/// The request whose outcome a cleanup is waiting for.
 enum Step {
     /// The create is in flight.
     Create,
@@ -57,7 +58,7 @@ enum Step {
 
 impl AbandonedNode {
     /// Returns the cleanup for a node whose create is in flight.
-    pub(crate) fn of_create(parent: ZPath, guid: Arc<str>) -> AbandonedNode {
+    pub(crate) fn for_pending_create(parent: ZPath, guid: Arc<str>) -> AbandonedNode {
         AbandonedNode {
             parent,
             guid,
@@ -90,14 +91,14 @@ impl Inner {
         match path {
             Some(path) => self.delete_abandoned(abandoned, path, Vec::new()),
             None if !self.bugs.deletes_node_of_lost_create() => {
-                drop(self.clean(abandoned, Ok(true)))
+                drop(self.finish_cleanup(abandoned, Ok(true)))
             }
             None => self.sync_for_abandoned(abandoned),
         }
         ticket
     }
 
-    pub(crate) fn poll_discard(&mut self, ticket: u64, cx: &Context<'_>) -> Poll<Discard> {
+    pub(crate) fn poll_discard(&mut self, ticket: u64, cx: &Context<'_>) -> Poll<CleanupResult> {
         super::poll_by_id(&mut self.discards, ticket, cx)
     }
 
@@ -106,25 +107,29 @@ impl Inner {
     }
 
     /// Advances a cleanup with the outcome of its last request.
-    pub(super) fn clean_up(&mut self, abandoned: AbandonedNode, outcome: Outcome) -> Option<Waker> {
+    pub(super) fn advance_cleanup(
+        &mut self,
+        abandoned: AbandonedNode,
+        outcome: Outcome,
+    ) -> Option<Waker> {
         let result = match outcome {
             Outcome::Replied { result, .. } => result,
             Outcome::Lost { error, sent, .. } => {
                 return match (error, &abandoned.step) {
                     // Ephemeral nodes are deleted with their session.
-                    (ErrorCode::SessionExpired, _) => self.clean(abandoned, Ok(false)),
+                    (ErrorCode::SessionExpired, _) => self.finish_cleanup(abandoned, Ok(false)),
                     // The create was never sent, so there is no node.
                     (_, Step::Create) if !sent || !self.bugs.deletes_node_of_lost_create() => {
-                        self.clean(abandoned, Ok(true))
+                        self.finish_cleanup(abandoned, Ok(true))
                     }
                     (_, Step::Delete { .. }) if !self.bugs.retries_lost_delete() => {
-                        self.clean(abandoned, Ok(true))
+                        self.finish_cleanup(abandoned, Ok(true))
                     }
                     (_, Step::Create | Step::Sync | Step::List) => {
                         self.sync_for_abandoned(abandoned);
                         None
                     }
-                    (_, Step::Delete { .. }) => self.delete_again(abandoned),
+                    (_, Step::Delete { .. }) => self.retry_delete(abandoned),
                 };
             }
         };
@@ -139,7 +144,7 @@ impl Inner {
                 self.delete_abandoned(abandoned, path, Vec::new());
                 None
             }
-            (Step::Create, _) => self.clean(abandoned, Ok(true)),
+            (Step::Create, _) => self.finish_cleanup(abandoned, Ok(true)),
             // List the children even if the server rejected the quorum sync.
             (Step::Sync, _) => {
                 let op = Op::GetChildren {
@@ -154,37 +159,39 @@ impl Inner {
                 let mut found = names
                     .iter()
                     .filter(|name| name.starts_with(&*abandoned.guid))
-                    .map(|name| child(&abandoned.parent, name));
+                    .map(|name| child_path(&abandoned.parent, name));
                 match found.next() {
                     Some(path) => {
                         let rest = found.collect();
                         self.delete_abandoned(abandoned, path, rest);
                         None
                     }
-                    None => self.clean(abandoned, Ok(true)),
+                    None => self.finish_cleanup(abandoned, Ok(true)),
                 }
             }
-            (Step::List, _) => self.clean(abandoned, Ok(true)),
-            (Step::Delete { .. }, Ok(_) | Err(ErrorCode::NoNode)) => self.delete_rest(abandoned),
+            (Step::List, _) => self.finish_cleanup(abandoned, Ok(true)),
+            (Step::Delete { .. }, Ok(_) | Err(ErrorCode::NoNode)) => {
+                self.delete_next_or_finish(abandoned)
+            }
             (Step::Delete { .. }, Err(ErrorCode::SessionExpired)) => {
-                self.clean(abandoned, Ok(false))
+                self.finish_cleanup(abandoned, Ok(false))
             }
             // The session has moved to a newer connection. Treat this as a connection loss.
-            (Step::Delete { .. }, Err(ErrorCode::SessionMoved)) => self.delete_again(abandoned),
+            (Step::Delete { .. }, Err(ErrorCode::SessionMoved)) => self.retry_delete(abandoned),
             (Step::Delete { .. }, Err(code)) => {
-                self.clean(abandoned, Err(ClientError::Service(code)))
+                self.finish_cleanup(abandoned, Err(ClientError::Service(code)))
             }
         }
     }
 
     /// Resumes the cleanups that a read-only server rejected. Called when the session reaches a
-    /// read-write server or, with `over`, when it ends.
-    pub(super) fn unpark(&mut self, over: bool) -> Vec<Waker> {
+    /// read-write server or, with `session_ended`, when it ends.
+    pub(super) fn resume_cleanups(&mut self, session_ended: bool) -> Vec<Waker> {
         let mut wakers = Vec::new();
         for abandoned in std::mem::take(&mut self.parked) {
             match abandoned.step {
-                _ if over => wakers.extend(self.clean(abandoned, Ok(false))),
-                Step::Delete { .. } => wakers.extend(self.delete_again(abandoned)),
+                _ if session_ended => wakers.extend(self.finish_cleanup(abandoned, Ok(false))),
+                Step::Delete { .. } => wakers.extend(self.retry_delete(abandoned)),
                 _ => self.sync_for_abandoned(abandoned),
             }
         }
@@ -199,14 +206,14 @@ impl Inner {
         self.submit_for_abandoned(abandoned, op, Step::Sync);
     }
 
-    fn delete_again(&mut self, mut abandoned: AbandonedNode) -> Option<Waker> {
+    fn retry_delete(&mut self, mut abandoned: AbandonedNode) -> Option<Waker> {
         if let Step::Delete { path, rest } = std::mem::replace(&mut abandoned.step, Step::Create) {
             self.delete_abandoned(abandoned, path, rest);
         }
         None
     }
 
-    fn delete_rest(&mut self, mut abandoned: AbandonedNode) -> Option<Waker> {
+    fn delete_next_or_finish(&mut self, mut abandoned: AbandonedNode) -> Option<Waker> {
         if let Step::Delete { rest, .. } = &mut abandoned.step
             && let Some(path) = rest.pop()
         {
@@ -214,7 +221,7 @@ impl Inner {
             self.delete_abandoned(abandoned, path, rest);
             return None;
         }
-        self.clean(abandoned, Ok(true))
+        self.finish_cleanup(abandoned, Ok(true))
     }
 
     fn delete_abandoned(&mut self, abandoned: AbandonedNode, path: ZPath, rest: Vec<ZPath>) {
@@ -230,14 +237,14 @@ impl Inner {
         self.submit(op, Caller::Cleanup(abandoned));
     }
 
-    fn clean(&mut self, abandoned: AbandonedNode, result: Discard) -> Option<Waker> {
+    fn finish_cleanup(&mut self, abandoned: AbandonedNode, result: CleanupResult) -> Option<Waker> {
         let wait = self.discards.get_mut(&abandoned.ticket?)?;
         wait.fulfill(result)
     }
 }
 
 /// Returns the path of child `name` of `parent`.
-pub(crate) fn child(parent: &str, name: &str) -> ZPath {
+pub(crate) fn child_path(parent: &str, name: &str) -> ZPath {
     match parent {
         "/" => format!("/{name}").into(),
         _ => format!("{parent}/{name}").into(),

@@ -25,22 +25,22 @@ impl<K: Ord + Copy, V> IdMap<K, V> {
     }
 
     pub(super) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        let index = self.index(*key)?;
+        let index = self.index_of(*key)?;
         Some(&mut self.0[index].1)
     }
 
     pub(super) fn remove(&mut self, key: &K) -> Option<V> {
-        let taken = match self.index(*key)? {
+        let removed = match self.index_of(*key)? {
             0 => self.0.pop_front(),
             index => self.0.remove(index),
         };
-        taken.map(|(_, value)| value)
+        removed.map(|(_, value)| value)
     }
 
-    fn index(&self, key: K) -> Option<usize> {
+    fn index_of(&self, key: K) -> Option<usize> {
         match self.0.front()? {
             (first, _) if *first == key => Some(0),
-            _ => self.0.binary_search_by_key(&key, |(of, _)| *of).ok(),
+            _ => self.0.binary_search_by_key(&key, |(other, _)| *other).ok(),
         }
     }
 }

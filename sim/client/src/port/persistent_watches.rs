@@ -15,34 +15,36 @@ pub(super) struct Persistent {
     mode: AddWatchMode,
     events: VecDeque<Watched>,
     /// Whether the watch has ended, so that no more events are queued.
-    over: bool,
+    ended: bool,
     waker: Option<Waker>,
 }
 
 impl Persistent {
-    fn push(&mut self, what: Watched) -> Option<Waker> {
-        if self.over {
+    fn push(&mut self, watched: Watched) -> Option<Waker> {
+        if self.ended {
             return None;
         }
-        self.events.push_back(what);
+        self.events.push_back(watched);
         self.waker.take()
     }
 }
 
 impl Inner {
+    /// Starts queuing events for a persistent watch, and returns its ID.
     pub(super) fn add_persistent(&mut self, path: ZPath, mode: AddWatchMode) -> u64 {
         let id = self.next_id();
         let persistent = Persistent {
             path,
             mode,
             events: VecDeque::new(),
-            over: false,
+            ended: false,
             waker: None,
         };
         self.persistent.insert(id, persistent);
         id
     }
 
+    /// Queues a server's event for every matching watch as the returned iterator is consumed.
     pub(super) fn notify_persistent(
         &mut self,
         zxid: Option<Zxid>,
@@ -59,15 +61,16 @@ impl Inner {
             })
     }
 
-    /// Queues `what` for every persistent watch. With `over`, it is their last event.
+    /// Queues `watched` for every persistent watch. If `ended` is true, the watches end after this
+    /// event.
     pub(super) fn notify_all_persistent(
         &mut self,
-        what: &Watched,
-        over: bool,
+        watched: &Watched,
+        ended: bool,
     ) -> impl Iterator<Item = Waker> {
         self.persistent.values_mut().filter_map(move |persistent| {
-            let waker = persistent.push(what.clone());
-            persistent.over |= over;
+            let waker = persistent.push(watched.clone());
+            persistent.ended |= ended;
             waker
         })
     }
@@ -91,7 +94,7 @@ impl Inner {
                 path: path.clone(),
             };
             wakers.extend(persistent.push(Watched::Fired { zxid: None, event }));
-            persistent.over = true;
+            persistent.ended = true;
         }
         wakers
     }
@@ -101,12 +104,12 @@ impl Inner {
             return Poll::Ready(None);
         };
         match persistent.events.pop_front() {
-            None if persistent.over => Poll::Ready(None),
+            None if persistent.ended => Poll::Ready(None),
             None => {
                 store_waker(&mut persistent.waker, cx);
                 Poll::Pending
             }
-            what => Poll::Ready(what),
+            watched => Poll::Ready(watched),
         }
     }
 

@@ -5,7 +5,8 @@
 //! - **No lost updates.** Each update is a `setData` conditional on the version that was read. A
 //!   client that loses the race reads again.
 //! - **No duplicate updates.** Each value carries its writer's GUID. After a lost reply, the client
-//!   reads the next version. If that has its GUID, the update took effect. Otherwise it retries.
+//!   reads the next version. If that version carries the client's GUID, the update took effect.
+//!   Otherwise the client retries.
 //! - **Unknown outcomes are reported.** If the next version has already been overwritten,
 //!   [`DistributedAtomicLong::add`] fails with [`ClientError::ConnectionLoss`]. The update then
 //!   took effect once or not at all.
@@ -27,7 +28,7 @@
 //! assert_eq!(visits.get().await?, 8);
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
@@ -45,7 +46,7 @@ pub struct DistributedAtomicLong {
 }
 
 /// The counter node's content: the value and its writer's GUID.
-struct Read {
+struct CounterNode {
     value: i64,
     guid: Arc<str>,
     stat: Stat,
@@ -102,12 +103,16 @@ impl DistributedAtomicLong {
     }
 
     /// Replaces the value that was read with `to`. Returns false if the write did not take effect.
-    async fn set(&self, read: &Read, to: i64) -> Result<bool, ClientError> {
-        let (guid, blind) = {
+    async fn set(&self, read: &CounterNode, to: i64) -> Result<bool, ClientError> {
+        let (guid, ignores_version) = {
             let mut port = self.client.port().lock();
-            (port.guid(), !port.bugs.sets_counter_by_version())
+            (port.next_guid(), !port.bugs.sets_counter_by_version())
         };
-        let version = if blind { -1 } else { read.stat.version };
+        let version = if ignores_version {
+            -1
+        } else {
+            read.stat.version
+        };
         loop {
             let set = self
                 .client
@@ -132,22 +137,23 @@ impl DistributedAtomicLong {
         }
     }
 
-    /// Returns whether the version after `read` was written with `guid`.
-    async fn was_set(&self, read: &Read, guid: &str) -> Result<bool, ClientError> {
+    /// Returns whether the version after `read` was written with `guid`. Fails with
+    /// `ConnectionLoss` if that version has already been overwritten.
+    async fn was_set(&self, read: &CounterNode, guid: &str) -> Result<bool, ClientError> {
         quorum_sync(&self.client, &self.path).await?;
-        let now = self.read().await?;
-        match now.stat.version.wrapping_sub(read.stat.version) {
+        let current = self.read().await?;
+        match current.stat.version.wrapping_sub(read.stat.version) {
             0 => Ok(false),
-            1 => Ok(*now.guid == *guid),
+            1 => Ok(*current.guid == *guid),
             _ => Err(ClientError::ConnectionLoss { sent: true }),
         }
     }
 
     /// Reads the counter, creating its node if needed.
-    async fn read(&self) -> Result<Read, ClientError> {
+    async fn read(&self) -> Result<CounterNode, ClientError> {
         loop {
             match self.client.get_data(self.path.clone()).await {
-                Ok((data, stat)) => return Ok(parse(&data, stat)),
+                Ok((data, stat)) => return Ok(parse_counter(&data, stat)),
                 Err(ClientError::Service(ErrorCode::NoNode)) => {
                     if let Some(parent) = zabsim_types::parent_of(&self.path)
                         && parent != "/"
@@ -174,10 +180,10 @@ impl DistributedAtomicLong {
 }
 
 /// Parses the node's data. Data that is not a number counts as 0.
-fn parse(data: &Data, stat: Stat) -> Read {
+fn parse_counter(data: &Data, stat: Stat) -> CounterNode {
     let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
     let (value, guid) = text.split_once(' ').unwrap_or((&text, ""));
-    Read {
+    CounterNode {
         value: value.parse().unwrap_or(0),
         guid: guid.into(),
         stat,

@@ -14,8 +14,8 @@
 //! # Limitations
 //!
 //! The barrier stays set if the client that set it crashes, so any client may remove it. No other
-//! code may write to its node, because a waiter treats any new write as evidence of a removal in
-//! between.
+//! code may write to its node, because a waiter that sees a new write assumes that the barrier was
+//! removed and set again.
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {
@@ -25,14 +25,9 @@
 //! let client = sim.connect().await;
 //! let migration = DistributedBarrier::new(&client, "/migration");
 //! migration.set().await?;
-//! // Waits until the tables have their new shape.
-//! let reader = migration.wait();
-//! let (opened, passed) = join(migration.remove(), reader).await;
-//! opened.and(passed)?;
-//! # Ok::<(), zabsim_client::ClientError>(())
-//! # };
-//! # example.await.expect("nothing goes wrong");
-//! # });
+//! // The reader waits until the migration has finished. let reader = migration.wait(); let
+//! (opened, passed) = join(migration.remove(), reader).await; opened.and(passed)?; # Ok::<(),
+//! zabsim_client::ClientError>(()) # }; # example.await.expect("the example succeeds"); # });
 //! ```
 
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
@@ -42,8 +37,10 @@ use zabsim_types::{
     CreateMode, Data, ErrorCode, GATE_CLOSED, RecipeStep, SessionId, Stat, ZPath, Zxid, parent_of,
 };
 
+/// The node's data while the barrier is removed.
 const OPEN: &str = "open";
 
+/// Whether the node's data means that the barrier is set.
 fn is_closed(data: &Data) -> bool {
     data.as_deref() == Some(GATE_CLOSED.as_bytes())
 }
@@ -86,15 +83,15 @@ impl DistributedBarrier {
             quorum_sync(&self.client, &self.path).await?;
         }
         // The mzxid of the first read, which identifies the write that set the barrier.
-        let mut closed = None;
+        let mut first_mzxid = None;
         loop {
             let read = self.client.get_data_watch(self.path.clone()).await;
             self.check_session(session)?;
             let changed = match read {
                 Ok(((data, stat), changed)) => {
-                    // A client sets the barrier only if it is removed, so a new mzxid implies a
-                    // removal.
-                    let is_unchanged = *closed.get_or_insert(stat.mzxid) == stat.mzxid;
+                    // Clients never rewrite a barrier that is set, so a new mzxid means that it was
+                    // removed in between.
+                    let is_unchanged = *first_mzxid.get_or_insert(stat.mzxid) == stat.mzxid;
                     if !is_closed(&data) || !is_unchanged {
                         break;
                     }
@@ -126,6 +123,8 @@ impl DistributedBarrier {
         Ok(())
     }
 
+    /// Sets or removes the barrier with a conditional write, unless a read shows that no write is
+    /// needed.
     async fn write_state(&self, closed: bool) -> Result<(), ClientError> {
         let session = self.client.session();
         let (to, from) = match closed {
@@ -148,11 +147,13 @@ impl DistributedBarrier {
             if node.as_ref().is_some_and(|(data, _)| is_closed(data)) == closed {
                 return Ok(());
             }
-            let since = node.as_ref().map_or(Zxid::ZERO, |(_, stat)| stat.mzxid);
-            let is_unchanged = *first_mzxid.get_or_insert(since) == since;
-            // If another client has changed it back, it was in the requested state in between.
-            let is_back = |(data, _): &(Data, Stat)| data.as_deref() == Some(from.as_bytes());
-            if !is_unchanged && node.as_ref().is_some_and(is_back) {
+            let mzxid = node.as_ref().map_or(Zxid::ZERO, |(_, stat)| stat.mzxid);
+            let is_unchanged = *first_mzxid.get_or_insert(mzxid) == mzxid;
+            // The barrier is in the opposite state with a new mzxid, so it was in the requested
+            // state in between.
+            let is_opposite_state =
+                |(data, _): &(Data, Stat)| data.as_deref() == Some(from.as_bytes());
+            if !is_unchanged && node.as_ref().is_some_and(is_opposite_state) {
                 return Ok(());
             }
             let written = match node {
@@ -174,8 +175,8 @@ impl DistributedBarrier {
                     return Ok(());
                 }
                 Err(ClientError::Service(ErrorCode::NoNode)) => {
-                    let above = parent_of(&self.path).unwrap_or("/");
-                    ensure_path(&self.client, above).await?;
+                    let parent = parent_of(&self.path).unwrap_or("/");
+                    ensure_path(&self.client, parent).await?;
                 }
                 Err(ClientError::Service(ErrorCode::NotReadOnly)) => {
                     wait_for_read_write(&self.client).await;
@@ -199,6 +200,7 @@ impl DistributedBarrier {
         }
     }
 
+    /// Records in the history the state that the call with ID `visit` observed or wrote.
     fn record_state(&self, visit: u64, closed: bool) {
         self.client
             .record_step(&self.path, RecipeStep::GateFound { visit, closed });

@@ -26,20 +26,15 @@
 //! let client = sim.connect().await;
 //! let start = DistributedDoubleBarrier::new(&client, "/race", 2);
 //! let (one, other) = join(start.enter(), start.enter()).await;
-//! // Both are there: they run.
-//! let (one, other) = join(one?.leave(), other?.leave()).await;
-//! // Both have arrived.
-//! one.and(other)?;
-//! # Ok::<(), zabsim_client::ClientError>(())
-//! # };
-//! # example.await.expect("nothing goes wrong");
-//! # });
+//! // Both clients have entered and can do their work. let (one, other) = join(one?.leave(),
+//! other?.leave()).await; // Both clients have finished. one.and(other)?; # Ok::<(),
+//! zabsim_client::ClientError>(()) # }; # example.await.expect("the example succeeds"); # });
 //! ```
 
 use super::ephemeral_node::EphemeralNode;
 use super::retry::wait_for_read_write;
 use crate::bugs::BreakableRules;
-use crate::port::child;
+use crate::port::child_path;
 use crate::{Client, ClientError, Multi, Watch, Watched, select};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -55,13 +50,15 @@ pub struct DistributedDoubleBarrier {
     size: u32,
 }
 
-/// The admitted clients, as stored in the barrier's node. Its other children are waiting.
+/// The admitted clients, as stored in the barrier's node. A child of that node that is not listed
+/// here belongs to a waiting client.
 #[derive(Default)]
 struct Admitted {
     /// The round in which each client was admitted, by node name.
     rounds: BTreeMap<Arc<str>, u32>,
     /// The latest round.
     round: u32,
+    /// The version of the barrier's node when it was read.
     version: i32,
 }
 
@@ -92,7 +89,7 @@ impl DistributedDoubleBarrier {
             let round = admitted.rounds.get(own.name()).copied();
             let next = admitted.round.wrapping_add(1);
             if let Some(round) = round.or(woken.then_some(next)) {
-                return Ok(self.entered(own, &admitted, round));
+                return Ok(self.record_entry(own, &admitted, round));
             }
             if self.admit_waiting(&admitted).await? {
                 continue;
@@ -138,7 +135,7 @@ impl DistributedDoubleBarrier {
             return Ok(false);
         }
         let round = admitted.round.wrapping_add(1);
-        let mut all = Multi::new();
+        let mut multi = Multi::new();
         let mut text = round.to_string();
         for name in &names {
             let round = admitted.rounds.get(name).copied().unwrap_or(round);
@@ -146,11 +143,12 @@ impl DistributedDoubleBarrier {
             let _ = write!(text, "\n{round} {name}");
         }
         for name in waiting {
-            all = all.check(child(&self.path, name), -1);
+            multi = multi.check(child_path(&self.path, name), -1);
         }
-        let all = all.set_data(self.path.clone(), text, admitted.version);
-        match self.client.multi(all).await {
-            // On failure, a client may have left or another admitted them. Read again either way.
+        let multi = multi.set_data(self.path.clone(), text, admitted.version);
+        match self.client.multi(multi).await {
+            // The multi fails if a waiting client left, or if another client already started the
+            // round. Read again in all cases.
             Ok(_) | Err(ClientError::MultiFailed { .. } | ClientError::ConnectionLoss { .. }) => {}
             Err(ClientError::Service(ErrorCode::NotReadOnly)) => {
                 wait_for_read_write(&self.client).await;
@@ -160,12 +158,14 @@ impl DistributedDoubleBarrier {
         Ok(true)
     }
 
-    fn entered(&self, own: EphemeralNode, admitted: &Admitted, round: u32) -> Entered {
-        let with = admitted
+    fn record_entry(&self, own: EphemeralNode, admitted: &Admitted, round: u32) -> Entered {
+        let same_round = admitted
             .rounds
             .iter()
-            .filter(|(name, of)| **of == round && ***name != *own.name());
-        let others = with.map(|(name, _)| child(&self.path, name)).collect();
+            .filter(|(name, their_round)| **their_round == round && ***name != *own.name());
+        let others = same_round
+            .map(|(name, _)| child_path(&self.path, name))
+            .collect();
         self.client.record_step(
             &self.path,
             RecipeStep::BarrierEntered {
@@ -210,7 +210,7 @@ pub struct Entered {
 impl Entered {
     /// Finishes, and waits until every other client of this round has finished or crashed.
     pub async fn leave(mut self) -> Result<(), ClientError> {
-        let Some(own) = self.done() else {
+        let Some(own) = self.finish() else {
             return Ok(());
         };
         let token = own.token();
@@ -243,7 +243,7 @@ impl Entered {
     }
 
     /// Records that this client has finished and returns its node. Later calls return `None`.
-    fn done(&mut self) -> Option<EphemeralNode> {
+    fn finish(&mut self) -> Option<EphemeralNode> {
         let own = self.own.take()?;
         let token = own.token();
         self.barrier
@@ -255,7 +255,7 @@ impl Entered {
 
 impl Drop for Entered {
     fn drop(&mut self) {
-        self.done();
+        self.finish();
     }
 }
 

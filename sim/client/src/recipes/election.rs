@@ -7,8 +7,8 @@
 //!   created its node.
 //! - **No herd effect.** Only the successor wakes when a leader leaves.
 //! - **A disconnection is reported immediately:** [`Leadership::lost`] resolves. If the same
-//!   session reattaches in time, the leader continues in the same term. Its node is not recreated,
-//!   which would cause a failover after every brief disconnection.
+//!   session reattaches in time, the leader continues in the same term. It keeps its node, because
+//!   recreating the node would cause a failover after every brief disconnection.
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {
@@ -19,21 +19,21 @@
 //! let election = Election::new(&client, "/scheduler/leader", "10.0.0.7:2888");
 //! let leadership = election.campaign().await?;
 //!
-//! let leader = election.leader().await?.expect("there is one");
+//! let leader = election.leader().await?.expect("a leader is elected");
 //! assert_eq!(leader.term, leadership.term());
 //! assert_eq!(leader.data.as_deref(), Some(b"10.0.0.7:2888".as_slice()));
 //!
-//! let done = leadership.during(async { "all tasks are given out" }).await;
-//! assert_eq!(done, Some("all tasks are given out"));
+//! let done = leadership.during(async { "all tasks are assigned" }).await;
+//! assert_eq!(done, Some("all tasks are assigned"));
 //! leadership.resign().await?;
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
-use super::contender::{Contender, Holder, Loss, first_of};
-use crate::port::{HoldKind, child};
+use super::contender::{Contender, Holder, Loss, first_contender};
+use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Either, select};
 use std::sync::Arc;
 use zabsim_types::{Data, ErrorCode, ZPath, Zxid};
@@ -92,10 +92,10 @@ impl Election {
                 Err(ClientError::Service(ErrorCode::NoNode)) => return Ok(None),
                 Err(error) => return Err(error),
             };
-            let Some(first) = first_of(&names, HoldKind::Election) else {
+            let Some(first) = first_contender(&names, HoldKind::Election) else {
                 return Ok(None);
             };
-            let node = child(&self.path, first);
+            let node = child_path(&self.path, first);
             match self.client.get_data(node.clone()).await {
                 Ok((data, stat)) => {
                     let term = stat.czxid;

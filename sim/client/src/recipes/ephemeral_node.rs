@@ -8,7 +8,7 @@
 
 use super::retry::{ensure_path, wait_for_read_write};
 use crate::client::Discarded;
-use crate::port::child;
+use crate::port::child_path;
 use crate::{Client, ClientError};
 use std::sync::Arc;
 use zabsim_types::{Acl, CreateMode, Data, ErrorCode, Op, OpKind, Reply, SessionId, ZPath, Zxid};
@@ -22,7 +22,7 @@ pub(super) struct EphemeralNode {
     /// The zxid that created the node, or 0 until the node is known to exist.
     token: Zxid,
     session: SessionId,
-    gone: bool,
+    is_discarded: bool,
 }
 
 impl EphemeralNode {
@@ -34,15 +34,15 @@ impl EphemeralNode {
         label: &str,
         data: Data,
     ) -> Result<EphemeralNode, ClientError> {
-        let guid = client.port().lock().guid();
+        let guid = client.port().lock().next_guid();
         let mut own_node = EphemeralNode {
             client: client.clone(),
             parent: parent.clone(),
-            path: child(parent, &format!("{guid}{label}")),
+            path: child_path(parent, &format!("{guid}{label}")),
             guid,
             token: Zxid::ZERO,
             session: client.session(),
-            gone: false,
+            is_discarded: false,
         };
         while !own_node.create(&data).await? {}
         match own_node.is_over() {
@@ -52,7 +52,7 @@ impl EphemeralNode {
     }
 
     /// Returns a handle to an existing node.
-    pub(super) fn found(
+    pub(super) fn adopt(
         client: &Client,
         parent: &ZPath,
         path: ZPath,
@@ -65,7 +65,7 @@ impl EphemeralNode {
             path,
             token,
             session: client.session(),
-            gone: false,
+            is_discarded: false,
         }
     }
 
@@ -141,8 +141,10 @@ impl EphemeralNode {
         }
     }
 
+    /// Starts deleting the node, at most once. With `wants_ticket`, returns a ticket to await the
+    /// result, or `None` if there is nothing to delete.
     fn discard(&mut self, wants_ticket: bool) -> Option<u64> {
-        if std::mem::replace(&mut self.gone, true) || self.is_over() {
+        if std::mem::replace(&mut self.is_discarded, true) || self.is_over() {
             return None;
         }
         let (parent, guid) = (self.parent.clone(), self.guid.clone());

@@ -57,8 +57,8 @@ impl FencedResource {
 
     /// Attempts a write with `token`, and records the attempt and its result in `client`'s history.
     pub fn write(&self, client: &Client, token: Zxid) -> Result<(), StaleToken> {
-        let blind = !client.bugs().refuses_stale_tokens();
-        let result = self.admit(token, blind);
+        let accepts_stale = !client.bugs().refuses_stale_tokens();
+        let result = self.check_token(token, accepts_stale);
         client.record_step(
             &self.object,
             RecipeStep::FencedWrite {
@@ -69,9 +69,9 @@ impl FencedResource {
         result
     }
 
-    fn admit(&self, token: Zxid, blind: bool) -> Result<(), StaleToken> {
+    fn check_token(&self, token: Zxid, accepts_stale: bool) -> Result<(), StaleToken> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        if token < state.newest && !blind {
+        if token < state.newest && !accepts_stale {
             state.refused += 1;
             let newest = state.newest;
             return Err(StaleToken { token, newest });

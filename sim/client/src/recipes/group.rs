@@ -36,7 +36,7 @@
 //! assert_eq!(members.route(4711), Some("bob"));
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
@@ -45,7 +45,7 @@ use super::retry::{list_children, wait_for_read_write};
 use super::ring::Ring;
 use super::tree_cache::{Node, TreeCache};
 use crate::bugs::BreakableRules;
-use crate::port::child;
+use crate::port::child_path;
 use crate::{Client, ClientError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,10 +102,10 @@ impl GroupMembership {
         let Some(name) = names.iter().find(|name| name.ends_with(label)) else {
             return Ok(None);
         };
-        let path = child(&self.path, name);
+        let path = child_path(&self.path, name);
         let read = self.client.get_data(path.clone()).await;
         let token = read.ok().map(|(_, stat)| stat.czxid);
-        Ok(token.map(|token| EphemeralNode::found(&self.client, &self.path, path, token)))
+        Ok(token.map(|token| EphemeralNode::adopt(&self.client, &self.path, path, token)))
     }
 
     /// Returns a view of the group's members. The view survives session changes.
@@ -182,7 +182,7 @@ impl Members {
     }
 
     /// Iterates over the members' names and data, sorted by name. If two nodes have the same name,
-    /// the newer one wins, because the older was left by a dead session.
+    /// the newer one wins, because the older was left by a session that has ended.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Data)> {
         self.by_name()
             .into_iter()
@@ -212,7 +212,7 @@ impl Members {
         if self.ring.0 != self.view.revision() {
             let ring = match self.client.bugs().places_members_by_name() {
                 true => Ring::of(self.names()),
-                false => Ring::with((0..).zip(self.names().map(Arc::from))),
+                false => Ring::from_seeds((0..).zip(self.names().map(Arc::from))),
             };
             self.ring = (self.view.revision(), ring);
         }
@@ -225,16 +225,17 @@ impl Members {
         let member = match self.client.bugs().routes_by_ring() {
             true => self.ring.1.member_for(key)?,
             false => {
-                let place = key.checked_rem(members.len() as u64)?;
-                members.keys().copied().nth(place as usize)?
+                let index = key.checked_rem(members.len() as u64)?;
+                members.keys().copied().nth(index as usize)?
             }
         };
         let (node, _) = members.remove(member)?;
-        let view = self.view.name();
+        let view = self.view.id();
         self.view.record(node, RecipeStep::KeyRouted { view, key });
         Some(member)
     }
 
+    /// Returns each member's path and node, by member name. The newest node wins if names collide.
     fn by_name(&self) -> BTreeMap<&str, (&ZPath, &Node)> {
         let mut members: BTreeMap<&str, (&ZPath, &Node)> = BTreeMap::new();
         for (path, node) in self.view.iter() {

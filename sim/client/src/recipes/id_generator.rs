@@ -21,7 +21,7 @@
 //! assert_eq!(format!("order-{}", orders.next().await?), "order-1");
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
@@ -36,11 +36,11 @@ pub struct IdGenerator {
     client: Client,
     path: ZPath,
     counter: DistributedAtomicLong,
-    block: i64,
+    block_size: i64,
     /// The unused IDs of the current block.
-    left: Range<i64>,
+    unused: Range<i64>,
     /// Distinguishes this generator from the client's others in the history.
-    name: u64,
+    id: u64,
 }
 
 impl IdGenerator {
@@ -52,9 +52,9 @@ impl IdGenerator {
             client: client.clone(),
             counter: DistributedAtomicLong::new(client, path.clone()),
             path,
-            block: i64::from(block.max(1)),
-            left: 0..0,
-            name: client.port().lock().next_id(),
+            block_size: i64::from(block.max(1)),
+            unused: 0..0,
+            id: client.port().lock().next_id(),
         }
     }
 
@@ -63,10 +63,10 @@ impl IdGenerator {
     pub async fn next(&mut self) -> Result<i64, ClientError> {
         let bugs = self.client.bugs();
         let number = loop {
-            if let Some(number) = self.left.next() {
+            if let Some(number) = self.unused.next() {
                 break number;
             }
-            let end = match self.counter.add(self.block).await {
+            let end = match self.counter.add(self.block_size).await {
                 Err(ClientError::ConnectionLoss { .. }) if !bugs.skips_lost_block() => {
                     self.counter.get().await?
                 }
@@ -74,15 +74,15 @@ impl IdGenerator {
                 Err(ClientError::ConnectionLoss { .. }) => continue,
                 end => end?,
             };
-            self.left = match bugs.keeps_blocks_apart() {
-                true => end - self.block..end,
-                false => end - self.block..end + 1,
+            self.unused = match bugs.keeps_blocks_apart() {
+                true => end - self.block_size..end,
+                false => end - self.block_size..end + 1,
             };
         };
         self.client.record_step(
             &self.path,
             RecipeStep::NumberDrawn {
-                source: self.name,
+                source: self.id,
                 number,
             },
         );

@@ -36,7 +36,7 @@
 //! guard.release().await?;
 //! # Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 

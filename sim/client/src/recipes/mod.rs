@@ -10,7 +10,7 @@
 //! - **Membership:** [`group`], with consistent hashing in [`ring`].
 //!
 //! Locks, elections and the locking queue share one wait queue, implemented in `contender.rs`.
-//! Plain queues rely on a node being deleted only once, and counters and the simple barrier on
+//! Plain queues rely on a node being deleted only once. Counters and the simple barrier rely on
 //! version checks. The double barrier and two-phase commit decide for all participants in one
 //! multi.
 
@@ -38,7 +38,7 @@ pub mod tree_cache;
 pub mod two_phase_commit;
 
 /// Defines hidden modules that keep the module and type names of the first release working.
-macro_rules! released {
+macro_rules! released_aliases {
     ($($old:ident = $new:ident { $($item:ident $(as $name:ident)?),+ })+) => {
         $(#[doc(hidden)]
         pub mod $old {
@@ -47,7 +47,7 @@ macro_rules! released {
     };
 }
 
-released! {
+released_aliases! {
     barrier = double_barrier { DistributedDoubleBarrier as Barrier, Entered }
     commitment = two_phase_commit { TwoPhaseCommit as Transaction }
     config = node_cache { NodeCache as Config, set }

@@ -21,7 +21,7 @@
 //! held.release().await?;
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 

@@ -25,7 +25,7 @@
 //! assert_eq!(workers.next().await?.as_deref(), Some(&b"8"[..]));
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
@@ -60,14 +60,14 @@ impl NodeCache {
     pub async fn next(&mut self) -> Result<Data, ClientError> {
         let stale = (!self.view.bugs().returns_newest_value()).then(|| self.cached());
         self.view.changed().await?;
-        Ok(self.take(stale))
+        Ok(self.report_value(stale))
     }
 
     /// Returns a value that reflects all changes made before this call. Fails like
     /// [`NodeCache::next`].
     pub async fn refresh(&mut self) -> Result<Data, ClientError> {
         self.view.refresh().await?;
-        Ok(self.take(None))
+        Ok(self.report_value(None))
     }
 
     /// Returns the value that was last returned, without contacting a server.
@@ -80,7 +80,7 @@ impl NodeCache {
     }
 
     /// Records and returns the cached value. An injected bug passes the previous one as `stale`.
-    fn take(&mut self, stale: Option<Option<Node>>) -> Data {
+    fn report_value(&mut self, stale: Option<Option<Node>>) -> Data {
         let before = self.value.take();
         self.value = stale.unwrap_or_else(|| self.cached());
         let version = |node: &Option<Node>| node.as_ref().map(|node| node.stat.version);
@@ -88,9 +88,9 @@ impl NodeCache {
         if is_older && !self.view.bugs().accepts_recreated_node() {
             self.value = before;
         }
-        let change = |node: &Node| node.stat.mzxid;
-        let version = self.value.as_ref().map_or(Zxid::ZERO, change);
-        let view = self.view.name();
+        let mzxid = |node: &Node| node.stat.mzxid;
+        let version = self.value.as_ref().map_or(Zxid::ZERO, mzxid);
+        let view = self.view.id();
         self.view
             .record(&self.path, RecipeStep::SettingRead { view, version });
         self.value()

@@ -2,8 +2,8 @@
 //!
 //! # Guarantees
 //!
-//! - **No item is skipped.** A consumer takes the first item in its listing. An item put during
-//!   that listing may be too late.
+//! - **No item is skipped.** A consumer takes the first item in its listing. The listing may miss
+//!   an item that is put concurrently.
 //! - Each item is put once and taken at most once, with the same limitations as a
 //!   [`queue`](super::queue).
 //!
@@ -22,11 +22,11 @@
 //! assert_eq!(patients.take().await?.data.as_deref(), Some(&b"a cough"[..]));
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
-use super::queue::{Item, Queue, in_order};
+use super::queue::{Item, Queue, sorted_items};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl PriorityQueue {
         let bugs = self.client.bugs();
         let order = |names: &[Arc<str>]| {
             // The sort is stable, so equal ranks stay in FIFO order.
-            let mut names = in_order(names, !bugs.orders_equal_ranks_by_sequence());
+            let mut names = sorted_items(names, !bugs.orders_equal_ranks_by_sequence());
             match bugs.sorts_ranks_as_numbers() {
                 true => names.compact_sort_by_key(|name| {
                     rank_of(name).and_then(|rank| rank.parse::<u32>().ok())

@@ -2,9 +2,9 @@
 //!
 //! # Guarantees
 //!
-//! - **Writers are exclusive.** In no state of ZooKeeper do a writer and another contender both
-//!   hold the lock. The caveat about paused holders of a [`lock`](super::lock) applies. Writers'
-//!   tokens increase and can be used as fencing tokens.
+//! - **Writers are exclusive.** A writer never shares the lock in any ZooKeeper state. As with a
+//!   [`lock`](super::lock), a paused holder may not know that its hold has ended. Writers' tokens
+//!   increase and can be used as fencing tokens.
 //! - **Fairness.** A reader waits for the last earlier writer, and a writer waits for all earlier
 //!   contenders. A reader also waits behind a waiting writer, so writers do not starve.
 //! - **A release wakes only its successors:** the readers after a writer, or the writer after the
@@ -32,7 +32,7 @@
 //! alone.release().await?;
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
@@ -61,15 +61,15 @@ impl ReadWriteLock {
     /// Waits for shared access, retrying after connection loss. Fails with
     /// [`ClientError::SessionExpired`] if the session ends first.
     pub async fn read(&self) -> Result<Guard, ClientError> {
-        self.enter(HoldKind::Read).await
+        self.acquire(HoldKind::Read).await
     }
 
     /// Waits for exclusive access. Retries and fails like [`ReadWriteLock::read`].
     pub async fn write(&self) -> Result<Guard, ClientError> {
-        self.enter(HoldKind::Write).await
+        self.acquire(HoldKind::Write).await
     }
 
-    async fn enter(&self, kind: HoldKind) -> Result<Guard, ClientError> {
+    async fn acquire(&self, kind: HoldKind) -> Result<Guard, ClientError> {
         let contender = Contender::enter(&self.client, &self.path, kind, None).await?;
         let holder = contender.wait_until_first().await?;
         Ok(Guard { holder })

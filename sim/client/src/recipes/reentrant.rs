@@ -19,7 +19,7 @@
 //!
 //! let client = sim.connect().await;
 //! let slow = ReentrantLock::new(&client, "/press");
-//! let hasty = ReentrantLock::new(&client, "/press");
+//! let urgent = ReentrantLock::new(&client, "/press");
 //! let outer = slow.acquire().await?;
 //! let inner = slow.acquire().await?;
 //! assert_eq!(outer.token(), inner.token());
@@ -30,20 +30,20 @@
 //!     drop(outer);
 //!     Ok::<(), zabsim_client::ClientError>(())
 //! };
-//! let (given, taken) = join(give_back, hasty.acquire_revoking()).await;
+//! let (given, taken) = join(give_back, urgent.acquire_revoking()).await;
 //! given?;
 //! assert!(taken?.is_certain());
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
-use super::contender::first_of;
+use super::contender::first_contender;
 use super::lock::{Guard, Lock};
 use super::retry::wait_for_read_write;
 use crate::bugs::BreakableRules;
-use crate::port::{HoldKind, child};
+use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Either, Watched};
 use std::future::poll_fn;
 use std::ops::Deref;
@@ -56,16 +56,16 @@ use zabsim_types::{ErrorCode, ZPath};
 pub struct ReentrantLock {
     client: Client,
     lock: Lock,
-    hold: Arc<Mutex<Hold>>,
+    state: Arc<Mutex<SharedState>>,
 }
 
 /// The state shared by the clones of a lock.
 #[derive(Default)]
-struct Hold {
+struct SharedState {
     guard: Weak<Guard>,
     /// Whether one clone is acquiring the lock on behalf of all.
     is_acquiring: bool,
-    /// The tasks that wait for that acquisition.
+    /// The tasks that wait for the acquiring clone.
     waiting: Vec<Waker>,
 }
 
@@ -75,9 +75,9 @@ struct Acquirer<'a>(&'a ReentrantLock);
 
 impl Drop for Acquirer<'_> {
     fn drop(&mut self) {
-        let mut hold = self.0.hold();
-        hold.is_acquiring = false;
-        hold.waiting.drain(..).for_each(Waker::wake);
+        let mut state = self.0.lock_state();
+        state.is_acquiring = false;
+        state.waiting.drain(..).for_each(Waker::wake);
     }
 }
 
@@ -87,7 +87,7 @@ impl ReentrantLock {
         ReentrantLock {
             client: client.clone(),
             lock: Lock::new(client, path),
-            hold: Arc::default(),
+            state: Arc::default(),
         }
     }
 
@@ -96,7 +96,7 @@ impl ReentrantLock {
     pub async fn acquire(&self) -> Result<Held, ClientError> {
         let guard = match self.held_or_acquirer().await {
             Either::First(guard) => guard,
-            Either::Second(_acquirer) => self.keep(self.lock.acquire().await?),
+            Either::Second(_acquirer) => self.share_guard(self.lock.acquire().await?),
         };
         let client = self.client.clone();
         Ok(Held { client, guard })
@@ -106,15 +106,15 @@ impl ReentrantLock {
     /// acquire.
     async fn held_or_acquirer(&self) -> Either<Arc<Guard>, Acquirer<'_>> {
         poll_fn(|cx| {
-            if let Some(guard) = self.held() {
+            if let Some(guard) = self.current_guard() {
                 return Poll::Ready(Either::First(guard));
             }
-            let mut hold = self.hold();
-            if hold.is_acquiring {
-                hold.waiting.push(cx.waker().clone());
+            let mut state = self.lock_state();
+            if state.is_acquiring {
+                state.waiting.push(cx.waker().clone());
                 return Poll::Pending;
             }
-            hold.is_acquiring = true;
+            state.is_acquiring = true;
             Poll::Ready(Either::Second(Acquirer(self)))
         })
         .await
@@ -122,40 +122,44 @@ impl ReentrantLock {
 
     /// Like [`ReentrantLock::acquire`], but first asks the current holder to release the lock.
     pub async fn acquire_revoking(&self) -> Result<Held, ClientError> {
-        if self.held().is_none() {
+        if self.current_guard().is_none() {
             self.request_revocation().await?;
         }
         if !self.client.bugs().waits_after_revocation() {
-            let _taken = self.keep(self.lock.acquire_unchecked().await?);
+            let _taken = self.share_guard(self.lock.acquire_unchecked().await?);
             return self.acquire().await;
         }
         self.acquire().await
     }
 
     /// Returns the current hold, or `None` if there is none or its session has ended.
-    fn held(&self) -> Option<Arc<Guard>> {
-        let guard = self.hold().guard.upgrade();
+    fn current_guard(&self) -> Option<Arc<Guard>> {
+        let guard = self.lock_state().guard.upgrade();
         guard.filter(|guard| !guard.is_over())
     }
 
-    fn keep(&self, guard: Guard) -> Arc<Guard> {
+    /// Makes a newly acquired hold available to all clones.
+    fn share_guard(&self, guard: Guard) -> Arc<Guard> {
         let guard = Arc::new(guard);
-        self.hold().guard = Arc::downgrade(&guard);
+        self.lock_state().guard = Arc::downgrade(&guard);
         guard
     }
 
-    fn hold(&self) -> MutexGuard<'_, Hold> {
-        self.hold.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_state(&self) -> MutexGuard<'_, SharedState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Asks the current holder, if any, to release the lock by writing to its node.
     async fn request_revocation(&self) -> Result<(), ClientError> {
         let path = self.lock.path();
         loop {
             let result = match self.client.get_children(path.clone()).await {
                 Err(ClientError::Service(ErrorCode::NoNode)) => return Ok(()),
-                Ok(names) => match first_of(&names, HoldKind::Lock) {
+                Ok(names) => match first_contender(&names, HoldKind::Lock) {
                     Some(holder) => {
-                        let result = self.client.set_data(child(path, holder), "asked back", -1);
+                        let result =
+                            self.client
+                                .set_data(child_path(path, holder), "asked back", -1);
                         result.await.map(drop)
                     }
                     None => Ok(()),
@@ -213,7 +217,7 @@ impl Drop for Held {
     fn drop(&mut self) {
         let mut port = self.client.port().lock();
         if !port.bugs.last_release_frees_lock() && Arc::strong_count(&self.guard) > 1 {
-            let (path, guid) = (self.guard.node().clone(), port.guid());
+            let (path, guid) = (self.guard.node().clone(), port.next_guid());
             port.discard("/".into(), guid, Some(path), false);
         }
     }

@@ -43,13 +43,13 @@ pub(super) async fn ensure_path(client: &Client, path: &str) -> Result<(), Clien
     loop {
         match client.ensure_path(path).await {
             Err(ClientError::Service(ErrorCode::NotReadOnly)) => wait_for_read_write(client).await,
-            made => return made,
+            result => return result,
         }
     }
 }
 
 /// Waits until the session is no longer attached to a read-only server.
 pub(super) async fn wait_for_read_write(client: &Client) {
-    let past = |state| !matches!(state, SessionState::ConnectedReadOnly { .. });
-    client.until(past).await;
+    let is_not_read_only = |state| !matches!(state, SessionState::ConnectedReadOnly { .. });
+    client.until(is_not_read_only).await;
 }

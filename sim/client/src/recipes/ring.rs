@@ -36,6 +36,7 @@ pub const POINTS: u64 = 128;
 /// A consistent-hash ring. If two points collide, the member with the lower name comes first.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Ring {
+    /// Each point's position and member name, sorted by position.
     points: Vec<(u64, Arc<str>)>,
 }
 
@@ -45,11 +46,11 @@ impl Ring {
         let members = members
             .into_iter()
             .map(|member| (hash(member), member.into()));
-        Ring::with(members)
+        Ring::from_seeds(members)
     }
 
     /// Builds a ring from pairs of a seed, which determines the points, and a member name.
-    pub(super) fn with(members: impl IntoIterator<Item = (u64, Arc<str>)>) -> Ring {
+    pub(super) fn from_seeds(members: impl IntoIterator<Item = (u64, Arc<str>)>) -> Ring {
         let points = members.into_iter().flat_map(|(number, member)| {
             (0..POINTS).map(move |point| (mix(number ^ mix(point)), member.clone()))
         });
@@ -68,11 +69,11 @@ impl Ring {
     /// Iterates over all members in order of preference for `key`: its owner, then the owner if
     /// that member left, and so on.
     pub fn members_from(&self, key: u64) -> impl Iterator<Item = &str> {
-        let behind = self.points.partition_point(|(point, _)| *point < mix(key));
-        let (before, from) = self.points.split_at(behind);
+        let start = self.points.partition_point(|(point, _)| *point < mix(key));
+        let (before, from) = self.points.split_at(start);
         let members = from.iter().chain(before).map(|(_, member)| &**member);
-        let mut named = BTreeSet::new();
-        members.filter(move |member| named.insert(*member))
+        let mut seen = BTreeSet::new();
+        members.filter(move |member| seen.insert(*member))
     }
 }
 
@@ -120,11 +121,11 @@ mod tests {
                     .entry(ring.member_for(key).expect("there are members"))
                     .or_default() += 1;
             }
-            let fair = KEYS / count as u64;
+            let fair_share = KEYS / count as u64;
             let (least, most) = (shares.values().min(), shares.values().max());
             assert_eq!(shares.len(), count);
-            assert!(least >= Some(&(fair * 7 / 10)), "{count}: {shares:?}");
-            assert!(most <= Some(&(fair * 14 / 10)), "{count}: {shares:?}");
+            assert!(least >= Some(&(fair_share * 7 / 10)), "{count}: {shares:?}");
+            assert!(most <= Some(&(fair_share * 14 / 10)), "{count}: {shares:?}");
         }
     }
 

@@ -2,8 +2,8 @@
 //!
 //! # Guarantees
 //!
-//! - **The limit holds** in every state of ZooKeeper. The caveat about paused holders of a
-//!   [`lock`](super::lock) applies.
+//! - **The limit holds** in every state of ZooKeeper. As with a [`lock`](super::lock), a paused
+//!   holder may not know that its hold has ended.
 //! - **Permits do not leak.** A permit is an ordinary contender node, so it is returned if the
 //!   client stops waiting or never learns that it was granted (CURATOR-315, CURATOR-462).
 //! - **Fairness, without a herd effect.** A client takes a lock before it waits for a permit, so a
@@ -29,14 +29,14 @@
 //! other.release().await?;
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
 use super::contender::Contender;
 use super::lock::{Guard, Lock};
 use crate::bugs::BreakableRules;
-use crate::port::{HoldKind, child};
+use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError};
 use zabsim_types::ZPath;
 
@@ -47,7 +47,8 @@ pub struct Semaphore {
     /// The parent of the permit nodes.
     permits: ZPath,
     /// The lock that lets one client at a time wait for a permit.
-    turn: Lock,
+    wait_lock: Lock,
+    /// The number of permits.
     most: u32,
 }
 
@@ -57,8 +58,8 @@ impl Semaphore {
         let path = path.into();
         Semaphore {
             client: client.clone(),
-            permits: child(&path, "permits"),
-            turn: Lock::new(client, child(&path, "turn")),
+            permits: child_path(&path, "permits"),
+            wait_lock: Lock::new(client, child_path(&path, "turn")),
             most: permits.max(1),
         }
     }
@@ -66,8 +67,8 @@ impl Semaphore {
     /// Waits for a permit, retrying after connection loss. Fails with
     /// [`ClientError::SessionExpired`] if the session ends first.
     pub async fn acquire(&self) -> Result<Guard, ClientError> {
-        let _turn = self.turn.acquire().await?;
-        let holder = self.enter().await?.wait_until_first().await?;
+        let _wait_guard = self.wait_lock.acquire().await?;
+        let holder = self.join_queue().await?.wait_until_first().await?;
         Ok(Guard { holder })
     }
 
@@ -77,7 +78,7 @@ impl Semaphore {
             return self.count_and_take().await;
         }
         // Skip the lock: this call never waits, and the position in the queue decides.
-        let holder = self.enter().await?.try_hold().await?;
+        let holder = self.join_queue().await?.try_hold().await?;
         Ok(holder.map(|holder| Guard { holder }))
     }
 
@@ -87,11 +88,11 @@ impl Semaphore {
         if taken.is_ok_and(|taken| taken.len() >= self.most as usize) {
             return Ok(None);
         }
-        let holder = self.enter().await?.hold_unchecked().await?;
+        let holder = self.join_queue().await?.hold_unchecked().await?;
         Ok(Some(Guard { holder }))
     }
 
-    async fn enter(&self) -> Result<Contender, ClientError> {
+    async fn join_queue(&self) -> Result<Contender, ClientError> {
         let kind = HoldKind::Permit { most: self.most };
         Contender::enter(&self.client, &self.permits, kind, None).await
     }

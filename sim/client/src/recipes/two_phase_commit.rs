@@ -35,13 +35,13 @@
 //! assert!(!trip.outcome().await?);
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
-//! # example.await.expect("nothing goes wrong");
+//! # example.await.expect("the example succeeds");
 //! # });
 //! ```
 
 use super::retry::{ensure_path, wait_for_read_write};
 use crate::bugs::BreakableRules;
-use crate::port::child;
+use crate::port::child_path;
 use crate::{Client, ClientError, Multi, Watch, Watched, select_all};
 use std::sync::Arc;
 use zabsim_types::{CreateMode, ErrorCode, RecipeStep, ZPath, parent_of};
@@ -51,6 +51,7 @@ use zabsim_types::{CreateMode, ErrorCode, RecipeStep, ZPath, parent_of};
 pub struct TwoPhaseCommit {
     client: Client,
     path: ZPath,
+    /// The path of each participant's vote node.
     participants: Arc<[ZPath]>,
 }
 
@@ -67,7 +68,7 @@ impl TwoPhaseCommit {
         participants: impl IntoIterator<Item = &'a str>,
     ) -> TwoPhaseCommit {
         let path = path.into();
-        let participants = participants.into_iter().map(|name| child(&path, name));
+        let participants = participants.into_iter().map(|name| child_path(&path, name));
         TwoPhaseCommit {
             client: client.clone(),
             participants: participants.collect(),
@@ -79,17 +80,17 @@ impl TwoPhaseCommit {
     pub async fn begin(&self) -> Result<(), ClientError> {
         loop {
             let mode = CreateMode::Persistent;
-            let mut all = Multi::new().create(self.path.clone(), OPEN, mode);
+            let mut multi = Multi::new().create(self.path.clone(), OPEN, mode);
             for participant in &*self.participants {
-                all = all.create(participant.clone(), "", mode);
+                multi = multi.create(participant.clone(), "", mode);
             }
-            match self.client.multi(all).await {
+            match self.client.multi(multi).await {
                 Ok(_) => return Ok(()),
                 Err(ClientError::MultiFailed { errors }) => match errors.first() {
                     Some(ErrorCode::NodeExists) => return Ok(()),
                     Some(ErrorCode::NoNode) => {
-                        let above = parent_of(&self.path).unwrap_or("/");
-                        ensure_path(&self.client, above).await?;
+                        let parent = parent_of(&self.path).unwrap_or("/");
+                        ensure_path(&self.client, parent).await?;
                     }
                     _ => return Err(ClientError::MultiFailed { errors }),
                 },
@@ -98,9 +99,10 @@ impl TwoPhaseCommit {
         }
     }
 
-    /// Casts `participant`'s only vote. A no aborts the transaction, and the last yes commits it.
+    /// Casts `participant`'s only vote. A "no" vote aborts the transaction, and the last "yes" vote
+    /// commits it.
     pub async fn vote(&self, participant: &str, yes: bool) -> Result<(), ClientError> {
-        let participant = child(&self.path, participant);
+        let participant = child_path(&self.path, participant);
         self.client
             .record_step(&participant, RecipeStep::VoteCast { yes });
         if !yes {
@@ -118,25 +120,25 @@ impl TwoPhaseCommit {
 
     /// Commits the transaction if it is undecided and all participants have voted yes.
     async fn commit(&self) -> Result<(), ClientError> {
-        let mut all = Multi::new();
+        let mut multi = Multi::new();
         if self.client.bugs().commits_with_all_votes() {
             for participant in &*self.participants {
-                all = all.check(participant.clone(), 1);
+                multi = multi.check(participant.clone(), 1);
             }
         }
-        self.write(all, COMMITTED).await
+        self.write_outcome(multi, COMMITTED).await
     }
 
     /// Aborts the transaction, unless it is already decided.
     pub async fn abort(&self) -> Result<(), ClientError> {
-        self.write(Multi::new(), ABORTED).await
+        self.write_outcome(Multi::new(), ABORTED).await
     }
 
     /// Writes the outcome if the transaction is undecided and all `conditions` hold.
-    async fn write(&self, conditions: Multi, outcome: &[u8]) -> Result<(), ClientError> {
-        let all = conditions.set_data(self.path.clone(), outcome, 0);
+    async fn write_outcome(&self, conditions: Multi, outcome: &[u8]) -> Result<(), ClientError> {
+        let multi = conditions.set_data(self.path.clone(), outcome, 0);
         loop {
-            match self.client.multi(all.clone()).await {
+            match self.client.multi(multi.clone()).await {
                 Ok(_) | Err(ClientError::MultiFailed { .. }) => return Ok(()),
                 Err(error) => self.wait_to_retry(error).await?,
             }
@@ -149,7 +151,7 @@ impl TwoPhaseCommit {
         loop {
             let (state, changed) = self.read_and_watch(&self.path).await?;
             if state != OPEN {
-                return Ok(self.learned(state == COMMITTED));
+                return Ok(self.record_outcome(state == COMMITTED));
             }
             let mut changes = vec![changed];
             for participant in &*self.participants {
@@ -169,7 +171,7 @@ impl TwoPhaseCommit {
     /// Aborts the transaction unless it is already decided, and returns whether it committed.
     pub async fn give_up(&self) -> Result<bool, ClientError> {
         if !self.client.bugs().aborts_through_service() {
-            return Ok(self.learned(false));
+            return Ok(self.record_outcome(false));
         }
         self.abort().await?;
         self.outcome().await
@@ -187,7 +189,8 @@ impl TwoPhaseCommit {
         }
     }
 
-    fn learned(&self, committed: bool) -> bool {
+    /// Records in the history that this client has learned the outcome, and returns `committed`.
+    fn record_outcome(&self, committed: bool) -> bool {
         let of = self.participants.len() as u32;
         self.client
             .record_step(&self.path, RecipeStep::OutcomeLearned { committed, of });

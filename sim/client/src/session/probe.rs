@@ -26,7 +26,7 @@ pub(super) struct Probe {
 }
 
 impl Probe {
-    pub(super) fn from(now: Time) -> Probe {
+    pub(super) fn new(now: Time) -> Probe {
         Probe {
             backoff_us: BACKOFF_US_MIN,
             due: now.plus(BACKOFF_US_MIN),
@@ -42,7 +42,7 @@ impl Probe {
 impl Session {
     /// Starts a probe or times out the current one, if either is due.
     pub(super) fn advance_probe(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let (Link::Up { server: at }, Some(probe)) = (self.link, &self.probe) else {
+        let (Link::Up { server: current }, Some(probe)) = (self.link, &self.probe) else {
             return;
         };
         if now < probe.due {
@@ -50,13 +50,14 @@ impl Session {
         }
         if probe.trial.is_some() {
             out.push(Effect::TrialEnd);
-            return self.trial_failed(now);
+            return self.on_trial_failed(now);
         }
         let servers = &self.config.servers;
         let count = servers.len();
-        let Some(step) = (0..count).find(|i| servers[(self.next_server + i) % count] != at) else {
+        let Some(step) = (0..count).find(|i| servers[(self.next_server + i) % count] != current)
+        else {
             // There is no other server. This one disconnects its clients when it regains a quorum.
-            return self.trial_failed(now);
+            return self.on_trial_failed(now);
         };
         let index = (self.next_server + step) % count;
         let server = servers[index];
@@ -69,15 +70,15 @@ impl Session {
         out.push(Effect::Try { server });
     }
 
-    pub(super) fn trial_connected(&mut self, out: &mut Vec<Effect>) {
-        if self.trial().is_some() {
+    pub(super) fn on_trial_connected(&mut self, out: &mut Vec<Effect>) {
+        if self.probed_server().is_some() {
             let request = self.connect_request(false);
             out.push(Effect::TrialSend(ClientFrame::Connect(request)));
         }
     }
 
     /// Schedules the next probe after a failed one, and doubles the backoff.
-    pub(super) fn trial_failed(&mut self, now: Time) {
+    pub(super) fn on_trial_failed(&mut self, now: Time) {
         if let Some(probe) = &mut self.probe {
             probe.trial = None;
             probe.due = now.plus(probe.backoff_us);
@@ -86,43 +87,44 @@ impl Session {
     }
 
     pub(super) fn on_trial_frame(&mut self, now: Time, frame: ServerFrame, out: &mut Vec<Effect>) {
-        let Some(server) = self.trial() else {
+        let Some(server) = self.probed_server() else {
             return; // A late frame from an abandoned probe.
         };
-        let known = self.reattach_id();
+        let session_id = self.reattach_id();
         match frame {
             ServerFrame::Connected(reply) if reply.timeout_ms == 0 => {
                 // A read-write server reports that the session has expired.
-                self.last_heard = now;
+                self.last_received_at = now;
                 out.push(Effect::Disconnect);
                 self.stop_probing(out);
                 self.fail_in_flight(out);
                 self.expire(out);
             }
             ServerFrame::Connected(reply)
-                if !reply.read_only && (known == SessionId::NONE || known == reply.session) =>
+                if !reply.read_only
+                    && (session_id == SessionId::NONE || session_id == reply.session) =>
             {
-                self.last_heard = now;
+                self.last_received_at = now;
                 self.fail_in_flight(out);
                 out.push(Effect::TrialTake);
-                self.attached(now, server, reply, known != SessionId::NONE, out);
+                self.complete_handshake(now, server, reply, session_id != SessionId::NONE, out);
             }
             _ => {
                 out.push(Effect::TrialEnd);
-                self.trial_failed(now);
+                self.on_trial_failed(now);
             }
         }
     }
 
     /// Cancels the search because the main connection is closing.
     pub(super) fn stop_probing(&mut self, out: &mut Vec<Effect>) {
-        if self.trial().is_some() {
+        if self.probed_server().is_some() {
             out.push(Effect::TrialEnd);
         }
         self.probe = None;
     }
 
-    fn trial(&self) -> Option<ServerId> {
+    fn probed_server(&self) -> Option<ServerId> {
         self.probe.as_ref().and_then(|probe| probe.trial)
     }
 }

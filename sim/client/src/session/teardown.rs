@@ -9,13 +9,13 @@ use zabsim_types::{CallId, ErrorCode, ServerId, SessionChange, SessionId, Time, 
 
 impl Session {
     /// Handles a connection that broke or could not be established.
-    pub(super) fn lose_connection(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn on_connection_lost(&mut self, now: Time, out: &mut Vec<Effect>) {
         match self.link {
             Link::None | Link::Waiting { .. } => {}
             Link::Connecting { .. } | Link::Attaching { .. } | Link::Up { .. } => {
                 self.stop_probing(out);
                 self.fail_in_flight(out);
-                self.wait_for_next(now, out);
+                self.schedule_reconnect(now, out);
             }
         }
     }
@@ -23,20 +23,22 @@ impl Session {
     /// Closes the connection on the client's initiative.
     pub(super) fn drop_connection(&mut self, now: Time, out: &mut Vec<Effect>) {
         out.push(Effect::Disconnect);
-        self.lose_connection(now, out);
+        self.on_connection_lost(now, out);
     }
 
     /// Closes the connection because the server violated the protocol.
     pub(super) fn disconnect_on_violation(
         &mut self,
         now: Time,
-        why: &'static str,
+        reason: &'static str,
         out: &mut Vec<Effect>,
     ) {
-        self.violation = Some(why);
+        self.violation = Some(reason);
         self.drop_connection(now, out);
     }
 
+    /// Fails the in-flight requests with `ConnectionLoss`. If the session was attached, also
+    /// reports the disconnection.
     pub(super) fn fail_in_flight(&mut self, out: &mut Vec<Effect>) {
         for request in self.in_flight.drain(..) {
             if let InFlight::Request {
@@ -45,7 +47,7 @@ impl Session {
             {
                 self.closing &= !closes;
                 self.is_abandoned |= closes && self.abandons_on_lost_close;
-                out.push(lost(call, ErrorCode::ConnectionLoss, Some(xid)));
+                out.push(lost_effect(call, ErrorCode::ConnectionLoss, Some(xid)));
             }
         }
         if let Link::Up { .. } = self.link {
@@ -56,7 +58,7 @@ impl Session {
         }
     }
 
-    fn wait_for_next(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn schedule_reconnect(&mut self, now: Time, out: &mut Vec<Effect>) {
         if self.is_abandoned {
             self.fail_queued(ErrorCode::SessionExpired, out);
             // Never reconnect. The expiry deadline ends the session.
@@ -72,6 +74,8 @@ impl Session {
         self.link = Link::Waiting { until };
     }
 
+    /// Disconnects, then connects to server `to`, or to the next server in the list if `to` is
+    /// `None`.
     pub(super) fn move_to(&mut self, now: Time, to: Option<ServerId>, out: &mut Vec<Effect>) {
         match self.link {
             Link::None => return,
@@ -83,7 +87,7 @@ impl Session {
             }
         }
         if self.is_abandoned {
-            return self.wait_for_next(now, out);
+            return self.schedule_reconnect(now, out);
         }
         match to {
             Some(server) => self.connect(now, server, out),
@@ -97,16 +101,16 @@ impl Session {
             "in-flight requests fail with their connection"
         );
         self.fail_queued(ErrorCode::SessionExpired, out);
-        self.end(SessionChange::Expired, out);
+        self.end_session(SessionChange::Expired, out);
     }
 
     pub(super) fn fail_queued(&mut self, error: ErrorCode, out: &mut Vec<Effect>) {
         for (call, _) in self.queue.drain(..) {
-            out.push(lost(call, error, None));
+            out.push(lost_effect(call, error, None));
         }
     }
 
-    pub(super) fn end(&mut self, change: SessionChange, out: &mut Vec<Effect>) {
+    pub(super) fn end_session(&mut self, change: SessionChange, out: &mut Vec<Effect>) {
         self.stop_probing(out);
         out.push(Effect::Changed {
             session: self.id,
@@ -121,7 +125,7 @@ impl Session {
 }
 
 /// Returns the effect that fails `call`. `xid` is `None` if the request was never sent.
-pub(super) fn lost(call: CallId, error: ErrorCode, xid: Option<Xid>) -> Effect {
+pub(super) fn lost_effect(call: CallId, error: ErrorCode, xid: Option<Xid>) -> Effect {
     Effect::Complete {
         call,
         outcome: Outcome::Lost {

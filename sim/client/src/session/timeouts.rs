@@ -66,11 +66,11 @@ impl Session {
     }
 
     fn read_deadline(&self) -> Time {
-        self.last_heard.plus(self.timeout_us() * 2 / 3)
+        self.last_received_at.plus(self.timeout_us() * 2 / 3)
     }
 
     fn ping_deadline(&self) -> Time {
-        self.sent
+        self.last_sent_at
             .plus((self.timeout_us() / 3).min(PING_INTERVAL_US_MAX))
     }
 
@@ -79,7 +79,7 @@ impl Session {
     fn expiry_deadline(&self) -> Time {
         match self.id {
             SessionId::NONE => Time(u64::MAX),
-            _ => self.last_heard.plus(self.timeout_us() * 4 / 3),
+            _ => self.last_received_at.plus(self.timeout_us() * 4 / 3),
         }
     }
 }

@@ -41,7 +41,7 @@ pub enum Fault {
 }
 
 /// Injects a fault into the first matching request after `skip` others.
-pub struct Rule {
+pub struct FaultRule {
     client: usize,
     kind: &'static str,
     skip: usize,
@@ -52,15 +52,16 @@ struct MockSession {
     port: Port,
     session: SessionId,
     attached: bool,
+    /// The requests submitted while disconnected.
     waiting: VecDeque<(CallId, Op)>,
     conn: u32,
     xid: i32,
-    dead: bool,
+    is_crashed: bool,
 }
 
-struct Flag(AtomicBool);
+struct WakeFlag(AtomicBool);
 
-impl Wake for Flag {
+impl Wake for WakeFlag {
     fn wake(self: Arc<Self>) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -68,19 +69,26 @@ impl Wake for Flag {
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-enum Due {
+enum ScheduledEvent {
+    /// Fires a timer, given the client's index and the timer's ID.
     Fire(usize, u64),
+    /// Reconnects the client with this index.
     Reattach(usize),
 }
 
+/// The service, its clients and their programs. Faults and recorded results number clients from 1.
+/// Methods that act on a connection, session or task take an index from 0.
 pub struct Lab {
     pub service: Service,
     mocks: Vec<MockSession>,
-    tasks: Vec<(usize, Arc<Flag>, Option<Task>)>,
-    rules: Vec<Rule>,
+    /// Each task's index, wake flag and future. The future is `None` once the task has ended.
+    tasks: Vec<(usize, Arc<WakeFlag>, Option<Task>)>,
+    rules: Vec<FaultRule>,
+    /// The virtual time in microseconds.
     now: u64,
-    due: BTreeMap<(u64, u64), Due>,
-    turn: u64,
+    /// Future events, keyed by time in microseconds and then by scheduling order.
+    scheduled: BTreeMap<(u64, u64), ScheduledEvent>,
+    event_count: u64,
     /// The number of sessions opened so far.
     sessions: i64,
     /// The recorded recipe steps, each with its client's number, starting at 1.
@@ -98,7 +106,7 @@ impl Lab {
         let tree = Tree::from([("/".to_string(), Node::default())]);
         Lab {
             service: Service {
-                past: vec![tree.clone()],
+                past_trees: vec![tree.clone()],
                 tree,
                 zxid: 0,
                 watches: BTreeSet::new(),
@@ -109,8 +117,8 @@ impl Lab {
             tasks: Vec::new(),
             rules: Vec::new(),
             now: 0,
-            due: BTreeMap::new(),
-            turn: 0,
+            scheduled: BTreeMap::new(),
+            event_count: 0,
             sessions: 0,
             steps: Vec::new(),
             requests: Vec::new(),
@@ -130,7 +138,7 @@ impl Lab {
             waiting: VecDeque::new(),
             conn: 0,
             xid: 0,
-            dead: false,
+            is_crashed: false,
         });
         client
     }
@@ -141,13 +149,13 @@ impl Lab {
         program: impl Future<Output = Result<(), E>> + Send + 'static,
     ) {
         let task = Box::pin(async move { program.await.expect("the program succeeds") });
-        let woken = Arc::new(Flag(AtomicBool::new(true)));
+        let woken = Arc::new(WakeFlag(AtomicBool::new(true)));
         self.tasks.push((self.tasks.len(), woken, Some(task)));
     }
 
     /// Injects `fault` into the client's next request of `kind`, after skipping `skip` of them.
-    pub fn rule(&mut self, client: usize, kind: &'static str, skip: usize, fault: Fault) {
-        self.rules.push(Rule {
+    pub fn inject_fault(&mut self, client: usize, kind: &'static str, skip: usize, fault: Fault) {
+        self.rules.push(FaultRule {
             client,
             kind,
             skip,
@@ -156,7 +164,7 @@ impl Lab {
     }
 
     /// Returns the number of rules that have not fired.
-    pub fn rules_left(&self) -> usize {
+    pub fn unfired_faults(&self) -> usize {
         self.rules.len()
     }
 
@@ -178,37 +186,37 @@ impl Lab {
 
     /// Runs until virtual time `until`, in microseconds.
     pub fn run_until(&mut self, until: u64) {
-        let mut idle_turns = 0;
+        let mut rounds_without_time = 0;
         loop {
             self.poll_tasks();
             if self.perform_commands() {
-                idle_turns += 1;
+                rounds_without_time += 1;
                 let recent = &self.requests[self.requests.len().saturating_sub(20)..];
                 assert!(
-                    idle_turns < 10_000,
+                    rounds_without_time < 10_000,
                     "virtual time does not advance: {recent:#?}"
                 );
                 continue;
             }
-            idle_turns = 0;
-            match self.due.first_key_value() {
-                Some((&(at, _), _)) if at <= until => self.take_due(),
+            rounds_without_time = 0;
+            match self.scheduled.first_key_value() {
+                Some((&(at, _), _)) if at <= until => self.run_next_event(),
                 _ => return,
             }
         }
     }
 
-    fn take_due(&mut self) {
-        let Some(((at, _), due)) = self.due.pop_first() else {
+    fn run_next_event(&mut self) {
+        let Some(((at, _), scheduled)) = self.scheduled.pop_first() else {
             return;
         };
         self.now = at;
         for mock in &self.mocks {
             mock.port.set_now(Time(at));
         }
-        match due {
-            Due::Fire(client, sleeper) => self.mocks[client].port.fire(sleeper),
-            Due::Reattach(client) => self.reattach(client),
+        match scheduled {
+            ScheduledEvent::Fire(client, sleeper) => self.mocks[client].port.fire(sleeper),
+            ScheduledEvent::Reattach(client) => self.reattach(client),
         }
     }
 
@@ -251,24 +259,26 @@ impl Lab {
         match command {
             Command::Open => self.open(client),
             Command::Submit { call, op } => {
-                self.requests.push(format!("{} {}", client + 1, kind(&op)));
+                self.requests
+                    .push(format!("{} {}", client + 1, request_kind(&op)));
                 self.submit(client, call, op);
             }
             Command::Sleep { sleeper, micros } => {
-                self.later(micros, Due::Fire(client, sleeper));
+                self.schedule(micros, ScheduledEvent::Fire(client, sleeper));
             }
-            Command::CancelSleep { sleeper } => self
-                .due
-                .retain(|_, due| !matches!(due, Due::Fire(c, s) if (*c, *s) == (client, sleeper))),
+            Command::CancelSleep { sleeper } => self.scheduled.retain(
+                |_, e| !matches!(e, ScheduledEvent::Fire(c, s) if (*c, *s) == (client, sleeper)),
+            ),
             Command::Move { .. } => self.break_connection(client),
             Command::Record(event) => self.steps.push((client + 1, event.step)),
             Command::Claim { .. } => {}
         }
     }
 
-    fn later(&mut self, micros: u64, due: Due) {
-        self.turn += 1;
-        self.due.insert((self.now + micros, self.turn), due);
+    fn schedule(&mut self, micros: u64, scheduled: ScheduledEvent) {
+        self.event_count += 1;
+        self.scheduled
+            .insert((self.now + micros, self.event_count), scheduled);
     }
 
     pub fn open(&mut self, client: usize) {
@@ -312,7 +322,7 @@ impl Lab {
             mock.port
                 .changed(mock.session, &SessionChange::Disconnected);
             let outage = self.outage_us;
-            self.later(outage, Due::Reattach(client));
+            self.schedule(outage, ScheduledEvent::Reattach(client));
         }
     }
 
@@ -331,7 +341,7 @@ impl Lab {
         }
         for (call, _) in std::mem::take(&mut mock.waiting) {
             mock.port
-                .complete(call, lost(ErrorCode::SessionExpired, false));
+                .complete(call, lost_outcome(ErrorCode::SessionExpired, false));
         }
         mock.port.changed(session, &SessionChange::Expired);
         self.service
@@ -358,7 +368,7 @@ impl Lab {
         for path in owned {
             self.service.remove(&path, zxid);
         }
-        self.service.remember();
+        self.service.save_state();
         self.deliver_events();
     }
 
@@ -366,20 +376,20 @@ impl Lab {
     /// remains.
     pub fn kill(&mut self, client: usize, task: usize) {
         self.mocks[client].port.kill();
-        self.mocks[client].dead = true;
+        self.mocks[client].is_crashed = true;
         self.mocks[client].attached = false;
         self.tasks[task].2 = None;
     }
 
     fn submit(&mut self, client: usize, call: CallId, op: Op) {
         if self.mocks[client].session == SessionId::NONE {
-            let outcome = lost(ErrorCode::SessionExpired, false);
+            let outcome = lost_outcome(ErrorCode::SessionExpired, false);
             return self.mocks[client].port.complete(call, outcome);
         }
         if !self.mocks[client].attached {
             return self.mocks[client].waiting.push_back((call, op));
         }
-        let fault = self.fault_for(client, &op);
+        let fault = self.take_fault(client, &op);
         let lag = match &fault {
             Some(Fault::Lag(lag)) => *lag,
             _ => 0,
@@ -387,12 +397,12 @@ impl Lab {
         match &fault {
             Some(Fault::LoseRequest) => {
                 let port = self.mocks[client].port.clone();
-                port.complete(call, lost(ErrorCode::ConnectionLoss, true));
+                port.complete(call, lost_outcome(ErrorCode::ConnectionLoss, true));
                 return self.break_connection(client);
             }
             Some(Fault::Expire) => {
                 let port = self.mocks[client].port.clone();
-                port.complete(call, lost(ErrorCode::ConnectionLoss, true));
+                port.complete(call, lost_outcome(ErrorCode::ConnectionLoss, true));
                 return self.expire(client);
             }
             Some(Fault::AfterDeleting(path)) => self.delete(&path.clone()),
@@ -404,12 +414,12 @@ impl Lab {
         let port = self.mocks[client].port.clone();
         match fault {
             Some(Fault::LoseReply) => {
-                port.complete(call, lost(ErrorCode::ConnectionLoss, true));
+                port.complete(call, lost_outcome(ErrorCode::ConnectionLoss, true));
                 self.break_connection(client);
                 return self.deliver_events();
             }
             Some(Fault::LoseReplyAndSession | Fault::LoseReplyAndForgetSession) => {
-                port.complete(call, lost(ErrorCode::ConnectionLoss, true));
+                port.complete(call, lost_outcome(ErrorCode::ConnectionLoss, true));
                 match fault {
                     Some(Fault::LoseReplyAndSession) => self.expire(client),
                     _ => self.forget_session(client),
@@ -447,13 +457,14 @@ impl Lab {
     pub fn delete(&mut self, path: &str) {
         let zxid = self.service.next_zxid();
         self.service.remove(path, zxid);
-        self.service.remember();
+        self.service.save_state();
         self.deliver_events();
     }
 
-    fn fault_for(&mut self, client: usize, op: &Op) -> Option<Fault> {
-        let fits = |rule: &&mut Rule| rule.client == client + 1 && rule.kind == kind(op);
-        let rule = self.rules.iter_mut().find(fits)?;
+    fn take_fault(&mut self, client: usize, op: &Op) -> Option<Fault> {
+        let matches_request =
+            |rule: &&mut FaultRule| rule.client == client + 1 && rule.kind == request_kind(op);
+        let rule = self.rules.iter_mut().find(matches_request)?;
         if rule.skip > 0 {
             rule.skip -= 1;
             return None;
@@ -461,7 +472,7 @@ impl Lab {
         let at = self
             .rules
             .iter()
-            .position(|rule| rule.client == client + 1 && rule.kind == kind(op))?;
+            .position(|rule| rule.client == client + 1 && rule.kind == request_kind(op))?;
         Some(self.rules.remove(at).fault)
     }
 
@@ -470,7 +481,7 @@ impl Lab {
     fn deliver_events(&mut self) {
         for (client, zxid, event) in std::mem::take(&mut self.service.pending_events) {
             let mock = &self.mocks[client];
-            if mock.dead {
+            if mock.is_crashed {
                 continue;
             }
             if mock.attached {
@@ -497,7 +508,7 @@ impl Lab {
     }
 }
 
-fn lost(error: ErrorCode, sent: bool) -> Outcome {
+fn lost_outcome(error: ErrorCode, sent: bool) -> Outcome {
     Outcome::Lost {
         error,
         sent,
@@ -505,7 +516,8 @@ fn lost(error: ErrorCode, sent: bool) -> Outcome {
     }
 }
 
-fn kind(op: &Op) -> &'static str {
+/// Returns the name by which fault rules and `Lab::requests` refer to `op`.
+fn request_kind(op: &Op) -> &'static str {
     match op {
         Op::Create { mode, .. } if mode.is_sequential() => "create",
         Op::Create { .. } => "mkdir",

@@ -13,19 +13,21 @@ pub(super) struct Node {
     mzxid: Zxid,
     version: i32,
     pub(super) owner: SessionId,
-    created: i32,
+    next_sequence: i32,
 }
 
 pub(super) type Tree = BTreeMap<String, Node>;
 
 pub struct Service {
     pub(super) tree: Tree,
-    pub(super) past: Vec<Tree>,
+    /// The tree after each write, oldest first, for stale reads.
+    pub(super) past_trees: Vec<Tree>,
     pub(super) zxid: u64,
     /// The one-time watches: client, whether it is a child watch, and path.
     pub(super) watches: BTreeSet<(usize, bool, String)>,
     /// The persistent recursive watches: client and path.
     pub(super) persistent: BTreeSet<(usize, String)>,
+    /// The undelivered watch events: client, zxid and event.
     pub(super) pending_events: VecDeque<(usize, Zxid, WatchEvent)>,
 }
 
@@ -35,19 +37,20 @@ impl Service {
         Zxid(self.zxid)
     }
 
-    pub(super) fn remember(&mut self) {
-        self.past.push(self.tree.clone());
+    pub(super) fn save_state(&mut self) {
+        self.past_trees.push(self.tree.clone());
     }
 
     /// Creates the node at `path` if needed, and sets the next sequence number of its children.
-    pub fn set_next_sequence(&mut self, path: &str, created: i32) {
+    pub fn set_next_sequence(&mut self, path: &str, next_sequence: i32) {
         let zxid = self.next_zxid();
         let node = self.tree.entry(path.to_string()).or_default();
         node.czxid = zxid;
-        node.created = created;
-        self.remember();
+        node.next_sequence = next_sequence;
+        self.save_state();
     }
 
+    /// Executes a request. A read sees the tree as it was `lag` writes ago.
     pub(super) fn execute(
         &mut self,
         client: usize,
@@ -63,7 +66,7 @@ impl Service {
             | Op::CloseSession => {
                 let zxid = self.next_zxid();
                 let result = self.write(session, op, zxid);
-                self.remember();
+                self.save_state();
                 (zxid, result)
             }
             _ => (Zxid(self.zxid), self.read(client, op, lag)),
@@ -80,16 +83,19 @@ impl Service {
                 ..
             } => {
                 let parent = parent_of(path).ok_or(ErrorCode::NodeExists)?.to_string();
-                let above = self.tree.get_mut(&parent).ok_or(ErrorCode::NoNode)?;
+                let parent_node = self.tree.get_mut(&parent).ok_or(ErrorCode::NoNode)?;
                 let path = match mode.is_sequential() {
-                    true => format!("{path}{:010}", above.created),
+                    true => format!("{path}{:010}", parent_node.next_sequence),
                     false => path.to_string(),
                 };
-                let created = above.created.wrapping_add(1);
+                let next_sequence = parent_node.next_sequence.wrapping_add(1);
                 if self.tree.contains_key(&path) {
                     return Err(ErrorCode::NodeExists);
                 }
-                self.tree.get_mut(&parent).ok_or(ErrorCode::NoNode)?.created = created;
+                self.tree
+                    .get_mut(&parent)
+                    .ok_or(ErrorCode::NoNode)?
+                    .next_sequence = next_sequence;
                 let ephemeral = matches!(
                     mode,
                     CreateMode::Ephemeral | CreateMode::EphemeralSequential
@@ -103,24 +109,24 @@ impl Service {
                 };
                 let stat = with_stat.then(|| stat(&node));
                 self.tree.insert(path.clone(), node);
-                self.notify(&path, WatchKind::NodeCreated, zxid);
-                self.notify(&parent, WatchKind::NodeChildrenChanged, zxid);
+                self.fire_watches(&path, WatchKind::NodeCreated, zxid);
+                self.fire_watches(&parent, WatchKind::NodeChildrenChanged, zxid);
                 let path = path.into();
                 Ok(Reply::Created { path, stat })
             }
             Op::Delete { path, .. } => {
-                self.find(op)?;
+                self.check_version(op)?;
                 self.remove(path, zxid);
                 Ok(Reply::Deleted)
             }
             Op::SetData { path, data, .. } => {
-                self.find(op)?;
+                self.check_version(op)?;
                 let node = self.tree.get_mut(&**path).ok_or(ErrorCode::NoNode)?;
                 node.data = data.clone();
                 node.mzxid = zxid;
                 node.version += 1;
                 let stat = stat(node);
-                self.notify(path, WatchKind::NodeDataChanged, zxid);
+                self.fire_watches(path, WatchKind::NodeDataChanged, zxid);
                 Ok(Reply::Set { stat })
             }
             Op::Multi { ops } => {
@@ -145,13 +151,13 @@ impl Service {
                 }
                 Ok(Reply::Multi { results })
             }
-            Op::Check { .. } => self.find(op).map(|()| Reply::Checked),
+            Op::Check { .. } => self.check_version(op).map(|()| Reply::Checked),
             _ => Ok(Reply::Closed),
         }
     }
 
     /// Checks that the request's node exists and has the expected version.
-    pub(super) fn find(&self, op: &Op) -> Result<(), ErrorCode> {
+    pub(super) fn check_version(&self, op: &Op) -> Result<(), ErrorCode> {
         let (Op::Delete { path, version }
         | Op::SetData { path, version, .. }
         | Op::Check { path, version }) = op
@@ -165,19 +171,20 @@ impl Service {
         }
     }
 
+    /// Deletes a node and fires its watches. Returns whether it existed.
     pub(super) fn remove(&mut self, path: &str, zxid: Zxid) -> bool {
         if self.tree.remove(path).is_none() {
             return false;
         }
-        self.notify(path, WatchKind::NodeDeleted, zxid);
+        self.fire_watches(path, WatchKind::NodeDeleted, zxid);
         if let Some(parent) = parent_of(path) {
-            self.notify(parent, WatchKind::NodeChildrenChanged, zxid);
+            self.fire_watches(parent, WatchKind::NodeChildrenChanged, zxid);
         }
         true
     }
 
     fn read(&mut self, client: usize, op: &Op, lag: usize) -> OpResult {
-        let tree = &self.past[self.past.len() - 1 - lag];
+        let tree = &self.past_trees[self.past_trees.len() - 1 - lag];
         match op {
             Op::GetData { path, watch } => {
                 let node = tree.get(&**path).ok_or(ErrorCode::NoNode)?;
@@ -221,20 +228,20 @@ impl Service {
             .collect()
     }
 
-    fn notify(&mut self, path: &str, kind: WatchKind, zxid: Zxid) {
-        let of_children = kind == WatchKind::NodeChildrenChanged;
-        let both = kind == WatchKind::NodeDeleted;
-        let below = |root: &str| {
+    fn fire_watches(&mut self, path: &str, kind: WatchKind, zxid: Zxid) {
+        let is_child_event = kind == WatchKind::NodeChildrenChanged;
+        let is_deletion = kind == WatchKind::NodeDeleted;
+        let is_under = |root: &str| {
             path.strip_prefix(root)
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
         let persistent = self
             .persistent
             .iter()
-            .filter(|(_, root)| !of_children && below(root));
+            .filter(|(_, root)| !is_child_event && is_under(root));
         let mut notified: BTreeSet<usize> = persistent.map(|(client, _)| *client).collect();
         self.watches.retain(|(client, child, watched)| {
-            let fires = watched == path && (both || *child == of_children);
+            let fires = watched == path && (is_deletion || *child == is_child_event);
             if fires {
                 notified.insert(*client);
             }

@@ -11,42 +11,47 @@ use zabsim_types::{
 
 /// An action that the driver may take at any time, even if it makes no sense then.
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Open,
     Connected,
     Disconnected,
     Granted,
-    GrantedReading,
-    Refused,
+    GrantedReadOnly,
+    Expired,
+    /// An event on the trial connection. The number selects the event.
     Trial(u8),
-    AnswerNext(bool),
-    AnswerWrong,
+    /// The server replies to the oldest in-flight request: with success if true, else with
+    /// `NoNode`.
+    ReplyToOldest(bool),
+    ReplyWithWrongXid,
     /// The server rejects the oldest in-flight request with `AuthFailed`.
-    RefuseIdentity,
+    RejectCredentials,
     WatchesSet,
     Event,
+    /// This many milliseconds pass.
     Wait(u64),
+    /// The program submits a request. The number selects the operation.
     Submit(u8),
     Move,
 }
 
-fn act() -> impl Strategy<Value = Act> {
+fn any_action() -> impl Strategy<Value = Action> {
     prop_oneof![
-        2 => Just(Act::Open),
-        6 => Just(Act::Connected),
-        2 => Just(Act::Disconnected),
-        6 => Just(Act::Granted),
-        3 => Just(Act::GrantedReading),
-        1 => Just(Act::Refused),
-        3 => (0_u8..5).prop_map(Act::Trial),
-        6 => any::<bool>().prop_map(Act::AnswerNext),
-        1 => Just(Act::AnswerWrong),
-        1 => Just(Act::RefuseIdentity),
-        2 => Just(Act::WatchesSet),
-        1 => Just(Act::Event),
-        3 => (1_u64..3_000).prop_map(Act::Wait),
-        8 => (0_u8..9).prop_map(Act::Submit),
-        1 => Just(Act::Move),
+        2 => Just(Action::Open),
+        6 => Just(Action::Connected),
+        2 => Just(Action::Disconnected),
+        6 => Just(Action::Granted),
+        3 => Just(Action::GrantedReadOnly),
+        1 => Just(Action::Expired),
+        3 => (0_u8..5).prop_map(Action::Trial),
+        6 => any::<bool>().prop_map(Action::ReplyToOldest),
+        1 => Just(Action::ReplyWithWrongXid),
+        1 => Just(Action::RejectCredentials),
+        2 => Just(Action::WatchesSet),
+        1 => Just(Action::Event),
+        3 => (1_u64..3_000).prop_map(Action::Wait),
+        8 => (0_u8..9).prop_map(Action::Submit),
+        1 => Just(Action::Move),
     ]
 }
 
@@ -54,27 +59,27 @@ fn act() -> impl Strategy<Value = Act> {
 /// frames) and counts completions.
 struct Driver {
     session: Session,
-    now: u64,
+    now_us: u64,
     timer: Option<Time>,
-    calls: u64,
+    call_count: u64,
     /// The number of completions of each call.
     completed: BTreeMap<u64, u32>,
     /// The unanswered requests on the current connection.
     sent: Vec<(Xid, Op)>,
     attached: bool,
     open: bool,
-    trial: bool,
+    is_probing: bool,
 }
 
 impl Driver {
     fn step(&mut self, input: Input) {
         let mut out = Vec::new();
-        self.session.step(Time(self.now), input, &mut out);
+        self.session.step(Time(self.now_us), input, &mut out);
         for effect in out {
             match effect {
                 Effect::Connect { .. } | Effect::Disconnect => self.sent.clear(),
                 Effect::SetTimer { at } => {
-                    assert!(at >= Time(self.now), "a timer in the past");
+                    assert!(at >= Time(self.now_us), "a timer in the past");
                     self.timer = Some(at);
                 }
                 Effect::Send(ClientFrame::Request { xid, op }) => {
@@ -93,15 +98,15 @@ impl Driver {
                 Effect::Send(_) | Effect::Event { .. } => {}
                 Effect::Try { .. } => {
                     assert!(
-                        self.attached && !self.trial,
+                        self.attached && !self.is_probing,
                         "at most one probe, and only while connected"
                     );
-                    self.trial = true;
+                    self.is_probing = true;
                 }
-                Effect::TrialSend(_) => assert!(self.trial),
-                Effect::TrialEnd => assert!(std::mem::take(&mut self.trial)),
+                Effect::TrialSend(_) => assert!(self.is_probing),
+                Effect::TrialEnd => assert!(std::mem::take(&mut self.is_probing)),
                 Effect::TrialTake => {
-                    assert!(std::mem::take(&mut self.trial));
+                    assert!(std::mem::take(&mut self.is_probing));
                     self.sent.clear();
                 }
                 Effect::Complete { call, .. } => *self.completed.entry(call.0).or_default() += 1,
@@ -141,99 +146,99 @@ impl Driver {
         self.session.outstanding()
     }
 
-    fn act(&mut self, act: Act) {
-        match act {
-            Act::Open => {
+    fn perform(&mut self, action: Action) {
+        match action {
+            Action::Open => {
                 self.open = true;
                 self.step(Input::Open);
             }
-            Act::Connected => self.step(Input::Connected),
-            Act::Disconnected => self.step(Input::Disconnected),
-            Act::Granted => {
+            Action::Connected => self.step(Input::Connected),
+            Action::Disconnected => self.step(Input::Disconnected),
+            Action::Granted => {
                 let session = match self.session.id() {
-                    SessionId::NONE => 0x11 + self.calls as i64,
+                    SessionId::NONE => 0x11 + self.call_count as i64,
                     SessionId(id) => id,
                 };
                 if !self.attached {
-                    self.step(granted(session, 1));
+                    self.step(session_granted(session, 1));
                 }
             }
-            Act::GrantedReading => {
+            Action::GrantedReadOnly => {
                 let session = match self.session.id() {
-                    SessionId::NONE => 0x11 + self.calls as i64,
+                    SessionId::NONE => 0x11 + self.call_count as i64,
                     SessionId(id) => id,
                 };
                 if !self.attached {
-                    self.step(read_only(session, 2));
+                    self.step(read_only_granted(session, 2));
                 }
             }
-            Act::Trial(what) => {
+            Action::Trial(choice) => {
                 let SessionId(session) = self.session.id();
-                let input = match what {
+                let input = match choice {
                     0 => Input::TrialConnected,
                     1 => Input::TrialDisconnected,
-                    2 => by_trial(granted(session, 3)),
-                    3 => by_trial(read_only(session, 3)),
-                    _ => by_trial(refused()),
+                    2 => on_trial(session_granted(session, 3)),
+                    3 => on_trial(read_only_granted(session, 3)),
+                    _ => on_trial(session_expired()),
                 };
-                if self.trial {
-                    self.trial &= what != 1;
+                if self.is_probing {
+                    self.is_probing &= choice != 1;
                     self.step(input);
                 }
             }
-            Act::Refused => {
+            Action::Expired => {
                 if !self.attached && self.session.id() != SessionId::NONE {
-                    self.step(refused());
+                    self.step(session_expired());
                 }
             }
-            Act::AnswerNext(well) => {
+            Action::ReplyToOldest(succeeds) => {
                 if self.attached && !self.sent.is_empty() {
                     let (xid, op) = self.sent.remove(0);
-                    let result = match (well, op) {
+                    let result = match (succeeds, op) {
                         (true, Op::CloseSession) => Ok(Reply::Closed),
                         (true, Op::AddAuth { .. }) => Ok(Reply::AuthAdded),
                         (true, Op::AddWatch { .. }) => Ok(Reply::WatchAdded),
                         (true, Op::RemoveWatches { .. }) => Ok(Reply::WatchesRemoved),
-                        (true, _) => data(),
+                        (true, _) => data_reply(),
                         (false, _) => Err(ErrorCode::NoNode),
                     };
-                    self.step(reply(xid.0, self.calls as u32 + 1, result));
+                    self.step(reply(xid.0, self.call_count as u32 + 1, result));
                 }
             }
-            Act::RefuseIdentity => {
+            Action::RejectCredentials => {
                 if let (true, Some((xid, _))) = (self.attached, self.sent.first()) {
                     self.step(reply(xid.0, 0, Err(ErrorCode::AuthFailed)));
                 }
             }
-            Act::AnswerWrong => self.step(reply(i32::MAX, 1, data())),
-            Act::WatchesSet => self.step(watches_set(3)),
-            Act::Event => self.step(event(Some(5), WatchKind::NodeDeleted, "/1")),
-            Act::Wait(ms) => {
-                let until = self.now + ms * 1_000;
+            Action::ReplyWithWrongXid => self.step(reply(i32::MAX, 1, data_reply())),
+            Action::WatchesSet => self.step(watches_set(3)),
+            Action::Event => self.step(event(Some(5), WatchKind::NodeDeleted, "/1")),
+            Action::Wait(ms) => {
+                let until = self.now_us + ms * 1_000;
                 while let Some(at) = self.timer.filter(|at| at.0 <= until) {
                     self.timer = None;
-                    self.now = self.now.max(at.0);
+                    self.now_us = self.now_us.max(at.0);
                     self.step(Input::Timer);
                 }
-                self.now = until;
+                self.now_us = until;
             }
-            Act::Submit(which) => {
-                self.calls += 1;
-                let op = match which {
+            Action::Submit(choice) => {
+                self.call_count += 1;
+                let op = match choice {
                     0 => create("/1"),
-                    1 => get("/1"),
-                    2 => exists("/2"),
-                    3 => list("/"),
+                    1 => watch_data("/1"),
+                    2 => watch_exists("/2"),
+                    3 => watch_children("/"),
                     4 => sync(),
                     5 => add_auth("me:secret"),
                     6 => add_watch("/1", AddWatchMode::Persistent),
                     7 => remove_watches("/1", WatcherType::Any),
                     _ => Op::CloseSession,
                 };
-                self.completed.insert(self.calls, 0);
-                self.step(submit(self.calls, op));
+                self.completed.insert(self.call_count, 0);
+                self.step(submit(self.call_count, op));
             }
-            Act::Move => self.step(Input::Move { to: None }),
+            Action::Move => self.step(Input::Move { to: None }),
         }
     }
 }
@@ -244,27 +249,29 @@ proptest! {
     /// Every request completes exactly once, at the latest when the session ends. A session that
     /// gets no responses eventually expires.
     #[test]
-    fn every_request_is_completed_exactly_once(acts in proptest::collection::vec(act(), 1..120)) {
+    fn every_request_is_completed_exactly_once(
+        actions in proptest::collection::vec(any_action(), 1..120),
+    ) {
         let mut driver = Driver {
             session: Transcript::allowing_read_only().session,
-            now: 0,
+            now_us: 0,
             timer: None,
-            calls: 0,
+            call_count: 0,
             completed: BTreeMap::new(),
             sent: Vec::new(),
             attached: false,
             open: false,
-            trial: false,
+            is_probing: false,
         };
-        for act in acts {
-            driver.act(act);
+        for action in actions {
+            driver.perform(action);
             prop_assert!(driver.completed.values().all(|times| *times <= 1));
             let waiting = driver.completed.values().filter(|times| **times == 0).count();
             prop_assert_eq!(waiting, driver.session.outstanding());
         }
         // Without responses, a granted session expires on the client.
         if driver.session.id() != SessionId::NONE {
-            driver.act(Act::Wait(30_000));
+            driver.perform(Action::Wait(30_000));
             prop_assert_eq!(driver.session.id(), SessionId::NONE);
             prop_assert!(driver.completed.values().all(|times| *times == 1));
         }

@@ -16,7 +16,7 @@ fn a_session_opens_pipelines_and_closes() {
         .step(0, Input::Open)
         .step(0, submit(2, create("/a")))
         .step(1, Input::Connected)
-        .step(2, granted(0x11, 1))
+        .step(2, session_granted(0x11, 1))
         .step(3, submit(3, sync()))
         .step(3, submit(4, Op::CloseSession))
         .step(3, submit(5, sync()))
@@ -70,7 +70,7 @@ fn connection_loss_fails_in_flight_requests_and_keeps_queued_ones() {
         .step(116, Input::Disconnected)
         .step(216, Input::Timer)
         .step(217, Input::Connected)
-        .step(218, granted(0x11, 3))
+        .step(218, session_granted(0x11, 3))
         .step(220, reply(3, 11, Ok(Reply::Deleted)));
     t.assert_text(
         "   10 submit 1 Create
@@ -95,7 +95,7 @@ fn connection_loss_fails_in_flight_requests_and_keeps_queued_ones() {
            217 connected
                 -> send Connect 0x11 seen ⟨1,9⟩
            218 granted 0x11 for 6000 ms by s3
-                -> 0x11 again at s3, connection 2
+                -> 0x11 reattached at s3, connection 2
                 -> send #3 Create
            220 reply #3 at ⟨1,11⟩
                 -> 3 done",
@@ -103,16 +103,16 @@ fn connection_loss_fails_in_flight_requests_and_keeps_queued_ones() {
 }
 
 #[test]
-fn watches_go_ahead_of_other_requests_on_a_new_connection() {
+fn set_watches_precedes_queued_requests_on_a_new_connection() {
     let mut t = Transcript::attached();
-    t.step(10, submit(1, get("/there")))
-        .step(10, submit(2, get("/absent")))
-        .step(10, submit(3, exists("/absent")))
-        .step(10, submit(4, list("/there")))
-        .step(12, reply(1, 4, data()))
+    t.step(10, submit(1, watch_data("/there")))
+        .step(10, submit(2, watch_data("/absent")))
+        .step(10, submit(3, watch_exists("/absent")))
+        .step(10, submit(4, watch_children("/there")))
+        .step(12, reply(1, 4, data_reply()))
         .step(12, reply(2, 4, Err(ErrorCode::NoNode)))
         .step(12, reply(3, 4, Err(ErrorCode::NoNode)))
-        .step(12, reply(4, 5, names()))
+        .step(12, reply(4, 5, children_reply()))
         .step(13, event(Some(8), WatchKind::NodeChildrenChanged, "/there"))
         .step(
             14,
@@ -122,13 +122,13 @@ fn watches_go_ahead_of_other_requests_on_a_new_connection() {
         )
         .step(14, submit(5, sync()))
         .step(15, Input::Connected)
-        .step(16, granted(0x11, 3))
+        .step(16, session_granted(0x11, 3))
         .step(17, event(None, WatchKind::NodeDeleted, "/there"))
         .step(17, watches_set(9))
         .step(17, reply(5, 9, Ok(Reply::Deleted)))
         .step(18, Input::Move { to: None })
         .step(19, Input::Connected)
-        .step(20, granted(0x11, 1));
+        .step(20, session_granted(0x11, 1));
     t.assert_text(
         "   10 submit 1 GetData
                 -> send #1 GetData
@@ -147,7 +147,7 @@ fn watches_go_ahead_of_other_requests_on_a_new_connection() {
             12 reply #4 at ⟨1,5⟩
                 -> 4 done
             13 event NodeChildrenChanged /there at ⟨1,8⟩
-                -> told on connection 1: NodeChildrenChanged /there at ⟨1,8⟩
+                -> event on connection 1: NodeChildrenChanged /there at ⟨1,8⟩
             14 move to Some(s3)
                 -> disconnect
                 -> 0x11 Disconnected
@@ -156,11 +156,11 @@ fn watches_go_ahead_of_other_requests_on_a_new_connection() {
             15 connected
                 -> send Connect 0x11 seen ⟨1,8⟩
             16 granted 0x11 for 6000 ms by s3
-                -> 0x11 again at s3, connection 2
+                -> 0x11 reattached at s3, connection 2
                 -> send SetWatches since ⟨1,5⟩ data [\"/there\"] exists [\"/absent\"] child []
                 -> send #5 Sync
             17 event NodeDeleted /there caught up
-                -> told on connection 2: NodeDeleted /there caught up
+                -> event on connection 2: NodeDeleted /there caught up
             17 watches set at ⟨1,9⟩
                 -> 0x11 watches since ⟨1,5⟩ set at ⟨1,9⟩
             17 reply #5 at ⟨1,9⟩
@@ -172,7 +172,7 @@ fn watches_go_ahead_of_other_requests_on_a_new_connection() {
             19 connected
                 -> send Connect 0x11 seen ⟨1,9⟩
             20 granted 0x11 for 6000 ms by s1
-                -> 0x11 again at s1, connection 3
+                -> 0x11 reattached at s1, connection 3
                 -> send SetWatches since ⟨1,9⟩ data [] exists [\"/absent\"] child []",
     );
 }
@@ -180,16 +180,16 @@ fn watches_go_ahead_of_other_requests_on_a_new_connection() {
 #[test]
 fn server_reports_expiry() {
     let mut t = Transcript::attached();
-    t.step(10, submit(1, get("/a")))
-        .step(11, reply(1, 4, data()))
+    t.step(10, submit(1, watch_data("/a")))
+        .step(11, reply(1, 4, data_reply()))
         .step(20, Input::Disconnected)
         .step(30, submit(2, sync()))
         .step(120, Input::Timer)
         .step(121, Input::Connected)
-        .step(122, refused())
+        .step(122, session_expired())
         .step(130, Input::Open)
         .step(131, Input::Connected)
-        .step(132, granted(0x31, 3));
+        .step(132, session_granted(0x31, 3));
     t.assert_text(
         "   10 submit 1 GetData
                 -> send #1 GetData
@@ -310,7 +310,7 @@ fn lost_close_reconnects_and_can_be_retried() {
         .step(12, Input::Disconnected)
         .step(112, Input::Timer)
         .step(113, Input::Connected)
-        .step(114, granted(0x11, 2))
+        .step(114, session_granted(0x11, 2))
         .step(115, submit(2, Op::CloseSession))
         .step(116, reply(2, 9, Ok(Reply::Closed)));
     t.assert_text(
@@ -326,7 +326,7 @@ fn lost_close_reconnects_and_can_be_retried() {
            113 connected
                 -> send Connect 0x11 seen ⟨0,0⟩
            114 granted 0x11 for 6000 ms by s2
-                -> 0x11 again at s2, connection 2
+                -> 0x11 reattached at s2, connection 2
            115 submit 2 CloseSession
                 -> send #2 CloseSession
            116 reply #2 at ⟨1,9⟩
@@ -366,11 +366,11 @@ fn lost_close_can_abandon_the_session() {
 
 /// The client disconnects from a server that reattaches it to a different session.
 #[test]
-fn a_session_is_not_exchanged_for_another() {
+fn reattaching_to_a_different_session_is_rejected() {
     let mut t = Transcript::attached();
     t.step(10, Input::Move { to: None })
         .step(11, Input::Connected)
-        .step(12, granted(0x77, 2));
+        .step(12, session_granted(0x77, 2));
     t.assert_text(
         "   10 move to None
                 -> disconnect
@@ -390,14 +390,14 @@ fn a_session_is_not_exchanged_for_another() {
 #[test]
 fn event_advances_last_seen_zxid_but_not_relative_zxid() {
     let mut t = Transcript::attached();
-    t.step(10, submit(1, get("/a")))
-        .step(10, submit(2, list("/")))
-        .step(12, reply(1, 4, data()))
-        .step(12, reply(2, 4, names()))
+    t.step(10, submit(1, watch_data("/a")))
+        .step(10, submit(2, watch_children("/")))
+        .step(12, reply(1, 4, data_reply()))
+        .step(12, reply(2, 4, children_reply()))
         .step(13, event(Some(7), WatchKind::NodeDeleted, "/a"))
         .step(14, Input::Move { to: None })
         .step(15, Input::Connected)
-        .step(16, granted(0x11, 2));
+        .step(16, session_granted(0x11, 2));
     assert!(
         t.text.contains("send Connect 0x11 seen ⟨1,7⟩"),
         "{}",

@@ -9,11 +9,11 @@ fn attached_read_only() -> Transcript {
     let mut t = Transcript::allowing_read_only();
     t.step(0, Input::Open)
         .step(1, Input::Connected)
-        .step(2, granted(0x11, 1))
+        .step(2, session_granted(0x11, 1))
         .step(3, Input::Disconnected)
         .step(103, Input::Timer)
         .step(104, Input::Connected)
-        .step(105, read_only(0x11, 2));
+        .step(105, read_only_granted(0x11, 2));
     t.text.clear();
     t
 }
@@ -23,11 +23,11 @@ fn probe_moves_the_session_to_a_read_write_server() {
     let mut t = Transcript::allowing_read_only();
     t.step(0, Input::Open)
         .step(1, Input::Connected)
-        .step(2, granted(0x11, 1))
+        .step(2, session_granted(0x11, 1))
         .step(3, Input::Disconnected)
         .step(103, Input::Timer)
         .step(104, Input::Connected)
-        .step(105, read_only(0x11, 2))
+        .step(105, read_only_granted(0x11, 2))
         .step(106, submit(1, create("/a")))
         .step(108, reply(1, 9, Err(ErrorCode::NotReadOnly)))
         .step(205, Input::Timer)
@@ -35,13 +35,13 @@ fn probe_moves_the_session_to_a_read_write_server() {
         .step(306, Input::Timer)
         .step(307, Input::TrialConnected)
         .step(308, submit(2, sync()))
-        .step(309, by_trial(granted(0x11, 1)));
+        .step(309, on_trial(session_granted(0x11, 1)));
     t.assert_text(
         "    0 open
                 -> connect to s1
                 -> timer at 2000 ms
              1 connected
-                -> send Connect 0x0 seen ⟨0,0⟩, content
+                -> send Connect 0x0 seen ⟨0,0⟩, allows read-only
              2 granted 0x11 for 6000 ms by s1
                 -> 0x11 new at s1, connection 1
              3 disconnected
@@ -51,9 +51,9 @@ fn probe_moves_the_session_to_a_read_write_server() {
                 -> connect to s2
                 -> timer at 2103 ms
            104 connected
-                -> send Connect 0x11 seen ⟨0,0⟩, content
-           105 granted 0x11 for 6000 ms by s2, which only reads
-                -> 0x11 again at s2, connection 2, only reading
+                -> send Connect 0x11 seen ⟨0,0⟩, allows read-only
+           105 granted 0x11 for 6000 ms by s2, read-only
+                -> 0x11 reattached at s2, connection 2, read-only
                 -> timer at 205 ms
            106 submit 1 Create
                 -> send #1 Create
@@ -74,8 +74,8 @@ fn probe_moves_the_session_to_a_read_write_server() {
            309 trial: granted 0x11 for 6000 ms by s1
                 -> 2 lost: ConnectionLoss (-4), sent
                 -> 0x11 Disconnected
-                -> go on by the trial
-                -> 0x11 again at s1, connection 3",
+                -> switch to the trial
+                -> 0x11 reattached at s1, connection 3",
     );
 }
 
@@ -85,7 +85,7 @@ fn probe_backoff_doubles() {
     let mut t = attached_read_only();
     t.step(205, Input::Timer)
         .step(206, Input::TrialConnected)
-        .step(207, by_trial(read_only(0x11, 3)))
+        .step(207, on_trial(read_only_granted(0x11, 3)))
         .step(307, Input::Timer)
         .step(2_307, Input::Timer)
         .step(2_507, Input::Timer);
@@ -95,7 +95,7 @@ fn probe_backoff_doubles() {
                 -> timer at 2104 ms
            206 trial connected
                 -> trial: send Connect 0x11 seen ⟨0,0⟩
-           207 trial: granted 0x11 for 6000 ms by s3, which only reads
+           207 trial: granted 0x11 for 6000 ms by s3, read-only
                 -> end the trial
                 -> timer at 307 ms
            307 timer
@@ -117,7 +117,7 @@ fn probe_can_report_expiry() {
     t.step(205, Input::Timer)
         .step(206, Input::TrialConnected)
         .step(206, submit(1, sync()))
-        .step(207, by_trial(refused()));
+        .step(207, on_trial(session_expired()));
     t.assert_text(
         "  205 timer
                 -> try s3
@@ -142,21 +142,21 @@ fn provisional_session_is_not_reattached() {
     let mut t = Transcript::allowing_read_only();
     t.step(0, Input::Open)
         .step(1, Input::Connected)
-        .step(2, read_only(0x11, 1))
-        .step(3, submit(1, get("/a")))
-        .step(4, reply(1, 9, data()))
+        .step(2, read_only_granted(0x11, 1))
+        .step(3, submit(1, watch_data("/a")))
+        .step(4, reply(1, 9, data_reply()))
         .step(5, Input::Disconnected)
         .step(105, Input::Timer)
         .step(106, Input::Connected)
-        .step(107, granted(0x22, 2));
+        .step(107, session_granted(0x22, 2));
     t.assert_text(
         "    0 open
                 -> connect to s1
                 -> timer at 2000 ms
              1 connected
-                -> send Connect 0x0 seen ⟨0,0⟩, content
-             2 granted 0x11 for 6000 ms by s1, which only reads
-                -> 0x11 new at s1, connection 1, only reading
+                -> send Connect 0x0 seen ⟨0,0⟩, allows read-only
+             2 granted 0x11 for 6000 ms by s1, read-only
+                -> 0x11 new at s1, connection 1, read-only
                 -> timer at 102 ms
              3 submit 1 GetData
                 -> send #1 GetData
@@ -168,7 +168,7 @@ fn provisional_session_is_not_reattached() {
                 -> connect to s2
                 -> timer at 2105 ms
            106 connected
-                -> send Connect 0x0 seen ⟨1,9⟩, content
+                -> send Connect 0x0 seen ⟨1,9⟩, allows read-only
            107 granted 0x22 for 6000 ms by s2
                 -> 0x22 new at s2, connection 2
                 -> send SetWatches since ⟨1,9⟩ data [\"/a\"] exists [] child []",

@@ -4,11 +4,11 @@ use crate::transcript::*;
 use zabsim_client::Input;
 use zabsim_types::{AddWatchMode, ErrorCode, Op, Reply, ServerId, WatchKind, WatcherType};
 
-fn moved(t: &mut Transcript, ms: u64) -> &mut Transcript {
+fn move_to_s2(t: &mut Transcript, ms: u64) -> &mut Transcript {
     let to = Some(ServerId(2));
     t.step(ms, Input::Move { to })
         .step(ms + 1, Input::Connected)
-        .step(ms + 2, granted(0x11, 2))
+        .step(ms + 2, session_granted(0x11, 2))
 }
 
 #[test]
@@ -22,7 +22,7 @@ fn persistent_watches_survive_events_and_are_reregistered() {
         .step(12, reply(1, 4, Ok(Reply::WatchAdded)))
         .step(12, reply(2, 4, Ok(Reply::WatchAdded)))
         .step(13, event(Some(5), WatchKind::NodeDeleted, "/p"));
-    moved(&mut t, 14).step(17, watches_set(7));
+    move_to_s2(&mut t, 14).step(17, watches_set(7));
     t.assert_text(
         "   10 submit 1 AddWatch
                 -> send #1 AddWatch
@@ -33,7 +33,7 @@ fn persistent_watches_survive_events_and_are_reregistered() {
             12 reply #2 at ⟨1,4⟩
                 -> 2 done
             13 event NodeDeleted /p at ⟨1,5⟩
-                -> told on connection 1: NodeDeleted /p at ⟨1,5⟩
+                -> event on connection 1: NodeDeleted /p at ⟨1,5⟩
             14 move to Some(s2)
                 -> disconnect
                 -> 0x11 Disconnected
@@ -41,7 +41,7 @@ fn persistent_watches_survive_events_and_are_reregistered() {
             15 connected
                 -> send Connect 0x11 seen ⟨1,5⟩
             16 granted 0x11 for 6000 ms by s2
-                -> 0x11 again at s2, connection 2
+                -> 0x11 reattached at s2, connection 2
                 -> send SetWatches since ⟨1,4⟩ data [] exists [] child [] persistent [\"/p\"] recursive [\"/\"]
             17 watches set at ⟨1,7⟩
                 -> 0x11 watches since ⟨1,4⟩ set at ⟨1,7⟩",
@@ -51,18 +51,18 @@ fn persistent_watches_survive_events_and_are_reregistered() {
 #[test]
 fn removed_watches_are_not_reregistered() {
     let mut t = Transcript::attached();
-    t.step(10, submit(1, get("/a")))
-        .step(10, submit(2, list("/a")))
+    t.step(10, submit(1, watch_data("/a")))
+        .step(10, submit(2, watch_children("/a")))
         .step(10, submit(3, add_watch("/a", AddWatchMode::Persistent)))
         .step(10, submit(4, remove_watches("/b", WatcherType::Any)))
         .step(10, submit(5, remove_watches("/a", WatcherType::Any)))
-        .step(12, reply(1, 4, data()))
-        .step(12, reply(2, 4, names()))
+        .step(12, reply(1, 4, data_reply()))
+        .step(12, reply(2, 4, children_reply()))
         .step(12, reply(3, 4, Ok(Reply::WatchAdded)))
         .step(12, reply(4, 4, Err(ErrorCode::NoWatcher)))
         .step(12, reply(5, 4, Ok(Reply::WatchesRemoved)));
     t.text.clear();
-    moved(&mut t, 14);
+    move_to_s2(&mut t, 14);
     t.assert_text(
         "   14 move to Some(s2)
                 -> disconnect
@@ -71,18 +71,18 @@ fn removed_watches_are_not_reregistered() {
             15 connected
                 -> send Connect 0x11 seen ⟨1,4⟩
             16 granted 0x11 for 6000 ms by s2
-                -> 0x11 again at s2, connection 2",
+                -> 0x11 reattached at s2, connection 2",
     );
 
     let mut t = Transcript::attached();
-    t.step(10, submit(1, get("/a")))
-        .step(10, submit(2, list("/a")))
+    t.step(10, submit(1, watch_data("/a")))
+        .step(10, submit(2, watch_children("/a")))
         .step(10, submit(3, remove_watches("/a", WatcherType::Children)))
-        .step(12, reply(1, 4, data()))
-        .step(12, reply(2, 4, names()))
+        .step(12, reply(1, 4, data_reply()))
+        .step(12, reply(2, 4, children_reply()))
         .step(12, reply(3, 4, Ok(Reply::WatchesRemoved)));
     t.text.clear();
-    moved(&mut t, 14);
+    move_to_s2(&mut t, 14);
     t.assert_text(
         "   14 move to Some(s2)
                 -> disconnect
@@ -91,7 +91,7 @@ fn removed_watches_are_not_reregistered() {
             15 connected
                 -> send Connect 0x11 seen ⟨1,4⟩
             16 granted 0x11 for 6000 ms by s2
-                -> 0x11 again at s2, connection 2
+                -> 0x11 reattached at s2, connection 2
                 -> send SetWatches since ⟨1,4⟩ data [\"/a\"] exists [] child []",
     );
 }
@@ -99,17 +99,17 @@ fn removed_watches_are_not_reregistered() {
 #[test]
 fn removal_emits_one_event_per_kind_before_the_reply() {
     let mut t = Transcript::attached();
-    t.step(10, submit(1, get("/a")))
+    t.step(10, submit(1, watch_data("/a")))
         .step(10, submit(2, add_watch("/a", AddWatchMode::Persistent)))
         .step(10, submit(3, remove_watches("/a", WatcherType::Any)))
-        .step(12, reply(1, 4, data()))
+        .step(12, reply(1, 4, data_reply()))
         .step(12, reply(2, 4, Ok(Reply::WatchAdded)));
     t.text.clear();
     t.step(12, reply(3, 4, Ok(Reply::WatchesRemoved)));
     t.assert_text(
         "   12 reply #3 at ⟨1,4⟩
-                -> told on connection 1: DataWatchRemoved /a
-                -> told on connection 1: PersistentWatchRemoved /a
+                -> event on connection 1: DataWatchRemoved /a
+                -> event on connection 1: PersistentWatchRemoved /a
                 -> 3 done",
     );
 }
@@ -118,17 +118,17 @@ fn removal_emits_one_event_per_kind_before_the_reply() {
 fn credentials_are_resent_first() {
     let mut t = Transcript::attached();
     t.step(10, submit(1, add_auth("me:secret")))
-        .step(10, submit(2, get("/a")))
+        .step(10, submit(2, watch_data("/a")))
         .step(11, reply(1, 0, Ok(Reply::AuthAdded)))
-        .step(12, reply(2, 4, data()))
+        .step(12, reply(2, 4, data_reply()))
         // This request gets no reply, so its credentials are not sent again.
         .step(13, submit(3, add_auth("you:secret")));
     t.text.clear();
-    moved(&mut t, 14)
+    move_to_s2(&mut t, 14)
         .step(17, submit(4, sync()))
         .step(18, reply(4, 0, Ok(Reply::AuthAdded)))
         .step(18, watches_set(5))
-        .step(18, reply(5, 5, data()));
+        .step(18, reply(5, 5, data_reply()));
     t.assert_text(
         "   14 move to Some(s2)
                 -> disconnect
@@ -138,7 +138,7 @@ fn credentials_are_resent_first() {
             15 connected
                 -> send Connect 0x11 seen ⟨1,4⟩
             16 granted 0x11 for 6000 ms by s2
-                -> 0x11 again at s2, connection 2
+                -> 0x11 reattached at s2, connection 2
                 -> send #4 AddAuth
                 -> send SetWatches since ⟨1,4⟩ data [\"/a\"] exists [] child []
             17 submit 4 Sync
@@ -165,7 +165,7 @@ fn auth_failure_ends_the_session_and_fails_its_requests() {
         .step(14, Input::Disconnected)
         .step(15, Input::Open)
         .step(16, Input::Connected)
-        .step(17, granted(0x31, 2));
+        .step(17, session_granted(0x31, 2));
     t.assert_text(
         "   10 submit 1 AddAuth
                 -> send #1 AddAuth

@@ -32,7 +32,7 @@ impl Transcript {
     pub(crate) fn attached() -> Transcript {
         let mut transcript = Transcript::new();
         transcript.step(0, Input::Open).step(1, Input::Connected);
-        transcript.step(2, granted(0x11, 1));
+        transcript.step(2, session_granted(0x11, 1));
         transcript.text.clear();
         transcript
     }
@@ -51,6 +51,7 @@ impl Transcript {
         Transcript { session, text }
     }
 
+    /// Passes `input` to the session at time `ms`, and records it with its effects.
     pub(crate) fn step(&mut self, ms: u64, input: Input) -> &mut Transcript {
         let mut out = Vec::new();
         self.text
@@ -96,13 +97,9 @@ pub(crate) fn input_text(input: &Input) -> String {
 fn frame_text(frame: &ServerFrame) -> String {
     match frame {
         ServerFrame::Connected(reply) => {
-            let only = if reply.read_only {
-                ", which only reads"
-            } else {
-                ""
-            };
+            let mode = if reply.read_only { ", read-only" } else { "" };
             format!(
-                "granted {} for {} ms by {}{only}",
+                "granted {} for {} ms by {}{mode}",
                 reply.session, reply.timeout_ms, reply.server
             )
         }
@@ -136,7 +133,7 @@ pub(crate) fn effect_text(effect: &Effect) -> String {
         Effect::Try { server } => format!("-> try {server}"),
         Effect::TrialSend(frame) => format!("-> trial: send {}", sent_text(frame)),
         Effect::TrialEnd => "-> end the trial".into(),
-        Effect::TrialTake => "-> go on by the trial".into(),
+        Effect::TrialTake => "-> switch to the trial".into(),
         Effect::SetTimer { at } => format!("-> timer at {} ms", at.as_ms()),
         Effect::Complete { call, outcome } => match outcome {
             Outcome::Replied { result: Ok(_), .. } => format!("-> {} done", call.0),
@@ -149,7 +146,7 @@ pub(crate) fn effect_text(effect: &Effect) -> String {
             }
         },
         Effect::Event { zxid, conn, event } => {
-            format!("-> told on connection {conn}: {}", event_text(zxid, event))
+            format!("-> event on connection {conn}: {}", event_text(zxid, event))
         }
         Effect::Changed { session, change } => match change {
             SessionChange::Connected {
@@ -159,9 +156,9 @@ pub(crate) fn effect_text(effect: &Effect) -> String {
                 read_only,
                 ..
             } => {
-                let how = if *reattached { "again" } else { "new" };
-                let only = if *read_only { ", only reading" } else { "" };
-                format!("-> {session} {how} at {server}, connection {conn}{only}")
+                let how = if *reattached { "reattached" } else { "new" };
+                let mode = if *read_only { ", read-only" } else { "" };
+                format!("-> {session} {how} at {server}, connection {conn}{mode}")
             }
             SessionChange::WatchesSet { relative, zxid, .. } => {
                 format!("-> {session} watches since {relative} set at {zxid}")
@@ -174,9 +171,13 @@ pub(crate) fn effect_text(effect: &Effect) -> String {
 fn sent_text(frame: &ClientFrame) -> String {
     match frame {
         ClientFrame::Connect(request) => {
-            let only = if request.read_only { ", content" } else { "" };
+            let mode = if request.read_only {
+                ", allows read-only"
+            } else {
+                ""
+            };
             format!(
-                "Connect {} seen {}{only}",
+                "Connect {} seen {}{mode}",
                 request.session, request.last_zxid_seen
             )
         }
@@ -203,8 +204,8 @@ fn sent_text(frame: &ClientFrame) -> String {
 }
 
 /// Returns a successful connect response from a read-only server.
-pub(crate) fn read_only(session: i64, server: u8) -> Input {
-    match granted(session, server) {
+pub(crate) fn read_only_granted(session: i64, server: u8) -> Input {
+    match session_granted(session, server) {
         Input::Frame(ServerFrame::Connected(reply)) => {
             Input::Frame(ServerFrame::Connected(ConnectReply {
                 read_only: true,
@@ -216,14 +217,14 @@ pub(crate) fn read_only(session: i64, server: u8) -> Input {
 }
 
 /// Converts a frame input to one that arrives on the trial connection.
-pub(crate) fn by_trial(input: Input) -> Input {
+pub(crate) fn on_trial(input: Input) -> Input {
     match input {
         Input::Frame(frame) => Input::TrialFrame(frame),
         other => unreachable!("{other:?} is not a frame"),
     }
 }
 
-pub(crate) fn granted(session: i64, server: u8) -> Input {
+pub(crate) fn session_granted(session: i64, server: u8) -> Input {
     Input::Frame(ServerFrame::Connected(ConnectReply {
         read_only: false,
         timeout_ms: 6_000,
@@ -233,7 +234,8 @@ pub(crate) fn granted(session: i64, server: u8) -> Input {
     }))
 }
 
-pub(crate) fn refused() -> Input {
+/// Returns the connect response that reports an expired session.
+pub(crate) fn session_expired() -> Input {
     Input::Frame(ServerFrame::Connected(ConnectReply {
         read_only: false,
         timeout_ms: 0,
@@ -248,6 +250,7 @@ pub(crate) fn submit(call: u64, op: Op) -> Input {
     Input::Submit { call, op }
 }
 
+/// Returns a reply to `xid` whose header has the zxid ⟨1,`counter`⟩.
 pub(crate) fn reply(xid: i32, counter: u32, result: OpResult) -> Input {
     Input::Frame(ServerFrame::Reply {
         xid: Xid(xid),
@@ -256,6 +259,7 @@ pub(crate) fn reply(xid: i32, counter: u32, result: OpResult) -> Input {
     })
 }
 
+/// Returns a watch event at zxid ⟨1,`counter`⟩. `None` gives a catch-up event.
 pub(crate) fn event(counter: Option<u32>, kind: WatchKind, path: &str) -> Input {
     Input::Frame(ServerFrame::Event {
         zxid: counter.map(|counter| Zxid::new(1, counter)),
@@ -281,17 +285,17 @@ pub(crate) fn create(path: &str) -> Op {
     }
 }
 
-pub(crate) fn get(path: &str) -> Op {
+pub(crate) fn watch_data(path: &str) -> Op {
     let path = path.into();
     Op::GetData { path, watch: true }
 }
 
-pub(crate) fn exists(path: &str) -> Op {
+pub(crate) fn watch_exists(path: &str) -> Op {
     let path = path.into();
     Op::Exists { path, watch: true }
 }
 
-pub(crate) fn list(path: &str) -> Op {
+pub(crate) fn watch_children(path: &str) -> Op {
     Op::GetChildren {
         path: path.into(),
         watch: true,
@@ -323,14 +327,14 @@ pub(crate) fn remove_watches(path: &str, kind: WatcherType) -> Op {
     Op::RemoveWatches { path, kind }
 }
 
-pub(crate) fn data() -> OpResult {
+pub(crate) fn data_reply() -> OpResult {
     Ok(Reply::Data {
         data: None,
         stat: Stat::default(),
     })
 }
 
-pub(crate) fn names() -> OpResult {
+pub(crate) fn children_reply() -> OpResult {
     Ok(Reply::Children {
         names: vec![],
         stat: None,
