@@ -1,5 +1,5 @@
-//! **Agreement**: if one server has delivered a transaction that another has not, it comes after
-//! everything that the other has delivered.
+//! **Agreement**: if server A has delivered a transaction that server B has not, that transaction
+//! comes after all of B's deliveries.
 //!
 //! The ensemble has one committed sequence, to which only a leader appends. Servers that deliver
 //! prefixes of it agree with each other, so each delivery is compared only with that sequence.
@@ -27,8 +27,8 @@ pub(super) fn on_delivered(
 ) {
     let committed = ensemble
         .transactions
-        .fact(zxid)
-        .and_then(|f| f.place())
+        .get(zxid)
+        .and_then(|f| f.commit_index())
         .is_some();
     check_log.require(ID, committed, || {
         diagnosis!(

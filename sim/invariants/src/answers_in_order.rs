@@ -16,7 +16,7 @@
 
 use super::CheckId::AnswersInOrder as ID;
 use super::check_log::CheckLog;
-use super::client_connections::{Connection, Open};
+use super::client_connections::{Connection, PendingRequest};
 use zabsim_types::diagnosis;
 use zabsim_types::{ProcessId, ServerFrame, ServerId, SessionId};
 
@@ -32,25 +32,32 @@ pub(super) fn on_server_frame(
     connection: &Connection,
     frame: &ServerFrame,
 ) {
-    let oldest = connection.open.front().copied();
-    let fits = match frame {
+    let oldest = connection.pending.front().copied();
+    let is_expected = match frame {
         ServerFrame::Connected(reply) => {
-            let wanted = connection.wanted;
-            let is_it = reply.timeout_ms == 0
+            let requested_session = connection.requested_session;
+            let is_valid_session = reply.timeout_ms == 0
                 || reply.session == SessionId::NONE
-                || wanted == SessionId::NONE
-                || reply.session == wanted;
-            connection.session.is_none() && is_it
+                || requested_session == SessionId::NONE
+                || reply.session == requested_session;
+            connection.session.is_none() && is_valid_session
         }
         _ if connection.session.is_none() => false,
         ServerFrame::Reply { xid, .. } => {
-            matches!(oldest, Some(Open::Request(due) | Open::Sync(due) | Open::Read(due)) if due == *xid)
+            matches!(
+                oldest,
+                Some(
+                    PendingRequest::Request(expected)
+                    | PendingRequest::Sync(expected)
+                    | PendingRequest::Read(expected)
+                ) if expected == *xid
+            )
         }
-        ServerFrame::WatchesSet { .. } => oldest == Some(Open::SetWatches),
+        ServerFrame::WatchesSet { .. } => oldest == Some(PendingRequest::SetWatches),
         ServerFrame::Event { .. } | ServerFrame::Pong { .. } => true,
     };
-    check_log.require(ID, fits, || {
-        let (sent, said) = match frame {
+    check_log.require(ID, is_expected, || {
+        let (sent, action) = match frame {
             ServerFrame::Connected(reply) => {
                 ("connected", format!("accepts session {}", reply.session))
             }
@@ -59,22 +66,27 @@ pub(super) fn on_server_frame(
             ServerFrame::Event { .. } => ("event", "sends a watch event".to_owned()),
             ServerFrame::Pong { .. } => ("pong", "replies to a ping".to_owned()),
         };
-        let (awaited, due) = match (connection.session, oldest) {
-            (None, _) => match connection.wanted {
+        let (awaited, expected) = match (connection.session, oldest) {
+            (None, _) => match connection.requested_session {
                 SessionId::NONE => ("new-session", "a new session".to_owned()),
-                wanted => ("session", format!("session {wanted}")),
+                requested_session => ("session", format!("session {requested_session}")),
             },
-            (Some(_), Some(Open::Request(xid) | Open::Sync(xid) | Open::Read(xid))) => {
-                ("reply", format!("the reply to request {}", xid.0))
-            }
-            (Some(_), Some(Open::SetWatches)) => {
+            (
+                Some(_),
+                Some(
+                    PendingRequest::Request(xid)
+                    | PendingRequest::Sync(xid)
+                    | PendingRequest::Read(xid),
+                ),
+            ) => ("reply", format!("the reply to request {}", xid.0)),
+            (Some(_), Some(PendingRequest::SetWatches)) => {
                 ("watches-set", "the reply to SetWatches".to_owned())
             }
             (Some(_), None) => ("nothing", "nothing".to_owned()),
         };
         diagnosis!(
             "unexpected-frame",
-            "{server} {said} on a connection whose client waits for {due}"
+            "{server} {action} on a connection whose client waits for {expected}"
         )
         .with("frame", sent)
         .with("awaited", awaited)
@@ -86,14 +98,14 @@ pub(super) fn on_client_abort(
     check_log: &mut CheckLog,
     server: ServerId,
     client: ProcessId,
-    why: &str,
+    reason: &str,
 ) {
     check_log.violate(ID, || {
         diagnosis!(
             "rejected-by-client",
-            "client {} closes its connection to {server}, which {why}",
+            "client {} closes its connection to {server}, which {reason}",
             client.0
         )
-        .with_error(why)
+        .with_error(reason)
     });
 }

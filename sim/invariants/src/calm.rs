@@ -3,18 +3,19 @@
 //!
 //! A service that fails and recovers every few seconds satisfies all safety properties. So each
 //! disruption needs a cause within the failure detection timeout: the start or end of a fault, a
-//! crash or restart, or a change of role or configuration. If there is none and all servers are
-//! serving, the ensemble is *quiet*. The simulator determines this in `simulator/quiescence.rs`.
+//! crash or restart, or a change of role or configuration. If there was no recent cause and all
+//! servers are serving, the ensemble is *quiet*. The simulator determines this in
+//! `simulator/quiescence.rs`.
 //!
 //! A server may always close a client's connection if:
 //!
 //! - the session has ended or moved, even because of a delayed earlier reattach;
 //! - the client failed to authenticate, exceeded a limit or sent an unknown operation;
-//! - the client has already left it.
+//! - the client has already disconnected.
 //!
-//! The reference model cannot verify a `NewConfigNoQuorum` error. It is a violation here if all old
-//! and new voters are following, the ensemble was quiet and idle at the request, and nothing has
-//! happened since.
+//! The reference model cannot verify a `NewConfigNoQuorum` error. This check treats that error as a
+//! violation if all old and new voters are following, the ensemble was quiet and idle at the
+//! request, and nothing has happened since.
 //!
 //! Source: ZOOKEEPER-4306, in which a whole ensemble fails without a fault.
 
@@ -42,8 +43,8 @@ pub enum Restless {
     RefusesMembers,
 }
 
-/// Whether `op` is a reconfig whose new voters are all leading or following. Returns false for
-/// unusual syntax.
+/// Whether `op` is a reconfig whose new voters are all leading or following. Returns false if it
+/// has an entry other than a plain `server.` or `group.` line.
 pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool {
     let Op::Reconfig {
         joining,
@@ -60,7 +61,7 @@ pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool 
         let state = server.and_then(|server| server.role).map(|role| role.state);
         matches!(state, Some(PeerState::Leading | PeerState::Following))
     };
-    let is_harmless = |line: &str| {
+    let keeps_quorum = |line: &str| {
         let member = line.strip_prefix("server.");
         match member.and_then(|member| member.split_once('=')) {
             Some((id, address)) => follows(id) || address.contains(":observer"),
@@ -69,7 +70,7 @@ pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool 
     };
     let texts = [joining, new_members].into_iter().flatten();
     let mut lines = texts.flat_map(|text| text.split(','));
-    lines.all(|line| line.bytes().all(|byte| byte.is_ascii_graphic()) && is_harmless(line))
+    lines.all(|line| line.bytes().all(|byte| byte.is_ascii_graphic()) && keeps_quorum(line))
 }
 
 /// Checks a disruptive action. `quiet` means that no recent event justifies it.

@@ -9,7 +9,8 @@ use zabsim_types::Time;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::run::{CheckReport, Violation};
 
-/// The field value for an epoch that may be missing. Its number would vary between runs.
+/// Returns `set` or `none` for an epoch in a violation's cause. The cause omits the epoch's number,
+/// which varies between runs of the same bug.
 pub(super) const fn presence(epoch: Option<zab::Epoch>) -> &'static str {
     match epoch {
         Some(_) => "set",
@@ -19,72 +20,75 @@ pub(super) const fn presence(epoch: Option<zab::Epoch>) -> &'static str {
 
 /// The results of one check.
 #[derive(Clone, Default)]
-struct Row {
+struct CheckResult {
+    /// The number of times that the check was evaluated.
     examined: u64,
     violations: u64,
+    /// The message of the check's first violation, or empty if there is none.
     first: String,
 }
 
 /// The results of all checks in one run.
 pub(super) struct CheckLog {
-    at: Time,
-    rows: [Row; CHECKS],
+    now: Time,
+    results: [CheckResult; CHECKS],
+    /// The run's first violation of any check.
     first: Option<(Violation, Cause)>,
 }
 
 impl CheckLog {
     pub(super) fn new() -> CheckLog {
         CheckLog {
-            at: Time::ZERO,
-            rows: std::array::from_fn(|_| Row::default()),
+            now: Time::ZERO,
+            results: std::array::from_fn(|_| CheckResult::default()),
             first: None,
         }
     }
 
     /// Sets the virtual time for subsequent violations.
     #[inline]
-    pub(super) fn at(&mut self, at: Time) {
-        self.at = at;
+    pub(super) fn set_time(&mut self, now: Time) {
+        self.now = now;
     }
 
     /// Counts one evaluation of `check`.
     #[inline]
-    pub(super) fn examine(&mut self, check: CheckId) {
-        self.rows[check as usize].examined += 1;
+    pub(super) fn count_evaluation(&mut self, check: CheckId) {
+        self.results[check as usize].examined += 1;
     }
 
-    /// Counts one evaluation of `check`. If `holds` is false, records the violation that `found`
-    /// describes.
+    /// Counts one evaluation of `check`. If `holds` is false, records the violation that
+    /// `diagnosis` describes.
     #[inline]
     pub(super) fn require(
         &mut self,
         check: CheckId,
         holds: bool,
-        found: impl FnOnce() -> Diagnosis,
+        diagnosis: impl FnOnce() -> Diagnosis,
     ) {
-        self.examine(check);
+        self.count_evaluation(check);
         if !holds {
-            self.violate(check, found);
+            self.violate(check, diagnosis);
         }
     }
 
     /// Records a violation of `check`.
     #[cold]
-    pub(super) fn violate(&mut self, check: CheckId, found: impl FnOnce() -> Diagnosis) {
-        let row = &mut self.rows[check as usize];
-        row.violations += 1;
-        if row.violations == 1 {
-            self.first_violation(check, found());
+    pub(super) fn violate(&mut self, check: CheckId, diagnosis: impl FnOnce() -> Diagnosis) {
+        let result = &mut self.results[check as usize];
+        result.violations += 1;
+        if result.violations == 1 {
+            self.record_first_violation(check, diagnosis());
         }
     }
 
-    fn first_violation(&mut self, check: CheckId, found: Diagnosis) {
-        let Diagnosis { cause, message, .. } = found;
-        self.rows[check as usize].first.clone_from(&message);
+    fn record_first_violation(&mut self, check: CheckId, diagnosis: Diagnosis) {
+        let Diagnosis { cause, message, .. } = diagnosis;
+        self.results[check as usize].first.clone_from(&message);
         if self.first.is_none() {
             let violation = Violation {
                 check: STEP_CHECKS[check as usize].0.to_owned(),
-                at_ms: self.at.as_ms(),
+                at_ms: self.now.as_ms(),
                 message,
             };
             self.first = Some((violation, cause));
@@ -105,15 +109,15 @@ impl CheckLog {
     pub(super) fn reports(&self) -> Vec<CheckReport> {
         STEP_CHECKS
             .iter()
-            .zip(&self.rows)
-            .map(|((name, about), row)| CheckReport {
+            .zip(&self.results)
+            .map(|((name, about), result)| CheckReport {
                 name: (*name).to_owned(),
-                ok: row.violations == 0,
-                examined: row.examined,
-                detail: match row.violations {
+                ok: result.violations == 0,
+                examined: result.examined,
+                detail: match result.violations {
                     0 => (*about).to_owned(),
-                    1 => row.first.clone(),
-                    more => format!("{} (and {} more)", row.first, more - 1),
+                    1 => result.first.clone(),
+                    count => format!("{} (and {} more)", result.first, count - 1),
                 },
             })
             .collect()

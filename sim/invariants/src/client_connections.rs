@@ -1,5 +1,5 @@
 //! Tracks each client connection's session and pending requests from the frames in both directions.
-//! The checks of client service read this state.
+//! The client-facing checks read this state.
 
 use std::collections::{BTreeMap, VecDeque};
 use zabsim_collections::Lookup;
@@ -8,7 +8,7 @@ use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SessionId, Time, Xid}
 
 /// A pending request on a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Open {
+pub(super) enum PendingRequest {
     /// An update or a `check`.
     Request(Xid),
     /// A `sync`.
@@ -26,7 +26,7 @@ pub(super) struct Connection {
     /// The server's clock when the client asked for a session.
     pub(super) began: zab::Time,
     /// The session that the client asked to reattach, or `NONE` for a new one.
-    pub(super) wanted: SessionId,
+    pub(super) requested_session: SessionId,
     /// The session on this connection, or `None` until the server confirms it.
     pub(super) session: Option<SessionId>,
     /// Whether the server is in read-only mode, in which it reports no session activity.
@@ -34,11 +34,11 @@ pub(super) struct Connection {
     /// Whether the server may close the connection, because the client sent an unknown operation or
     /// its session may have moved.
     pub(super) may_close: bool,
-    /// The xid of a reconfig whose members had a quorum on arrival, and the start of the quiet
-    /// period at that time.
-    pub(super) has_quorum: Option<(Xid, Time)>,
+    /// The last reconfig whose new voters were all leading or following when it arrived: its xid,
+    /// and the time since which the ensemble had been quiet.
+    pub(super) reconfig_with_quorum: Option<(Xid, Time)>,
     /// Pending requests, oldest first.
-    pub(super) open: VecDeque<Open>,
+    pub(super) pending: VecDeque<PendingRequest>,
     /// The number of pings awaiting a reply.
     pub(super) pings: usize,
 }
@@ -63,7 +63,7 @@ impl ClientConnections {
     }
 
     /// The connections of `server` whose connect request has received its reply.
-    pub(super) fn at(&self, server: ServerId) -> impl Iterator<Item = &Connection> {
+    pub(super) fn connected_to(&self, server: ServerId) -> impl Iterator<Item = &Connection> {
         let all = self.connections.values();
         all.filter(move |connection| connection.server == server && connection.session.is_some())
     }
@@ -80,24 +80,24 @@ impl ClientConnections {
         if let ClientFrame::Connect(request) = frame {
             // If two connections reattach one session concurrently, either may reach the leader
             // last.
-            let mut has_rival = false;
+            let mut has_concurrent_reattach = false;
             for older in self.connections.values_mut() {
-                let is_rival = older.session.is_none()
-                    && older.wanted == request.session
+                let is_concurrent_reattach = older.session.is_none()
+                    && older.requested_session == request.session
                     && request.session != SessionId::NONE;
-                older.may_close |= is_rival || older.session == Some(request.session);
-                has_rival |= is_rival;
+                older.may_close |= is_concurrent_reattach || older.session == Some(request.session);
+                has_concurrent_reattach |= is_concurrent_reattach;
             }
             // Ignore a second connect request, for which the server closes the connection.
             self.connections.entry(conn).or_insert_with(|| Connection {
                 server,
                 began: clock,
-                wanted: request.session,
+                requested_session: request.session,
                 session: None,
                 is_read_only: false,
-                may_close: has_rival,
-                has_quorum: None,
-                open: VecDeque::new(),
+                may_close: has_concurrent_reattach,
+                reconfig_with_quorum: None,
+                pending: VecDeque::new(),
                 pings: 0,
             });
             return None;
@@ -105,15 +105,17 @@ impl ClientConnections {
         let connection = self.connections.get_mut(&conn)?;
         match frame {
             ClientFrame::Request { xid, op } => {
-                connection.open.push_back(match op {
-                    Op::Sync { .. } => Open::Sync(*xid),
-                    Op::Check { .. } => Open::Request(*xid),
-                    _ if op.is_update() => Open::Request(*xid),
-                    _ => Open::Read(*xid),
+                connection.pending.push_back(match op {
+                    Op::Sync { .. } => PendingRequest::Sync(*xid),
+                    Op::Check { .. } => PendingRequest::Request(*xid),
+                    _ if op.is_update() => PendingRequest::Request(*xid),
+                    _ => PendingRequest::Read(*xid),
                 });
                 connection.may_close |= matches!(op, Op::Check { .. });
             }
-            ClientFrame::SetWatches { .. } => connection.open.push_back(Open::SetWatches),
+            ClientFrame::SetWatches { .. } => {
+                connection.pending.push_back(PendingRequest::SetWatches)
+            }
             ClientFrame::Ping => connection.pings += 1,
             ClientFrame::Connect(_) => {}
         }
@@ -131,27 +133,27 @@ impl ClientConnections {
                 connection.is_read_only = reply.read_only;
             }
             ServerFrame::Reply { .. } | ServerFrame::WatchesSet { .. } => {
-                connection.open.pop_front();
+                connection.pending.pop_front();
             }
             ServerFrame::Pong { .. } => connection.pings = connection.pings.saturating_sub(1),
             ServerFrame::Event { .. } => {}
         }
     }
 
-    /// Records that the leader moved `session` to another connection. This justifies closing the
-    /// current connection once for each abandoned reattach, which may have reached the leader late.
-    /// A reattach that is still pending has already set `may_close`.
-    pub(super) fn moved(&mut self, server: ServerId, session: SessionId) {
-        let present = self.connections.values_mut().find(|connection| {
+    /// Records that the leader moved `session` to another connection. An abandoned reattach can
+    /// cause this by reaching the leader late, so each one allows the server to close one
+    /// connection. A reattach that is still pending has already set `may_close`.
+    pub(super) fn on_session_moved(&mut self, server: ServerId, session: SessionId) {
+        let current = self.connections.values_mut().find(|connection| {
             connection.server == server
                 && connection.session == Some(session)
                 && !connection.may_close
         });
-        if let Some(present) = present
+        if let Some(current) = current
             && let Some(attempts @ 1..) = self.abandoned_reattaches.get_mut(&session)
         {
             *attempts -= 1;
-            present.may_close = true;
+            current.may_close = true;
         }
     }
 
@@ -161,17 +163,17 @@ impl ClientConnections {
         if connection.session.is_none() {
             *self
                 .abandoned_reattaches
-                .entry(connection.wanted)
+                .entry(connection.requested_session)
                 .or_default() += 1;
         }
         Some(connection)
     }
 
     /// Removes all connections of a crashed server.
-    pub(super) fn crashed(&mut self, server: ServerId) {
+    pub(super) fn on_crash(&mut self, server: ServerId) {
         let all = self.connections.iter();
-        let its = all.filter(|(_, connection)| connection.server == server);
-        for conn in its.map(|(conn, _)| *conn).collect::<Vec<_>>() {
+        let of_server = all.filter(|(_, connection)| connection.server == server);
+        for conn in of_server.map(|(conn, _)| *conn).collect::<Vec<_>>() {
             self.close(conn);
         }
     }

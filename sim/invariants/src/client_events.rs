@@ -1,11 +1,12 @@
-//! Routes events between servers and clients to the checks of client service.
+//! Routes events between servers and clients to the client-facing checks.
 
 use super::{Checks, answers_in_order, calm, nothing_forgotten, prompt_reads};
 use zab::Message;
 use zabsim_server::{ConnId, Timer};
 use zabsim_types::{ClientFrame, Op, ProcessId, ServerFrame, ServerId, SessionId, Time, Xid};
 
-/// An event that concerns a server's clients.
+/// An event that concerns a server's clients. The ensemble is *idle* if it has no work in flight,
+/// and *quiet* if there was no recent fault, restart or change of role or configuration.
 #[derive(Clone, Copy, Debug)]
 pub enum AtClients<'a> {
     /// A client's frame reaches the server.
@@ -16,10 +17,11 @@ pub enum AtClients<'a> {
     Closes(ConnId, bool),
     /// A request arrives while the ensemble is idle and has been quiet since the given time.
     AskedInQuiet(ConnId, Xid, &'a Op, Time),
-    /// The server refuses a reconfig for lack of a quorum. The time is that of the last
-    /// disturbance.
+    /// The server refuses a reconfig for lack of a quorum. The last field is the time of the most
+    /// recent disturbance.
     RefusesMembers(ConnId, Xid, Time),
-    /// The ensemble is idle while this connection is open. The flag is true if it is also quiet.
+    /// The ensemble is idle while this connection is open. The flag is true if the ensemble is also
+    /// quiet.
     Idles(ConnId, bool),
     /// The server learns that a connection is gone.
     Gone(ConnId),
@@ -45,13 +47,13 @@ impl Checks {
     /// Records that the apply stage of `server` was scheduled (`true`) or has run (`false`).
     #[inline]
     pub fn awaits_turn(&mut self, server: ServerId, awaits: bool) {
-        self.ensemble.server_mut(server).awaits_turn = awaits;
+        self.ensemble.server_mut(server).is_apply_scheduled = awaits;
     }
 
-    pub(super) fn at_clients(&mut self, server: ServerId, what: &AtClients<'_>) {
+    pub(super) fn on_client_event(&mut self, server: ServerId, event: &AtClients<'_>) {
         let (ensemble, check_log) = (&self.ensemble, &mut self.check_log);
         let timeout = &mut self.session_timeout;
-        match *what {
+        match *event {
             AtClients::Asks(conn, frame) => {
                 let clock = ensemble.server(server).clock;
                 if let Some(connection) =
@@ -76,7 +78,7 @@ impl Checks {
                 if let Some(connection) = self.connections.close(conn)
                     && let Some(session) = connection.session
                 {
-                    let quiet = quiet && !connection.may_close && !timeout.is_excused(session);
+                    let quiet = quiet && !connection.may_close && !timeout.is_exempt(session);
                     calm::on_disruption(check_log, server, calm::Restless::ClosesClient, quiet);
                 }
             }
@@ -84,13 +86,13 @@ impl Checks {
                 if let Some(connection) = self.connections.get_mut(conn)
                     && calm::reconfig_has_quorum(ensemble, op)
                 {
-                    connection.has_quorum = Some((xid, since));
+                    connection.reconfig_with_quorum = Some((xid, since));
                 }
             }
             AtClients::RefusesMembers(conn, xid, since) => {
                 let requester = self.connections.get(conn);
-                let quiet =
-                    requester.is_some_and(|requester| requester.has_quorum == Some((xid, since)));
+                let quiet = requester
+                    .is_some_and(|requester| requester.reconfig_with_quorum == Some((xid, since)));
                 calm::on_disruption(check_log, server, calm::Restless::RefusesMembers, quiet);
             }
             AtClients::Idles(conn, quiet) => {
@@ -115,9 +117,9 @@ impl Checks {
                     Timer::Zab(_) => {}
                 }
             }
-            AtClients::Ends(session) => timeout.excuse(session),
-            AtClients::GivenUp(client, why) => {
-                answers_in_order::on_client_abort(check_log, server, client, why);
+            AtClients::Ends(session) => timeout.exempt(session),
+            AtClients::GivenUp(client, reason) => {
+                answers_in_order::on_client_abort(check_log, server, client, reason);
             }
         }
     }

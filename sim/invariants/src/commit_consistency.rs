@@ -28,8 +28,8 @@ pub(super) fn on_learned(
     let known = zxid == Zxid::ZERO
         || ensemble
             .transactions
-            .fact(zxid)
-            .is_some_and(|f| f.place().is_some());
+            .get(zxid)
+            .is_some_and(|f| f.commit_index().is_some());
     check_log.require(ID, known, || {
         diagnosis!(
             "unknown-commit",
@@ -40,7 +40,7 @@ pub(super) fn on_learned(
     });
 }
 
-/// Checks that `learner` has applied its synchronization when it acknowledges NEWLEADER.
+/// Checks that `learner` has applied the synchronized transactions when it acknowledges NEWLEADER.
 pub(super) fn on_synchronized(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
@@ -48,12 +48,12 @@ pub(super) fn on_synchronized(
     leader: ServerId,
 ) {
     let applied = ensemble.server(learner).applied;
-    let cut = ensemble.server(leader).stream(learner).cut;
-    check_log.require(ID, applied >= cut, || {
+    let sync_point = ensemble.server(leader).stream(learner).sync_point;
+    check_log.require(ID, applied >= sync_point, || {
         diagnosis!(
             "newleader-acked-before-apply",
             "{learner} acknowledges NEWLEADER while its \
-             tree is at {applied}; {leader} synchronized it up to {cut}"
+             tree is at {applied}; {leader} synchronized it up to {sync_point}"
         )
     });
 }
@@ -74,14 +74,14 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
     let Some(leader) = leader.map(|leader| ServerId(leader.0)) else {
         return;
     };
-    let Some(promised) = ensemble.server(leader).stream(server).up_to_date else {
+    let Some(announced) = ensemble.server(leader).stream(server).up_to_date else {
         return;
     };
-    check_log.require(ID, s.applied >= promised, || {
+    check_log.require(ID, s.applied >= announced, || {
         diagnosis!(
             "serves-stale-tree",
             "{server} begins to serve with a tree at {}; {leader} had announced commits up to \
-             {promised} before UPTODATE",
+             {announced} before UPTODATE",
             s.applied
         )
     });

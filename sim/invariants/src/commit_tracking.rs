@@ -13,19 +13,20 @@ use zab::Zxid;
 use zabsim_types::ServerId;
 
 impl Checks {
-    pub(super) fn proposed(&mut self, leader: ServerId, txn: &Arc<zab::Txn>) {
+    pub(super) fn on_proposed(&mut self, leader: ServerId, txn: &Arc<zab::Txn>) {
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         let record = Record::of(txn);
-        let fact = ensemble
-            .transactions
-            .enter(record.zxid, record.prev, record.sum, leader);
-        same_zxid_same_bytes::on_record(check_log, leader, &record, fact.as_deref());
-        if let Some(fact) = fact {
-            fact.proposer.get_or_insert(leader);
-            fact.txn.get_or_insert_with(|| txn.clone());
+        let known_txn =
+            ensemble
+                .transactions
+                .get_or_insert(record.zxid, record.prev, record.hash, leader);
+        same_zxid_same_bytes::on_record(check_log, leader, &record, known_txn.as_deref());
+        if let Some(known_txn) = known_txn {
+            known_txn.proposer.get_or_insert(leader);
+            known_txn.txn.get_or_insert_with(|| txn.clone());
         }
         if let Some(config) = txn.configuration() {
-            ensemble.transactions.propose(config);
+            ensemble.transactions.add_config(config);
         }
         leadership::on_proposed(ensemble, check_log, leader, &record);
         self.local_primary_order
@@ -36,7 +37,7 @@ impl Checks {
             .on_proposed(ensemble, check_log, leader, txn);
     }
 
-    pub(super) fn established(&mut self, leader: ServerId, epoch: zab::Epoch, history: Zxid) {
+    pub(super) fn on_established(&mut self, leader: ServerId, epoch: zab::Epoch, history: Zxid) {
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         ensemble.server_mut(leader).established = Some(epoch);
         (self.initial_history_integrity)
@@ -55,15 +56,15 @@ impl Checks {
     /// received them by SNAP from a leader that was never established and so never committed them.
     fn commit_base(&mut self, leader: ServerId) {
         let transactions = &self.ensemble.transactions;
-        let mut lacking = Vec::new();
+        let mut uncommitted = Vec::new();
         let mut last = self.ensemble.server(leader).disk.history.base();
-        while let Some(fact) = transactions.fact(last)
-            && fact.place().is_none()
+        while let Some(known_txn) = transactions.get(last)
+            && known_txn.commit_index().is_none()
         {
-            lacking.push((fact.prev, last));
-            last = fact.prev;
+            uncommitted.push((known_txn.prev, last));
+            last = known_txn.prev;
         }
-        for (before, zxid) in lacking.into_iter().rev() {
+        for (before, zxid) in uncommitted.into_iter().rev() {
             let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
             let end = ensemble.transactions.committed().len();
             prefix_consistency::on_committed_entry(ensemble, check_log, leader, before, zxid, end);
@@ -73,7 +74,7 @@ impl Checks {
 
     /// Handles a note from `server` that everything up to `zxid` is committed.
     #[inline]
-    pub(super) fn committed(&mut self, server: ServerId, zxid: Zxid) {
+    pub(super) fn on_committed(&mut self, server: ServerId, zxid: Zxid) {
         let s = self.ensemble.server_mut(server);
         if s.leads() {
             if s.established.is_none() {
@@ -84,11 +85,11 @@ impl Checks {
             self.advance_commit(server);
         } else {
             committed_monotonic::on_committed(&mut self.check_log, server, s.committed, zxid);
-            self.learned(server, zxid);
+            self.on_learner_commit(server, zxid);
         }
     }
 
-    fn learned(&mut self, server: ServerId, zxid: Zxid) {
+    fn on_learner_commit(&mut self, server: ServerId, zxid: Zxid) {
         commit_consistency::on_learned(&self.ensemble, &mut self.check_log, server, zxid);
         let s = self.ensemble.server_mut(server);
         s.committed = s.committed.max(zxid);
@@ -110,7 +111,10 @@ impl Checks {
             let before = s.disk.history.before(at);
             let zxid = s.disk.history.entries()[at].zxid;
             let end = ensemble.transactions.committed().len();
-            let known = ensemble.transactions.fact(zxid).and_then(|f| f.place());
+            let known = ensemble
+                .transactions
+                .get(zxid)
+                .and_then(|f| f.commit_index());
             prefix_consistency::on_committed_entry(
                 ensemble,
                 check_log,
@@ -143,8 +147,8 @@ impl Checks {
             let last = transactions.last_committed();
             let next = Zxid(last.max(Zxid::new(epoch, 0)).0 + 1);
             let own = next <= until
-                && transactions.fact(next).is_some_and(|f| {
-                    f.proposer == Some(leader) && f.prev == last && f.place().is_none()
+                && transactions.get(next).is_some_and(|f| {
+                    f.proposer == Some(leader) && f.prev == last && f.commit_index().is_none()
                 });
             if !own {
                 return grew;
@@ -171,7 +175,7 @@ impl Checks {
 
     /// Handles `server` applying `zxid` to its tree.
     #[inline]
-    pub(super) fn applied(
+    pub(super) fn on_applied(
         &mut self,
         server: ServerId,
         zxid: Zxid,
@@ -184,7 +188,7 @@ impl Checks {
         }
         let s = ensemble.server_mut(server);
         let before = std::mem::replace(&mut s.applied, zxid);
-        s.knows_committed |= committed;
+        s.has_delivered |= committed;
         let known = zxid <= s.committed;
         if committed && known {
             s.delivered = s.delivered.max(zxid);

@@ -1,8 +1,8 @@
 //! **Committed durability**: every committed transaction is always durable on a quorum of voters.
 //!
 //! Logs have no gaps (history consistency), so it suffices to check the last committed transaction.
-//! The check runs at every commit and whenever a disk loses data. A disk damaged by a fault counts
-//! with its earlier contents until it is resynchronized, because the protocol is not responsible
+//! The check runs at every commit and whenever a disk loses data. Data that a fault destroyed still
+//! counts as durable until its server is resynchronized, because the protocol is not responsible
 //! for that loss.
 //!
 //! The quorum is that of the configuration in force at the transaction. A reconfiguration must be
@@ -35,22 +35,29 @@ pub(super) fn on_loss(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, ser
 }
 
 #[inline]
-fn check_quorum(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, after: impl Fn() -> String) {
+fn check_quorum(
+    ensemble: &ObservedEnsemble,
+    check_log: &mut CheckLog,
+    describe_trigger: impl Fn() -> String,
+) {
     let last = ensemble.transactions.last_committed();
     if last == Zxid::ZERO {
         return; // nothing is committed yet
     }
-    let sum = ensemble.transactions.fact(last).map(|fact| fact.sum);
-    let holds = |s: &Server| sum.is_some_and(|sum| ensemble.holds_durably(s, last, sum));
+    let hash = ensemble
+        .transactions
+        .get(last)
+        .map(|known_txn| known_txn.hash);
+    let holds = |s: &Server| hash.is_some_and(|hash| ensemble.holds_durably(s, last, hash));
     check_log.require(
         ID,
-        ensemble.is_quorum_for(last, Joint::AtItself, holds),
+        ensemble.is_quorum_for(last, Joint::ReconfigOnly, holds),
         || {
             diagnosis!(
                 "not-durable-on-quorum",
                 "{last} is committed but durable only on {}, which is not a quorum; {}",
-                ensemble.names(holds),
-                after()
+                ensemble.format_servers(holds),
+                describe_trigger()
             )
             .with(
                 "holders",

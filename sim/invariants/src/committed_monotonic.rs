@@ -1,9 +1,9 @@
 //! **Monotonic commits**: a server's commit point never decreases, either while it runs or when it
 //! serves again after a restart.
 //!
-//! Disk damage is no exception, because a serving server was synchronized by an established leader,
-//! which has every delivered transaction. Prefix consistency checks that the committed sequence
-//! itself is never rewritten.
+//! This holds even after disk damage. A server serves only after synchronizing with an established
+//! leader, which has every delivered transaction. Prefix consistency checks that the committed
+//! sequence itself is never rewritten.
 //!
 //! Source: ZooKeeper TLA+ specification, `CommittedLogMonotonicity`, `MonotonicRead`.
 

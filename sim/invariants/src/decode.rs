@@ -11,9 +11,10 @@ use zab::{Epoch, Txn, Zxid};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Record {
     pub(super) zxid: Zxid,
+    /// The zxid of the preceding transaction.
     pub(super) prev: Zxid,
-    /// Hash of all its bytes.
-    pub(super) sum: u64,
+    /// The hash of the whole record.
+    pub(super) hash: u64,
     /// The offset of the record's end in the decoded bytes.
     pub(super) end: u64,
 }
@@ -24,7 +25,7 @@ impl Record {
         Record {
             zxid: txn.zxid,
             prev: txn.prev,
-            sum: xxh3_64(&txn.record),
+            hash: xxh3_64(&txn.record),
             end: txn.record.len() as u64,
         }
     }
@@ -42,7 +43,7 @@ const RECORD_HEADER: usize = 28;
 
 /// Appends the transactions in the complete frames of `bytes` to `into`. Returns the offset at
 /// which the complete frames end.
-pub(super) fn records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
+pub(super) fn read_records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
     let mut at = 0;
     while let Some(frame) = bytes.get(at..).filter(|rest| rest.len() >= 4) {
         let len = match &frame[..4] {
@@ -70,7 +71,7 @@ pub(super) fn records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
             into.push(Record {
                 zxid,
                 prev: Zxid(u64_at(frame, 16, 8)),
-                sum: xxh3_64(frame),
+                hash: xxh3_64(frame),
                 end: at as u64,
             });
         }
@@ -78,6 +79,7 @@ pub(super) fn records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
     at
 }
 
+/// Reads a little-endian integer of `len` bytes at offset `at`.
 fn u64_at(bytes: &[u8], at: usize, len: usize) -> u64 {
     let mut word = [0; 8];
     word[..len].copy_from_slice(&bytes[at..at + len]);
@@ -88,7 +90,7 @@ const EPOCH: &[u8] = b"ZEPO";
 const EPOCH_LEN: usize = 16;
 
 /// Decodes an acceptedEpoch or currentEpoch file. Returns `None` if it is malformed.
-pub(super) fn epoch(bytes: &[u8]) -> Option<Epoch> {
+pub(super) fn read_epoch(bytes: &[u8]) -> Option<Epoch> {
     if bytes.len() != EPOCH_LEN || !bytes.starts_with(EPOCH) {
         return None;
     }
@@ -96,7 +98,7 @@ pub(super) fn epoch(bytes: &[u8]) -> Option<Epoch> {
 }
 
 #[cfg(test)]
-mod torn {
+mod tests {
     use super::*;
 
     #[test]
@@ -107,7 +109,7 @@ mod torn {
         bytes.extend_from_slice(&whole.record[..10]);
         bytes.extend_from_slice(&[0; 60]);
         let mut found = Vec::new();
-        assert_eq!(records(&bytes, &mut found), whole.record.len());
+        assert_eq!(read_records(&bytes, &mut found), whole.record.len());
         assert_eq!(found.len(), 1);
     }
 }

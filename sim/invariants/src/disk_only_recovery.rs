@@ -15,8 +15,8 @@
 //!   written later.
 //! - No snapshot is beyond the tail, as after truncating below a snapshot (ZOOKEEPER-4837) or
 //!   taking a snapshot of uncommitted state (ZOOKEEPER-1558).
-//! - A server in an election has applied exactly its durable log. No server applies more, except
-//!   for a received snapshot that is not yet installed on disk.
+//! - A server in an election has applied exactly its durable log. No server applies transactions
+//!   beyond its durable log, except for a received snapshot that is not yet installed on disk.
 //!
 //! After flipped bits or corrupt reads, recovery may fail and its result is not checked. A wiped
 //! disk must be read as blank.
@@ -58,13 +58,13 @@ impl DiskOnlyRecovery {
         id: ServerId,
         files: &Files,
     ) {
-        self.forget(id);
+        self.reset_progress(id);
         let server = ensemble.server(id);
         let offline = zab::recover_offline(files);
         let read = match &offline {
             Ok(offline) => {
-                after_crash(check_log, server, offline.last);
-                self.read(
+                check_tail_after_crash(check_log, server, offline.last);
+                self.read_history(
                     ensemble,
                     check_log,
                     id,
@@ -81,7 +81,7 @@ impl DiskOnlyRecovery {
                     )
                     .with_error(reason)
                 });
-                self.read(ensemble, check_log, id, files, Zxid::ZERO, None)
+                self.read_history(ensemble, check_log, id, files, Zxid::ZERO, None)
             }
         };
         let epochs = offline.ok().map(|o| (o.accepted, o.current));
@@ -93,7 +93,7 @@ impl DiskOnlyRecovery {
                 self.checked_len[id.0 as usize].insert(name, synced);
             }
         }
-        snapshots_within(check_log, server);
+        check_no_snapshot_beyond_tail(check_log, server);
         check_oldest_snapshot(check_log, server, files);
     }
 
@@ -120,12 +120,12 @@ impl DiskOnlyRecovery {
             });
         }
         self.check_new_bytes(ensemble, check_log, id, files);
-        snapshots_within(check_log, server);
+        check_no_snapshot_beyond_tail(check_log, server);
         check_oldest_snapshot(check_log, server, files);
     }
 
-    /// Checks a server's files at the end of the run, including the tree that they rebuild. After a
-    /// crash that is unnecessary, because the real restart reports its digests.
+    /// Checks a server's files at the end of the run, including the tree that they rebuild. The
+    /// check at a crash does not rebuild the tree, because the real restart reports its digests.
     pub(super) fn at_end(
         &mut self,
         ensemble: &mut ObservedEnsemble,
@@ -154,12 +154,12 @@ impl DiskOnlyRecovery {
         };
         // `files` contains only durable data.
         let tail = server.disk.history.durable_tail();
-        let (low, high) = server.disk.ends_after_crash();
-        let cutting = low < tail || high > server.disk.history.tail();
+        let (low, high) = server.disk.tail_range_after_crash();
+        let has_pending_change = low < tail || high > server.disk.history.tail();
         let last = offline.last;
         check_log.require(
             ID,
-            last == tail || cutting && low <= last && last <= high,
+            last == tail || has_pending_change && low <= last && last <= high,
             || {
                 diagnosis!(
                     "recovered-tail-differs",
@@ -168,7 +168,7 @@ impl DiskOnlyRecovery {
                 )
             },
         );
-        same_tree(ensemble, check_log, id, &offline);
+        check_rebuilt_tree(ensemble, check_log, id, &offline);
     }
 
     /// Checks that a newly written fuzzy snapshot and the log rebuild a correct tree. Restarts use
@@ -182,17 +182,17 @@ impl DiskOnlyRecovery {
     ) {
         let server = ensemble.server(id);
         // The snapshot is usable only once the durable log has caught up with the tree.
-        let is_whole = server.applied <= server.disk.history.durable_tail();
-        if is_whole
+        let is_usable = server.applied <= server.disk.history.durable_tail();
+        if is_usable
             && !server.may_misread()
             && let Ok(offline) = zab::recover_offline(files)
         {
-            same_tree(ensemble, check_log, id, &offline);
+            check_rebuilt_tree(ensemble, check_log, id, &offline);
         }
     }
 
     /// Discards the comparison progress of a server whose log was truncated or replaced.
-    pub(super) fn forget(&mut self, id: ServerId) {
+    pub(super) fn reset_progress(&mut self, id: ServerId) {
         let at = id.0 as usize;
         if at >= self.checked_len.len() {
             self.checked_len.resize_with(at + 1, Lookup::new);
@@ -212,28 +212,28 @@ impl DiskOnlyRecovery {
         let history = &disk.history;
         let at = id.0 as usize;
         if at >= self.checked_len.len() {
-            self.forget(id);
+            self.reset_progress(id);
         }
         for (name, synced) in history.segments() {
             if disk.is_truncating(name) {
                 continue;
             }
             let from = self.checked_len[at].get(&name).copied().unwrap_or(0);
-            let there = files.get(&name).map_or(&[][..], |bytes| bytes);
-            check_log.require(ID, there.len() as u64 >= synced, || {
+            let on_disk = files.get(&name).map_or(&[][..], |bytes| bytes);
+            check_log.require(ID, on_disk.len() as u64 >= synced, || {
                 diagnosis!(
                     "synced-bytes-missing",
                     "{id}'s {name} has {} durable bytes; {synced} were synced",
-                    there.len()
+                    on_disk.len()
                 )
             });
-            let Some(new) = there.get(from as usize..synced as usize) else {
+            let Some(new) = on_disk.get(from as usize..synced as usize) else {
                 continue;
             };
             self.scratch.clear();
-            decode::records(new, &mut self.scratch);
+            decode::read_records(new, &mut self.scratch);
             for record in &self.scratch {
-                let same = ensemble.holds(history, record.zxid, record.sum);
+                let same = ensemble.holds(history, record.zxid, record.hash);
                 check_log.require(ID, same, || {
                     diagnosis!(
                         "record-bytes-differ",
@@ -249,7 +249,7 @@ impl DiskOnlyRecovery {
 
     /// Builds the history in `files` from `snapshot` and the records up to `last`. If `last` is
     /// `None`, reads up to the first unknown record.
-    fn read(
+    fn read_history(
         &mut self,
         ensemble: &ObservedEnsemble,
         check_log: &mut CheckLog,
@@ -273,23 +273,23 @@ impl DiskOnlyRecovery {
                 _ => continue,
             }
             self.scratch.clear();
-            decode::records(bytes, &mut self.scratch);
+            decode::read_records(bytes, &mut self.scratch);
             let known = |r: &Record| {
                 ensemble
                     .transactions
-                    .fact(r.zxid)
-                    .is_some_and(|f| f.sum == r.sum)
+                    .get(r.zxid)
+                    .is_some_and(|f| f.hash == r.hash)
             };
-            let all = self.scratch.len();
-            let good = (self.scratch.iter())
+            let record_count = self.scratch.len();
+            let valid_count = (self.scratch.iter())
                 .take_while(|r| last.map_or_else(|| known(r), |last| r.zxid <= last))
                 .count();
-            self.scratch.truncate(good);
+            self.scratch.truncate(valid_count);
             if damaged {
                 // Recovery never reads corrupt records below its starting snapshot.
                 self.scratch.retain(|r| r.zxid > snapshot && known(r));
             }
-            let whole = self.scratch.len() == all;
+            let kept_all = self.scratch.len() == record_count;
             for record in &self.scratch {
                 check_log.require(ID, known(record), || {
                     diagnosis!(
@@ -302,36 +302,36 @@ impl DiskOnlyRecovery {
             let history = history.get_or_insert_with(|| {
                 let first = self.scratch.first().filter(|_| !damaged);
                 let base = first.map_or(snapshot, |r| r.prev);
-                History::read(base, generation)
+                History::from_snapshot(base, generation)
             });
-            let end = match whole {
+            let end = match kept_all {
                 true => bytes.len() as u64,
                 false => self.scratch.last().map_or(0, |r| r.end),
             };
             history.append(
                 *name,
                 end,
-                self.scratch.iter().map(|r| (r.zxid, r.sum, r.end)),
+                self.scratch.iter().map(|r| (r.zxid, r.hash, r.end)),
             );
         }
-        history.unwrap_or_else(|| History::read(snapshot, generation))
+        history.unwrap_or_else(|| History::from_snapshot(snapshot, generation))
     }
 }
 
 /// Checks that a restart would rebuild the right tree and configuration for its last zxid.
-fn same_tree(
+fn check_rebuilt_tree(
     ensemble: &mut ObservedEnsemble,
     check_log: &mut CheckLog,
     id: ServerId,
     offline: &zab::Offline,
 ) {
     if let (Some(last), _) = ensemble.transactions.configs_at(offline.last) {
-        let (named, last) = (offline.last_reconfiguration(), last.version());
-        check_log.require(ID, named >= last, || {
+        let (recovered, last) = (offline.last_reconfiguration(), last.version());
+        check_log.require(ID, recovered >= last, || {
             diagnosis!(
                 "stale-configuration",
-                "{id}'s snapshot and log specify the configuration {named}, but their history has \
-                 {last}"
+                "{id}'s snapshot and log specify the configuration {recovered}, but their \
+                 history has {last}"
             )
         });
     }
@@ -352,11 +352,11 @@ fn same_tree(
 }
 
 /// Checks that the recovered tail `last` is within the range that the crash could leave.
-fn after_crash(check_log: &mut CheckLog, server: &Server, last: Zxid) {
+fn check_tail_after_crash(check_log: &mut CheckLog, server: &Server, last: Zxid) {
     if server.may_misread() {
         return;
     }
-    let (durable, issued) = server.ends_at_crash;
+    let (durable, issued) = server.tail_range_at_crash;
     check_log.require(ID, durable <= last && last <= issued, || {
         diagnosis!(
             "tail-after-crash-out-of-range",
@@ -367,33 +367,33 @@ fn after_crash(check_log: &mut CheckLog, server: &Server, last: Zxid) {
     });
 }
 
-/// Checks that the log continues from the oldest snapshot. A segment is named after the zxid that
-/// follows the preceding history.
+/// Checks that the log continues from the oldest snapshot. A segment's file name holds the last
+/// zxid before the segment, plus one.
 fn check_oldest_snapshot(check_log: &mut CheckLog, server: &Server, files: &Files) {
-    let present = server.disk.history.generation();
+    let current_generation = server.disk.history.generation();
     let oldest = files.keys().find_map(|name| match name {
-        FileName::Snapshot { generation, zxid } if *generation == present => Some(*zxid),
+        FileName::Snapshot { generation, zxid } if *generation == current_generation => Some(*zxid),
         _ => None,
     });
-    let begins = files.keys().find_map(|name| match name {
-        FileName::Log { generation, first } if *generation == present => Some(*first),
+    let log_start = files.keys().find_map(|name| match name {
+        FileName::Log { generation, first } if *generation == current_generation => Some(*first),
         _ => None,
     });
-    let (Some(oldest), Some(begins)) = (oldest, begins) else {
+    let (Some(oldest), Some(log_start)) = (oldest, log_start) else {
         return;
     };
-    let leads_on = begins <= Zxid(oldest.0 + 1);
-    check_log.require(ID, leads_on || server.may_misread(), || {
+    let is_contiguous = log_start <= Zxid(oldest.0 + 1);
+    check_log.require(ID, is_contiguous || server.may_misread(), || {
         diagnosis!(
             "gap-after-oldest-snapshot",
-            "{} keeps a snapshot of {oldest}, but its log starts at {begins}, so it cannot \
+            "{} keeps a snapshot of {oldest}, but its log starts at {log_start}, so it cannot \
              recover if the newer snapshots are corrupt",
             server.id
         )
     });
 }
 
-fn snapshots_within(check_log: &mut CheckLog, server: &Server) {
+fn check_no_snapshot_beyond_tail(check_log: &mut CheckLog, server: &Server) {
     let history = &server.disk.history;
     let beyond = (server.disk.snapshots.iter())
         .rfind(|(g, z)| *g == history.generation() && *z > history.tail());
@@ -442,7 +442,7 @@ pub(super) fn on_truncated(
             "{server} treats its log as truncated to {to}; its log on disk ends with {tail}"
         )
     });
-    snapshots_within(check_log, s);
+    check_no_snapshot_beyond_tail(check_log, s);
 }
 
 /// Checks that a tree that reached `zxid`, by a transaction or snapshot, is not ahead of the disk.

@@ -18,9 +18,9 @@
 //! | UPTODATE | The leader is established, and the learner has acknowledged NEWLEADER |
 //!
 //! For a learner, the history extends to the synchronization point, and must be durable before the
-//! epoch (ZOOKEEPER-4643). A damaged disk counts with its earlier contents, because the promise was
-//! made then. COMMITs during synchronization promise nothing: they only mark the prospective
-//! leader's initial history.
+//! epoch (ZOOKEEPER-4643). Data that a fault destroyed still counts as durable, because it was
+//! durable when the server acknowledged it. COMMITs during synchronization promise nothing: they
+//! only mark the prospective leader's initial history.
 //!
 //! Source: ZAB, DSN'11 §IV; ZooKeeper `Learner.syncWithLeader`, `SyncRequestProcessor`,
 //! `Leader.tryToCommit`; ZOOKEEPER-3911, 4643, 4646, 1282, 335.
@@ -48,18 +48,20 @@ pub(super) fn on_sent(
     match message {
         Message::LearnerInfo {
             accepted, blank, ..
-        } => learner_info(ensemble, check_log, from, *accepted, *blank),
-        Message::LeaderInfo { epoch } => leader_info(ensemble, check_log, from, *epoch),
+        } => check_learner_info(ensemble, check_log, from, *accepted, *blank),
+        Message::LeaderInfo { epoch } => check_leader_info(ensemble, check_log, from, *epoch),
         Message::AckEpoch { last, current, .. } => {
-            ack_epoch(ensemble, check_log, from, to, *last, *current)
+            check_ack_epoch(ensemble, check_log, from, to, *last, *current)
         }
-        Message::AckNewLeader { epoch } => ack_new_leader(ensemble, check_log, from, to, *epoch),
-        Message::Ack { zxid } => ack(ensemble, check_log, from, *zxid),
+        Message::AckNewLeader { epoch } => {
+            check_ack_new_leader(ensemble, check_log, from, to, *epoch)
+        }
+        Message::Ack { zxid } => check_ack(ensemble, check_log, from, *zxid),
         Message::Commit { zxid } | Message::CommitAndActivate { zxid, .. } => {
-            commit(ensemble, check_log, from, to, *zxid);
+            check_commit(ensemble, check_log, from, to, *zxid);
         }
         Message::Inform(txn) | Message::InformAndActivate { txn, .. } => {
-            commit(ensemble, check_log, from, to, txn.zxid);
+            check_commit(ensemble, check_log, from, to, txn.zxid);
         }
         Message::UpToDate => {
             let leader = ensemble.server(from);
@@ -78,7 +80,7 @@ pub(super) fn on_sent(
     }
 }
 
-fn learner_info(
+fn check_learner_info(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     from: ServerId,
@@ -87,7 +89,7 @@ fn learner_info(
 ) {
     let server = ensemble.server(from);
     let disk = &server.disk;
-    let as_on_disk = disk.accepted == Some(accepted) && disk.marked != blank;
+    let as_on_disk = disk.accepted == Some(accepted) && disk.is_initialized != blank;
     check_log.require(ID, as_on_disk || server.may_misread(), || {
         diagnosis!(
             "learnerinfo-differs-from-disk",
@@ -99,13 +101,13 @@ fn learner_info(
                 "as a voter"
             },
             format_epoch(disk.accepted),
-            if disk.marked { "" } else { "not " }
+            if disk.is_initialized { "" } else { "not " }
         )
         .with("learner", if blank { "blank" } else { "voter" })
     });
 }
 
-fn leader_info(
+fn check_leader_info(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     from: ServerId,
@@ -123,7 +125,7 @@ fn leader_info(
     });
 }
 
-fn ack_epoch(
+fn check_ack_epoch(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     from: ServerId,
@@ -133,7 +135,8 @@ fn ack_epoch(
 ) {
     let disk = &ensemble.server(from).disk;
     let offered = ensemble.server(to).stream(from).offered;
-    let promised = offered.is_some() && disk.accepted == offered && !disk.is_accepting();
+    let promised =
+        offered.is_some() && disk.accepted == offered && !disk.is_writing_accepted_epoch();
     check_log.require(ID, promised, || {
         diagnosis!(
             "ackepoch-before-epoch-durable",
@@ -141,7 +144,7 @@ fn ack_epoch(
              {}{}",
             format_epoch(offered),
             format_epoch(disk.accepted),
-            if disk.is_accepting() {
+            if disk.is_writing_accepted_epoch() {
                 " and another is being written"
             } else {
                 ""
@@ -149,7 +152,7 @@ fn ack_epoch(
         )
         .with(
             "epoch-write",
-            if disk.is_accepting() {
+            if disk.is_writing_accepted_epoch() {
                 "pending"
             } else {
                 "none"
@@ -176,7 +179,7 @@ fn ack_epoch(
     });
 }
 
-fn ack_new_leader(
+fn check_ack_new_leader(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     from: ServerId,
@@ -193,18 +196,18 @@ fn ack_new_leader(
         )
         .with("current", presence(disk.current))
     });
-    let cut = ensemble.server(to).stream(from).cut;
+    let sync_point = ensemble.server(to).stream(from).sync_point;
     let tail = disk.history.durable_tail();
-    check_log.require(ID, tail >= cut, || {
+    check_log.require(ID, tail >= sync_point, || {
         diagnosis!(
             "newleader-acked-before-history-durable",
             "{from} acknowledges NEWLEADER({epoch}) with a log durable up to {tail}; {to} \
-             synchronized it up to {cut}"
+             synchronized it up to {sync_point}"
         )
     });
 }
 
-fn ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: ServerId, zxid: Zxid) {
+fn check_ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: ServerId, zxid: Zxid) {
     let history = &ensemble.server(from).disk.history;
     let tail = history.durable_tail();
     let durable = tail == zxid || tail > zxid && (history.position(zxid).is_some());
@@ -221,7 +224,7 @@ fn ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: ServerId, zx
 }
 
 #[inline]
-fn commit(
+fn check_commit(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     from: ServerId,
@@ -232,19 +235,19 @@ fn commit(
     if leader.stream(to).new_leader.is_none() {
         return;
     }
-    // A transaction in the committed sequence had a quorum when it was added, and committed
-    // durability checks it from then on.
-    let fact = ensemble.transactions.fact(zxid);
-    let backed = fact.is_some_and(|fact| {
-        fact.place().is_some()
+    // A transaction in the committed sequence had a quorum when it was added, and the
+    // `committed-durability` check covers it from then on.
+    let known_txn = ensemble.transactions.get(zxid);
+    let has_quorum = known_txn.is_some_and(|known_txn| {
+        known_txn.commit_index().is_some()
             || ensemble.is_quorum_for(zxid, Joint::WhileUncommitted, |s| {
-                ensemble.holds_durably(s, zxid, fact.sum)
+                ensemble.holds_durably(s, zxid, known_txn.hash)
             })
     });
-    check_log.require(ID, backed && leader.established.is_some(), || {
-        let holders = fact.map_or_else(
+    check_log.require(ID, has_quorum && leader.established.is_some(), || {
+        let holders = known_txn.map_or_else(
             || "no server".to_owned(),
-            |f| ensemble.names(|s| ensemble.holds_durably(s, zxid, f.sum)),
+            |f| ensemble.format_servers(|s| ensemble.holds_durably(s, zxid, f.hash)),
         );
         diagnosis!(
             "commit-before-quorum-durable",
@@ -272,14 +275,14 @@ pub(super) fn on_current_epoch(
     let stream = ensemble.server(ServerId(leader.0)).stream(server);
     let tail = learner.disk.history.durable_tail();
     let has_newleader = stream.new_leader.is_some() && stream.new_leader == epoch;
-    check_log.require(ID, has_newleader && tail >= stream.cut, || {
+    check_log.require(ID, has_newleader && tail >= stream.sync_point, || {
         diagnosis!(
             "current-epoch-before-history",
             "{server} writes currentEpoch {} before its history: {leader} has sent NEWLEADER({}), \
              the log is durable up to {tail}, and the synchronization point is {}",
             format_epoch(epoch),
             format_epoch(stream.new_leader),
-            stream.cut
+            stream.sync_point
         )
         .with("current", presence(epoch))
         .with("newleader", presence(stream.new_leader))
@@ -302,12 +305,13 @@ pub(super) fn on_established(
              the history up to {end}; its log is durable up to {tail}"
         )
     });
-    let sum = ensemble.transactions.fact(end).map_or(0, |f| f.sum);
+    let hash = ensemble.transactions.get(end).map_or(0, |f| f.hash);
     let ready = |s: &Server| {
-        s.states().any(|(history, current)| {
+        s.current_and_pre_damage_states().any(|(history, current)| {
             current.is_some_and(|current| current >= epoch)
-                && (end <= history.base() && ensemble.transactions.leads_to(history.base(), end)
-                    || history.holds_durably(end, sum))
+                && (end <= history.base()
+                    && ensemble.transactions.chain_includes(history.base(), end)
+                    || history.holds_durably(end, hash))
         })
     };
     check_log.require(ID, ensemble.is_quorum_for(end, Joint::WhileUncommitted, ready), || {
@@ -315,7 +319,7 @@ pub(super) fn on_established(
             "established-before-quorum-durable",
             "{leader} has established epoch {epoch} on the history up to {end}; history and epoch \
              are durable only on {}",
-            ensemble.names(ready)
+            ensemble.format_servers(ready)
         )
     });
 }

@@ -2,7 +2,7 @@
 //!
 //! The check tracks sessions and ephemerals along the committed sequence, which all servers share.
 //! An ephemeral may be created only for an open session, and closing a session must delete all of
-//! its ephemerals. The check same-zxid-same-digest verifies that the servers' nodes and sessions
+//! its ephemerals. The `same-zxid-same-digest` check verifies that the servers' nodes and sessions
 //! agree.
 //!
 //! Source: ZooKeeper `DataTree.killSession`, `PrepRequestProcessor` (closeSession); ZOOKEEPER-1208,
@@ -21,7 +21,7 @@ pub(super) const ABOUT: &str = "the owner of every ephemeral node is in the sess
 
 #[derive(Default)]
 pub(super) struct EphemeralOwners {
-    /// The session table, with the ephemerals of each.
+    /// The open sessions, each with the paths of its ephemeral nodes.
     sessions: Lookup<SessionId, BTreeSet<ZPath>>,
     owners: BTreeMap<ZPath, SessionId>,
 }
@@ -32,7 +32,7 @@ impl EphemeralOwners {
     pub(super) fn on_commit(&mut self, check_log: &mut CheckLog, txn: &zab::Txn) -> Option<Txn> {
         // The servers report a malformed transaction when they try to apply it.
         let decoded = Txn::decode(txn.payload()).ok()?;
-        self.take(check_log, txn.zxid, decoded.session, &decoded.body);
+        self.check_and_apply(check_log, txn.zxid, decoded.session, &decoded.body);
         Some(decoded)
     }
 
@@ -41,7 +41,7 @@ impl EphemeralOwners {
         self.owners.iter()
     }
 
-    fn take(
+    fn check_and_apply(
         &mut self,
         check_log: &mut CheckLog,
         zxid: zab::Zxid,
@@ -65,7 +65,7 @@ impl EphemeralOwners {
                         )
                         .with("owner", if is_owned { "session" } else { "none" })
                     });
-                    self.delete(path);
+                    self.remove_ephemeral(path);
                 }
                 let left = self.sessions.remove(&session).unwrap_or_default();
                 check_log.require(ID, left.is_empty(), || {
@@ -97,10 +97,10 @@ impl EphemeralOwners {
                     self.owners.insert(path.clone(), *owner);
                 }
             }
-            TxnBody::Delete { path } => self.delete(path),
+            TxnBody::Delete { path } => self.remove_ephemeral(path),
             TxnBody::Multi(parts) => {
                 for part in parts {
-                    self.take(check_log, zxid, session, part);
+                    self.check_and_apply(check_log, zxid, session, part);
                 }
             }
             TxnBody::Create { .. }
@@ -112,7 +112,7 @@ impl EphemeralOwners {
         }
     }
 
-    fn delete(&mut self, path: &ZPath) {
+    fn remove_ephemeral(&mut self, path: &ZPath) {
         if let Some(owner) = self.owners.remove(path)
             && let Some(nodes) = self.sessions.get_mut(&owner)
         {

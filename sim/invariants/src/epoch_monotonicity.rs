@@ -2,11 +2,11 @@
 //! currentEpoch. A synchronized server logs no transaction from an epoch after its currentEpoch.
 //!
 //! A learner logs the leader's history before it writes the new epoch, so its log can be ahead of
-//! currentEpoch during synchronization or after a crash. The last rule therefore applies only from
-//! ACK(NEWLEADER) on. A wipe counts as damage and resets the epochs.
+//! currentEpoch during synchronization or after a crash. The log is therefore compared with
+//! currentEpoch only from ACK(NEWLEADER) on. A wipe counts as damage and resets the epochs.
 //!
-//! Differs from ZooKeeper: a server starts with a log ahead of currentEpoch. ZooKeeper refuses to
-//! (ZOOKEEPER-2307, 4269).
+//! Differs from ZooKeeper: a server may start with a log ahead of currentEpoch. A real server
+//! refuses to start in that state (ZOOKEEPER-2307, 4269).
 //!
 //! Source: ZAB, DSN'11 §IV (f.p and f.a); ZooKeeper 3.9 `QuorumPeer.loadDataBase`; ZOOKEEPER-335,
 //! 582, 1653.
@@ -43,7 +43,7 @@ pub(super) fn on_written(
         .with("before", presence(before))
         .with("after", presence(now))
     });
-    ordered(check_log, server, &ensemble.server(server).disk);
+    check_accepted_not_below_current(check_log, server, &ensemble.server(server).disk);
 }
 
 /// Checks that a crash did not lower the epochs. `before` holds acceptedEpoch and currentEpoch.
@@ -68,10 +68,10 @@ pub(super) fn on_reload(
         .with("accepted", presence(before[0]))
         .with("current", presence(before[1]))
     });
-    ordered(check_log, server, disk);
+    check_accepted_not_below_current(check_log, server, disk);
 }
 
-fn ordered(check_log: &mut CheckLog, server: ServerId, disk: &Disk) {
+fn check_accepted_not_below_current(check_log: &mut CheckLog, server: ServerId, disk: &Disk) {
     check_log.require(ID, disk.accepted >= disk.current, || {
         diagnosis!(
             "accepted-below-current",

@@ -4,12 +4,13 @@
 //! A promise is an ACKEPOCH that carries the sender's currentEpoch, or a leader's own LEADERINFO.
 //! All LEADERINFO messages of one leadership term are a single promise.
 //!
-//! If one server counted twice, two leaders could both get a quorum for the same epoch. That
-//! outcome needs a rare schedule. The repeated promise shows after any lost link, when a follower
-//! meets the same epoch again.
+//! If one server counted twice, two leaders could both get a quorum for the same epoch. That needs
+//! a rare schedule, so the check looks for the repeated promise instead. Any broken link can expose
+//! it, because the follower reconnects and is offered the same epoch again.
 //!
 //! Promises from a blank server do not count, so it may repeat them. After disk damage, a server is
-//! bound only by the epoch that a restart finds, and by none if its reads are corrupt.
+//! bound only by the epoch that it reads when it restarts. If its reads are corrupt, no earlier
+//! promise binds it.
 //!
 //! Source: ZAB, DSN'11 §IV, phase 1; ZooKeeper 3.9 `Leader.getEpochToPropose` (the leader accepts
 //! its own epoch) and `Learner.registerWithLeader` (a reply of −1 does not count); ZOOKEEPER-335.
@@ -90,16 +91,16 @@ impl EpochPromisedOnce {
             own_term,
         } = promise;
         let before = self.promised.get(&from).copied();
-        let again = own_term.is_some()
+        let is_same_term = own_term.is_some()
             && before.is_some_and(|b| b.own_term == own_term && b.epoch == epoch);
-        let first = before.is_none_or(|before| before.epoch < epoch);
-        if first {
+        let is_new_epoch = before.is_none_or(|before| before.epoch < epoch);
+        if is_new_epoch {
             self.promised.insert(from, promise);
         }
-        if !ensemble.server(from).disk.marked {
+        if !ensemble.server(from).disk.is_initialized {
             return;
         }
-        check_log.require(ID, first || again, || {
+        check_log.require(ID, is_new_epoch || is_same_term, || {
             let Some(before) = before else {
                 return Diagnosis::default();
             };

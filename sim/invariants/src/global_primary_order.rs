@@ -30,8 +30,11 @@ pub(super) fn on_delivered(
         std::cmp::Ordering::Equal => true,
         std::cmp::Ordering::Greater => false,
         std::cmp::Ordering::Less => {
-            let place = ensemble.transactions.fact(zxid).and_then(|f| f.place());
-            place.is_none_or(|place| follows(ensemble.transactions.before_place(place), before))
+            let index = ensemble
+                .transactions
+                .get(zxid)
+                .and_then(|f| f.commit_index());
+            index.is_none_or(|index| follows(ensemble.transactions.committed_before(index), before))
         }
     };
     check_log.require(ID, ordered, || {

@@ -2,8 +2,8 @@
 //! position and durability.
 //!
 //! A history consists of a *base*, the zxid that a snapshot covers, and the later entries in append
-//! order. The checks verify that there are no gaps, so this module assumes it only for speed: it
-//! guesses a position from the zxid's counter and falls back to binary search.
+//! order. Lookups guess a position from the zxid's counter, which works if the log has no gaps, and
+//! fall back to binary search.
 
 use zab::{FileName, Zxid};
 
@@ -13,7 +13,7 @@ pub(super) struct Entry {
     /// The transaction's zxid.
     pub(super) zxid: Zxid,
     /// Hash of its record.
-    pub(super) sum: u64,
+    pub(super) hash: u64,
     /// The offset of the record's end in its segment.
     pub(super) end: u64,
     /// The index of the record's segment.
@@ -24,7 +24,7 @@ pub(super) struct Entry {
 #[derive(Clone, Debug)]
 struct Segment {
     file: FileName,
-    /// Bytes appended.
+    /// The number of bytes appended, durable or not.
     len: u64,
     /// The number of bytes known to be durable.
     synced: u64,
@@ -97,16 +97,16 @@ impl History {
 
     /// Whether an entry has this zxid and record hash, durable or not.
     #[inline]
-    pub(super) fn holds(&self, zxid: Zxid, sum: u64) -> bool {
+    pub(super) fn holds(&self, zxid: Zxid, hash: u64) -> bool {
         self.position(zxid)
-            .is_some_and(|at| self.entries[at].sum == sum)
+            .is_some_and(|at| self.entries[at].hash == hash)
     }
 
     /// Whether a durable entry has this zxid and record hash.
     #[inline]
-    pub(super) fn holds_durably(&self, zxid: Zxid, sum: u64) -> bool {
+    pub(super) fn holds_durably(&self, zxid: Zxid, hash: u64) -> bool {
         self.position(zxid)
-            .is_some_and(|at| at < self.durable && self.entries[at].sum == sum)
+            .is_some_and(|at| at < self.durable && self.entries[at].hash == hash)
     }
 
     /// Marks the next unverified entry as verified and returns its index. Returns `None` if there
@@ -129,13 +129,13 @@ impl History {
         bytes: u64,
         txns: impl IntoIterator<Item = (Zxid, u64, u64)>,
     ) {
-        let segment = self.segment(file);
+        let segment = self.find_or_add_segment(file);
         let start = self.segments[segment].len;
         self.segments[segment].len += bytes;
         self.entries
-            .extend(txns.into_iter().map(|(zxid, sum, end)| Entry {
+            .extend(txns.into_iter().map(|(zxid, hash, end)| Entry {
                 zxid,
-                sum,
+                hash,
                 end: start + end,
                 segment: segment as u32,
             }));
@@ -159,7 +159,7 @@ impl History {
     }
 
     /// Records that the first `len` bytes of a file are durable.
-    pub(super) fn synced(&mut self, file: FileName, len: u64) {
+    pub(super) fn on_synced(&mut self, file: FileName, len: u64) {
         let Some(segment) = self.segments.iter_mut().rev().find(|s| s.file == file) else {
             return;
         };
@@ -172,7 +172,7 @@ impl History {
     }
 
     /// Records a durable truncation of a file to `len` bytes.
-    pub(super) fn truncated(&mut self, file: FileName, len: u64) {
+    pub(super) fn on_truncated(&mut self, file: FileName, len: u64) {
         let Some(at) = self.segments.iter().rposition(|s| s.file == file) else {
             return;
         };
@@ -183,15 +183,15 @@ impl History {
     }
 
     /// Records the durable deletion of a file.
-    pub(super) fn deleted(&mut self, file: FileName) {
+    pub(super) fn on_deleted(&mut self, file: FileName) {
         let Some(at) = self.segments.iter().rposition(|s| s.file == file) else {
             return;
         };
         // A purge deletes the oldest files, which a snapshot covers, so the base advances. A
         // truncation deletes the newest. If the base ends up too high, disk-only recovery reports
         // the missing transactions.
-        let here = |e: &Entry| e.segment as usize == at;
-        let leading = self.entries.iter().take_while(|e| here(e)).count();
+        let in_segment = |e: &Entry| e.segment as usize == at;
+        let leading = self.entries.iter().take_while(|e| in_segment(e)).count();
         if leading > 0 && leading < self.entries.len() {
             self.base = self.entries[leading - 1].zxid;
         }
@@ -201,7 +201,7 @@ impl History {
     }
 
     /// Records that a snapshot from the leader replaced all older generations.
-    pub(super) fn installed(&mut self, generation: u32, zxid: Zxid) {
+    pub(super) fn on_snapshot_installed(&mut self, generation: u32, zxid: Zxid) {
         *self = History {
             base: zxid,
             generation,
@@ -209,8 +209,9 @@ impl History {
         };
     }
 
-    /// Drops unsynced data after a crash. `reloaded` restores any that survived.
-    pub(super) fn lose_volatile(&mut self) {
+    /// Drops unsynced data after a crash. `reload` restores the unsynced data that reached the
+    /// disk.
+    pub(super) fn drop_unsynced(&mut self) {
         self.entries.truncate(self.durable);
         self.verified = self.verified.min(self.durable);
         for segment in &mut self.segments {
@@ -219,24 +220,24 @@ impl History {
     }
 
     /// Replaces the history with what a restart reads. An unchanged prefix stays verified.
-    pub(super) fn reloaded(&mut self, mut read: History) {
-        let same = if read.base == self.base {
-            let both = read.entries.iter().zip(&self.entries);
-            both.take_while(|(a, b)| a.zxid == b.zxid && a.sum == b.sum)
+    pub(super) fn reload(&mut self, mut recovered: History) {
+        let same = if recovered.base == self.base {
+            let both = recovered.entries.iter().zip(&self.entries);
+            both.take_while(|(a, b)| a.zxid == b.zxid && a.hash == b.hash)
                 .count()
         } else {
             0
         };
-        read.verified = self.verified.min(same);
-        read.durable = read.entries.len();
-        for segment in &mut read.segments {
+        recovered.verified = self.verified.min(same);
+        recovered.durable = recovered.entries.len();
+        for segment in &mut recovered.segments {
             segment.synced = segment.len;
         }
-        *self = read;
+        *self = recovered;
     }
 
     /// Starts a history from a snapshot on disk. Add its entries with [`append`](Self::append).
-    pub(super) fn read(base: Zxid, generation: u32) -> History {
+    pub(super) fn from_snapshot(base: Zxid, generation: u32) -> History {
         History {
             base,
             generation,
@@ -244,7 +245,7 @@ impl History {
         }
     }
 
-    fn segment(&mut self, file: FileName) -> usize {
+    fn find_or_add_segment(&mut self, file: FileName) -> usize {
         match self.segments.iter().rposition(|s| s.file == file) {
             Some(at) => at,
             None => {
@@ -258,19 +259,19 @@ impl History {
         }
     }
 
-    /// Keeps the entries for which `stays` is true, and adjusts the durable and verified counts.
-    fn retain(&mut self, stays: impl Fn(&Entry) -> bool) {
-        let gone_before = |end: usize| self.entries[..end].iter().filter(|e| !stays(e)).count();
+    /// Keeps the entries for which `keep` is true, and adjusts the durable and verified counts.
+    fn retain(&mut self, keep: impl Fn(&Entry) -> bool) {
+        let gone_before = |end: usize| self.entries[..end].iter().filter(|e| !keep(e)).count();
         let durable = self.durable - gone_before(self.durable);
         // Entries after a removed one have a new predecessor and must be verified again.
-        let first_gone = self.entries.iter().position(|e| !stays(e));
+        let first_gone = self.entries.iter().position(|e| !keep(e));
         let verified = match first_gone {
             // A purge removes entries from the front, which does not affect the rest.
             Some(0) => self.verified - gone_before(self.verified),
             Some(at) => self.verified.min(at),
             None => self.verified,
         };
-        self.entries.retain(stays);
+        self.entries.retain(keep);
         self.durable = durable;
         self.verified = verified;
     }

@@ -40,7 +40,7 @@ pub(super) fn on_append(
         )
     });
     if ensemble.server(server).acked_epoch.is_some() {
-        in_leaders_log(ensemble, check_log, server, record.zxid, record.sum);
+        check_in_leaders_log(ensemble, check_log, server, record.zxid, record.hash);
     }
 }
 
@@ -53,18 +53,21 @@ pub(super) fn on_synchronized(
     // The tail may be in a snapshot rather than a log entry.
     let tail = ensemble.server(learner).disk.history.tail();
     if tail != Zxid::ZERO {
-        let sum = ensemble.transactions.fact(tail).map_or(0, |fact| fact.sum);
-        in_leaders_log(ensemble, check_log, learner, tail, sum);
+        let hash = ensemble
+            .transactions
+            .get(tail)
+            .map_or(0, |known_txn| known_txn.hash);
+        check_in_leaders_log(ensemble, check_log, learner, tail, hash);
     }
 }
 
 /// Checks that the learner's leader has this transaction, if it still leads the same epoch.
-fn in_leaders_log(
+fn check_in_leaders_log(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     learner: ServerId,
     zxid: Zxid,
-    sum: u64,
+    hash: u64,
 ) {
     let Some(role) = ensemble.server(learner).role else {
         return;
@@ -73,24 +76,24 @@ fn in_leaders_log(
         return;
     };
     let leader = ensemble.server(ServerId(leader.0));
-    let on_active_log = leader.up
+    let still_leads = leader.up
         && (leader.role).is_some_and(|r| {
             r.state == PeerState::Leading
                 && r.epoch == role.epoch
                 && matches!(r.phase, Phase::Synchronization | Phase::Broadcast)
         });
-    if !on_active_log {
+    if !still_leads {
         return;
     }
     // The leader may not have logged a proposal yet if it is starting a new segment.
     let history = &leader.disk.history;
     let broadcast = || {
-        (ensemble.transactions.fact(zxid))
-            .is_some_and(|f| f.proposer == Some(leader.id) && f.sum == sum)
+        (ensemble.transactions.get(zxid))
+            .is_some_and(|f| f.proposer == Some(leader.id) && f.hash == hash)
     };
     check_log.require(
         ID,
-        ensemble.holds(history, zxid, sum) || broadcast(),
+        ensemble.holds(history, zxid, hash) || broadcast(),
         || {
             diagnosis!(
                 "log-diverges-from-leader",

@@ -1,6 +1,6 @@
 //! **Initial history integrity** (leader log completeness): an established leader's history
-//! contains everything committed in earlier epochs. Nothing else from those epochs is committed
-//! later.
+//! contains everything committed in earlier epochs. A transaction of an earlier epoch that is not
+//! in this history is never committed.
 //!
 //! Source: ZAB, DSN'11 §IV; ZooKeeper TLA+ specification, `LeaderLogCompleteness`; Remix
 //! (EuroSys'25) I-8; ZOOKEEPER-3911, 4643, 4646, 1282, 2325.
@@ -42,8 +42,8 @@ impl InitialHistoryIntegrity {
             count => log[count - 1],
         };
         let history = &ensemble.server(leader).disk.history;
-        let complete = (ensemble.transactions.fact(committed))
-            .is_none_or(|f| committed <= end && ensemble.holds(history, committed, f.sum));
+        let complete = (ensemble.transactions.get(committed))
+            .is_none_or(|f| committed <= end && ensemble.holds(history, committed, f.hash));
         check_log.require(ID, complete, || {
             diagnosis!(
                 "established-without-committed",

@@ -27,7 +27,7 @@ pub(super) fn on_delivered(
 ) {
     let broadcast = ensemble
         .transactions
-        .fact(zxid)
+        .get(zxid)
         .is_some_and(|f| f.proposer.is_some());
     check_log.require(ID, broadcast && zxid > before, || {
         if broadcast {

@@ -13,7 +13,7 @@ use zabsim_types::ServerId;
 #[derive(Clone, Debug)]
 pub(super) struct KnownTxn {
     /// Hash of its whole record.
-    pub(super) sum: u64,
+    pub(super) hash: u64,
     /// The preceding zxid, as stored in the record.
     pub(super) prev: Zxid,
     /// The first server seen with this transaction.
@@ -23,7 +23,7 @@ pub(super) struct KnownTxn {
     /// The transaction itself, kept only from its broadcast until its commit.
     pub(super) txn: Option<Arc<Txn>>,
     /// The 1-based position in the committed sequence, or 0 if uncommitted.
-    place: u32,
+    position: u32,
     /// The state's digest after this transaction, and the first server to report it.
     pub(super) digest: Option<(u64, ServerId)>,
 }
@@ -31,21 +31,21 @@ pub(super) struct KnownTxn {
 impl KnownTxn {
     /// The 0-based position in the committed sequence, or `None` if uncommitted.
     #[inline]
-    pub(super) fn place(&self) -> Option<usize> {
-        (self.place as usize).checked_sub(1)
+    pub(super) fn commit_index(&self) -> Option<usize> {
+        (self.position as usize).checked_sub(1)
     }
 }
 
 /// The transactions of one epoch, by counter.
 struct EpochTxns {
     epoch: Epoch,
-    facts: Vec<Option<KnownTxn>>,
+    txns: Vec<Option<KnownTxn>>,
 }
 
 /// All observed transactions, indexed by zxid.
 #[derive(Default)]
 pub(super) struct KnownTransactions {
-    /// Sorted by epoch. Most lookups are for the last one.
+    /// The transactions of each epoch, sorted by epoch. Most lookups are for the last epoch.
     epochs: Vec<EpochTxns>,
     committed: Vec<Zxid>,
     /// Every configuration that was ever proposed.
@@ -58,54 +58,54 @@ const GAP_MAX: usize = 1 << 16;
 
 impl KnownTransactions {
     #[inline]
-    pub(super) fn fact(&self, zxid: Zxid) -> Option<&KnownTxn> {
-        let at = self.find(zxid.epoch())?;
-        self.epochs[at].facts.get(zxid.counter() as usize)?.as_ref()
+    pub(super) fn get(&self, zxid: Zxid) -> Option<&KnownTxn> {
+        let at = self.epoch_index(zxid.epoch())?;
+        self.epochs[at].txns.get(zxid.counter() as usize)?.as_ref()
     }
 
     #[inline]
-    pub(super) fn fact_mut(&mut self, zxid: Zxid) -> Option<&mut KnownTxn> {
-        let at = self.find(zxid.epoch())?;
+    pub(super) fn get_mut(&mut self, zxid: Zxid) -> Option<&mut KnownTxn> {
+        let at = self.epoch_index(zxid.epoch())?;
         self.epochs[at]
-            .facts
+            .txns
             .get_mut(zxid.counter() as usize)?
             .as_mut()
     }
 
     /// Records a transaction unless its zxid is known, and returns the entry for that zxid. Returns
     /// `None` if the counter is more than [`GAP_MAX`] ahead.
-    pub(super) fn enter(
+    pub(super) fn get_or_insert(
         &mut self,
         zxid: Zxid,
         prev: Zxid,
-        sum: u64,
+        hash: u64,
         seen_at: ServerId,
     ) -> Option<&mut KnownTxn> {
-        let at = match self.find(zxid.epoch()) {
+        let at = match self.epoch_index(zxid.epoch()) {
             Some(at) => at,
-            None => self.open(zxid.epoch()),
+            None => self.insert_epoch(zxid.epoch()),
         };
-        let facts = &mut self.epochs[at].facts;
+        let txns = &mut self.epochs[at].txns;
         let counter = zxid.counter() as usize;
-        if counter >= facts.len() {
-            if counter - facts.len() > GAP_MAX {
+        if counter >= txns.len() {
+            if counter - txns.len() > GAP_MAX {
                 return None;
             }
-            facts.resize(counter + 1, None);
+            txns.resize(counter + 1, None);
         }
-        Some(facts[counter].get_or_insert(KnownTxn {
-            sum,
+        Some(txns[counter].get_or_insert(KnownTxn {
+            hash,
             prev,
             seen_at,
             proposer: None,
             txn: None,
-            place: 0,
+            position: 0,
             digest: None,
         }))
     }
 
     /// Records a proposed configuration.
-    pub(super) fn propose(&mut self, config: Arc<Configuration>) {
+    pub(super) fn add_config(&mut self, config: Arc<Configuration>) {
         self.configs.entry(config.version()).or_insert(config);
     }
 
@@ -123,10 +123,10 @@ impl KnownTransactions {
         if self.configs.is_empty() {
             return (None, None);
         }
-        let mut way = self.configs.range(..=end).rev();
-        let last = way.find(|(zxid, _)| self.leads_to(end, **zxid));
+        let mut newest_first = self.configs.range(..=end).rev();
+        let last = newest_first.find(|(zxid, _)| self.chain_includes(end, **zxid));
         // A configuration is proposed only when the one before it is committed.
-        let before = last.and_then(|_| way.find(|(zxid, _)| self.is_committed(**zxid)));
+        let before = last.and_then(|_| newest_first.find(|(zxid, _)| self.is_committed(**zxid)));
         (
             last.map(|(_, config)| config),
             before.map(|(_, config)| config),
@@ -134,16 +134,17 @@ impl KnownTransactions {
     }
 
     pub(super) fn is_committed(&self, zxid: Zxid) -> bool {
-        self.fact(zxid).is_some_and(|fact| fact.place().is_some())
+        self.get(zxid)
+            .is_some_and(|known_txn| known_txn.commit_index().is_some())
     }
 
     /// Appends `zxid` to the committed sequence. Returns the transaction if its broadcast was seen.
     pub(super) fn commit(&mut self, zxid: Zxid) -> Option<Arc<Txn>> {
         self.committed.push(zxid);
-        let place = self.committed.len() as u32;
-        let fact = self.fact_mut(zxid)?;
-        fact.place = place;
-        fact.txn.take()
+        let position = self.committed.len() as u32;
+        let known_txn = self.get_mut(zxid)?;
+        known_txn.position = position;
+        known_txn.txn.take()
     }
 
     /// The committed sequence.
@@ -158,26 +159,26 @@ impl KnownTransactions {
         self.committed.last().copied().unwrap_or(Zxid::ZERO)
     }
 
-    /// The committed zxid before position `place`, or zero for the first position.
+    /// The committed zxid before the 0-based `position`, or zero if there is none.
     #[inline]
-    pub(super) fn before_place(&self, place: usize) -> Zxid {
-        match place {
+    pub(super) fn committed_before(&self, position: usize) -> Zxid {
+        match position {
             0 => Zxid::ZERO,
-            _ => self.committed[place - 1],
+            _ => self.committed[position - 1],
         }
     }
 
     /// Whether the chain of predecessors from `end` includes `zxid`. Committed transactions form
     /// one chain, so only the uncommitted suffix is traversed.
-    pub(super) fn leads_to(&self, end: Zxid, zxid: Zxid) -> bool {
+    pub(super) fn chain_includes(&self, end: Zxid, zxid: Zxid) -> bool {
         let mut at = end;
         while at > zxid {
-            match self.fact(at) {
-                Some(fact) if fact.place().is_some() => {
-                    let known = self.fact(zxid).and_then(KnownTxn::place);
+            match self.get(at) {
+                Some(known_txn) if known_txn.commit_index().is_some() => {
+                    let known = self.get(zxid).and_then(KnownTxn::commit_index);
                     return zxid == Zxid::ZERO || known.is_some();
                 }
-                Some(fact) => at = fact.prev,
+                Some(known_txn) => at = known_txn.prev,
                 None => return false,
             }
         }
@@ -185,7 +186,7 @@ impl KnownTransactions {
     }
 
     #[inline]
-    fn find(&self, epoch: Epoch) -> Option<usize> {
+    fn epoch_index(&self, epoch: Epoch) -> Option<usize> {
         let last = self.epochs.len().checked_sub(1)?;
         if self.epochs[last].epoch == epoch {
             return Some(last);
@@ -193,13 +194,13 @@ impl KnownTransactions {
         self.epochs.binary_search_by_key(&epoch, |e| e.epoch).ok()
     }
 
-    fn open(&mut self, epoch: Epoch) -> usize {
+    fn insert_epoch(&mut self, epoch: Epoch) -> usize {
         let at = self.epochs.partition_point(|e| e.epoch < epoch);
         self.epochs.insert(
             at,
             EpochTxns {
                 epoch,
-                facts: Vec::new(),
+                txns: Vec::new(),
             },
         );
         at

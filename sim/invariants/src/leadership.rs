@@ -4,8 +4,8 @@
 //! - Sending NEWLEADER requires a quorum of ACKEPOCH. Establishing the epoch requires a quorum of
 //!   ACK(NEWLEADER). An established leader needs no new quorum to send NEWLEADER to a late learner,
 //!   even after a reconfiguration.
-//! - Only voters count, including the leader. Servers with blank disks do not, nor does an ACKEPOCH
-//!   with epoch −1.
+//! - Only voters count, including the leader. A server with a blank disk does not count, and
+//!   neither does an ACKEPOCH with epoch −1.
 //! - The quorum is that of the last configuration in the leader's history. While that configuration
 //!   is uncommitted, a quorum of the previous one is also required.
 //! - A server that regains leadership needs a new epoch.
@@ -31,6 +31,7 @@ pub(super) const ABOUT: &str =
 
 #[derive(Default)]
 pub(super) struct Leadership {
+    /// The first server to lead each epoch, and its term at that time.
     claims: Lookup<Epoch, (ServerId, u32)>,
     /// The acknowledgments that each leader received in its latest term.
     acks: Lookup<ServerId, Acks>,
@@ -59,7 +60,7 @@ impl Leadership {
         match message {
             Message::AckEpoch {
                 current: Some(_), ..
-            } if ensemble.server(from).disk.marked => {
+            } if ensemble.server(from).disk.is_initialized => {
                 let offered = ensemble.server(to).stream(from).offered;
                 if let Some(acks) =
                     offered.and_then(|epoch| self.acks_if_current(ensemble, from, to, epoch))
@@ -67,20 +68,20 @@ impl Leadership {
                     acks.promised.insert(PeerId(from.0));
                 }
             }
-            Message::AckNewLeader { epoch } if ensemble.server(from).disk.marked => {
+            Message::AckNewLeader { epoch } if ensemble.server(from).disk.is_initialized => {
                 if let Some(acks) = self.acks_if_current(ensemble, from, to, *epoch) {
                     acks.acknowledged.insert(PeerId(from.0));
                 }
             }
             Message::NewLeader { epoch } => {
-                self.on_claim(ensemble, check_log, from, *epoch);
+                self.check_sole_leader(ensemble, check_log, from, *epoch);
                 // A late learner is joining. The quorum was checked earlier, and the voters may
                 // have changed since.
                 if ensemble.server(from).established == Some(*epoch) {
                     return;
                 }
                 let promised = self.acks(ensemble, from, *epoch).promised;
-                with_quorum(ensemble, check_log, from, promised, || {
+                check_quorum(ensemble, check_log, from, promised, || {
                     diagnosis!(
                         "newleader-without-quorum",
                         "{from} sends NEWLEADER({epoch}) to {to} with ACKEPOCH from"
@@ -99,9 +100,9 @@ impl Leadership {
         leader: ServerId,
         epoch: Epoch,
     ) {
-        self.on_claim(ensemble, check_log, leader, epoch);
+        self.check_sole_leader(ensemble, check_log, leader, epoch);
         let acknowledged = self.acks(ensemble, leader, epoch).acknowledged;
-        with_quorum(ensemble, check_log, leader, acknowledged, || {
+        check_quorum(ensemble, check_log, leader, acknowledged, || {
             diagnosis!(
                 "established-without-quorum",
                 "{leader} has established epoch {epoch} with ACK(NEWLEADER) from"
@@ -125,10 +126,12 @@ impl Leadership {
         leader: ServerId,
         epoch: Epoch,
     ) -> Option<&mut Acks> {
-        let in_time = ensemble.server(leader).stream(from).term == ensemble.server(leader).term;
-        in_time.then(|| self.acks(ensemble, leader, epoch))
+        let is_current_term =
+            ensemble.server(leader).stream(from).term == ensemble.server(leader).term;
+        is_current_term.then(|| self.acks(ensemble, leader, epoch))
     }
 
+    /// Returns the leader's tally, after resetting it if the term or epoch has changed.
     fn acks(&mut self, ensemble: &ObservedEnsemble, leader: ServerId, epoch: Epoch) -> &mut Acks {
         let term = ensemble.server(leader).term;
         let acks = self.acks.entry(leader).or_default();
@@ -143,7 +146,7 @@ impl Leadership {
     }
 
     /// Checks that no other leader or term has claimed `epoch`.
-    fn on_claim(
+    fn check_sole_leader(
         &mut self,
         ensemble: &ObservedEnsemble,
         check_log: &mut CheckLog,
@@ -189,7 +192,9 @@ pub(super) fn on_proposed(
     });
 }
 
-fn with_quorum(
+/// Checks that the leader and `acks` form a quorum. `what` supplies the start of the violation's
+/// message.
+fn check_quorum(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     leader: ServerId,
@@ -203,7 +208,10 @@ fn with_quorum(
         ensemble.is_quorum_for(tail, Joint::WhileUncommitted, counts),
         || {
             what().map_message(|what| {
-                format!("{what} {}, which is not a quorum", ensemble.names(counts))
+                format!(
+                    "{what} {}, which is not a quorum",
+                    ensemble.format_servers(counts)
+                )
             })
         },
     );

@@ -13,12 +13,12 @@
 //!   with its initial history when it is established and then with each commit. All other commit
 //!   points, logs and deliveries are compared with this sequence.
 //! - **Delivered**: applied to a tree as committed. Replaying a server's own log is not delivery.
-//!   Neither is what a learner applies before UPTODATE, because the leader may not be established
-//!   yet.
+//!   Transactions that a learner applies before UPTODATE are not delivered either, because the
+//!   leader may not be established yet.
 //! - **Durable**: covered by a completed disk operation, such as an fsync.
-//! - **Damaged**: a fault destroyed durable data. Until the server is resynchronized, its disk
-//!   counts with its earlier contents. Recovery from flipped bits or corrupt reads is not checked,
-//!   but a wiped disk must be recognized as blank.
+//! - **Damaged**: a fault destroyed durable data. Until the server is resynchronized, the destroyed
+//!   data still counts as durable. Recovery from flipped bits or corrupt reads is not checked, but
+//!   a wiped disk must be recognized as blank.
 //!
 //! # The simulator's duties
 //!
@@ -295,22 +295,22 @@ impl Checks {
 
     /// Checks one action or event of `server` at virtual time `at`.
     pub fn observe(&mut self, at: Time, server: ServerId, observed: &Observed<'_>) {
-        self.check_log.at(at);
+        self.check_log.set_time(at);
         match *observed {
-            Observed::Sent { to, link, message } => self.sent(server, to, link, message),
-            Observed::Disk(op) => self.disk(server, op),
-            Observed::DiskDone(ticket) => self.disk_done(server, ticket),
-            Observed::Zab(note) => self.zab_note(server, note),
-            Observed::Service(note) => self.service_note(server, note),
-            Observed::Role(role) => self.role(server, role),
+            Observed::Sent { to, link, message } => self.on_sent(server, to, link, message),
+            Observed::Disk(op) => self.on_disk_op(server, op),
+            Observed::DiskDone(ticket) => self.on_disk_done(server, ticket),
+            Observed::Zab(note) => self.on_zab_note(server, note),
+            Observed::Service(note) => self.on_service_note(server, note),
+            Observed::Role(role) => self.on_role(server, role),
             Observed::DiskFailed => self.ensemble.server_mut(server).disk_failed = true,
             Observed::Booted => {
                 self.epoch_promised_once.on_booting(&self.ensemble, server);
-                self.ensemble.booted(server);
+                self.ensemble.on_boot(server);
             }
             Observed::Crashed => {
-                self.ensemble.crashed(server);
-                self.connections.crashed(server);
+                self.ensemble.on_crash(server);
+                self.connections.on_crash(server);
                 self.session_timeout.on_crash(server);
                 self.readers_served.on_crash(server);
             }
@@ -318,9 +318,9 @@ impl Checks {
             Observed::Restless(what, quiet) => {
                 calm::on_disruption(&mut self.check_log, server, what, quiet);
             }
-            Observed::Client(what) => self.at_clients(server, what),
-            Observed::Damaged(damage) => self.ensemble.damaged(server, damage),
-            Observed::Resynchronized => self.ensemble.resynchronized(server),
+            Observed::Client(what) => self.on_client_event(server, what),
+            Observed::Damaged(damage) => self.ensemble.on_damage(server, damage),
+            Observed::Resynchronized => self.ensemble.on_resynchronized(server),
             Observed::Fatal(reason) => {
                 no_illegal_event::on_fatal(&self.ensemble, &mut self.check_log, server, reason);
             }
@@ -335,7 +335,7 @@ impl Checks {
     /// Checks a crashed server's disk. `files` is what a restart will find, after unsynced writes
     /// have been lost, kept or torn.
     pub fn at_crash(&mut self, at: Time, server: ServerId, files: &Files) {
-        self.check_log.at(at);
+        self.check_log.set_time(at);
         let disk = &self.ensemble.server(server).disk;
         let epochs = [disk.accepted, disk.current];
         let recovery = &mut self.disk_only_recovery;
@@ -352,21 +352,21 @@ impl Checks {
         if !matches!(phase, Some(Phase::Election | Phase::Broadcast)) {
             return; // in other phases, the disk is busy or was just checked
         }
-        self.check_log.at(at);
+        self.check_log.set_time(at);
         let recovery = &mut self.disk_only_recovery;
         recovery.at_role_change(&self.ensemble, &mut self.check_log, server, files);
     }
 
     /// Checks a server's durable `files` after it finished a snapshot.
     pub fn at_snapshot(&mut self, at: Time, server: ServerId, files: &Files) {
-        self.check_log.at(at);
+        self.check_log.set_time(at);
         let recovery = &mut self.disk_only_recovery;
         recovery.at_snapshot(&mut self.ensemble, &mut self.check_log, server, files);
     }
 
     /// Checks the durable files of all servers, running or not, at the end of the run.
     pub fn at_end<'a>(&mut self, at: Time, disks: impl IntoIterator<Item = (ServerId, &'a Files)>) {
-        self.check_log.at(at);
+        self.check_log.set_time(at);
         for (server, files) in disks {
             let recovery = &mut self.disk_only_recovery;
             recovery.at_end(&mut self.ensemble, &mut self.check_log, server, files);

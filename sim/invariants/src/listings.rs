@@ -64,7 +64,7 @@ impl Listings {
         listed: &Monitor,
     ) {
         let nodes: BTreeSet<&ZPath> = listed.paths.iter().collect();
-        compare(
+        check_listing(
             check_log,
             server,
             "nodes",
@@ -75,7 +75,7 @@ impl Listings {
         let ephemerals = (listed.ephemerals.iter())
             .flat_map(|(session, paths)| paths.iter().map(move |path| (path, session)));
         let (ephemerals, committed) = (ephemerals.collect(), owners.all().collect());
-        compare(
+        check_listing(
             check_log,
             server,
             "ephemerals",
@@ -95,7 +95,7 @@ impl Listings {
     }
 }
 
-fn compare<T: Ord>(
+fn check_listing<T: Ord>(
     check_log: &mut CheckLog,
     server: ServerId,
     listing: &str,
@@ -103,19 +103,19 @@ fn compare<T: Ord>(
     committed: &BTreeSet<T>,
     name: impl Fn(&T) -> String,
 ) {
-    check_log.examine(ID);
-    if let Some(odd) = listed.symmetric_difference(committed).next() {
-        check_log.violate(ID, || match listed.contains(odd) {
+    check_log.count_evaluation(ID);
+    if let Some(mismatch) = listed.symmetric_difference(committed).next() {
+        check_log.violate(ID, || match listed.contains(mismatch) {
             true => diagnosis!(
                 "extra-entry",
                 "{server} lists {}, which does not exist according to the committed log",
-                name(odd)
+                name(mismatch)
             )
             .with("listing", listing),
             false => diagnosis!(
                 "missing-entry",
                 "{server} does not list {}, which is committed",
-                name(odd)
+                name(mismatch)
             )
             .with("listing", listing),
         });

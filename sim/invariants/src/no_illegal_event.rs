@@ -6,10 +6,10 @@
 //! damaged disk only makes a server refuse to start or vote. Election notifications are datagrams
 //! and are always legal. An illegal message is therefore always a bug.
 //!
-//! Both ends are checked: the receiver's reports, and whether the sender's role and phase allow the
-//! message to that recipient. A learner acknowledges NEWLEADER only if it was sent, and proposals
-//! only after that. A server never returns to a link that it has replaced, because two links are
-//! not ordered relative to each other.
+//! Both ends are checked. The receiver reports illegal messages itself, and the sender's role and
+//! phase must allow the message to that recipient. A learner may acknowledge NEWLEADER only if the
+//! leader sent it, and may acknowledge proposals only after NEWLEADER. A server never returns to a
+//! link that it has replaced, because two links are not ordered relative to each other.
 //!
 //! A server may stop itself (`Fatal`) only after a failed disk operation, flipped bits or corrupt
 //! reads, not because its disk is blank. After a failed operation, it must neither use its disk nor
@@ -111,14 +111,14 @@ pub(super) fn on_sent(
         .with("message", message.name())
         .with("sender", if server.up { "disk-failed" } else { "down" })
     });
-    let in_place = server.role.is_some_and(|role| allows(&role, to, message));
-    if !in_place {
+    let is_allowed = server.role.is_some_and(|role| allows(&role, to, message));
+    if !is_allowed {
         check_log.violate(ID, || {
             diagnosis!(
                 "sent-in-wrong-role",
                 "{from} sends {} to {to}, which its role does not allow: {}",
                 message.name(),
-                place(server)
+                describe_role(server)
             )
             .with("message", message.name())
             .with(
@@ -194,6 +194,7 @@ fn allows(role: &Role, to: ServerId, message: &Message) -> bool {
     }
 }
 
+/// Formats one field of the server's role, or returns `none` if it has no role.
 fn role_field(server: &Server, field: fn(Role) -> String) -> String {
     server.role.map_or_else(|| "none".to_owned(), field)
 }
@@ -211,7 +212,7 @@ const fn operation_code(op: &DiskOp) -> &'static str {
     }
 }
 
-fn place(server: &Server) -> String {
+fn describe_role(server: &Server) -> String {
     match server.role {
         None => "it has no role".to_owned(),
         Some(role) => match role.leader {

@@ -8,15 +8,15 @@
 //! `simulator/quiescence.rs`.
 //!
 //! Some work legitimately waits for a timer. A `sync` may need the leader's next ping if learners
-//! rejoined after the last one, so it is checked only when the ensemble is also quiet. An ensemble
-//! is not idle if its leader has lost its vote, or a voter is observing or absent, because it is
-//! waiting for a tick to end the epoch.
+//! rejoined after the last one, so it is checked only when the ensemble is also quiet. If the
+//! leader is no longer a voter, or a voter is observing or absent, the ensemble may be waiting for
+//! a tick to end the epoch. It does not count as idle then.
 //!
 //! `prompt-reads` checks the same property for reads on a busy server.
 
 use super::CheckId::NothingForgotten as ID;
 use super::check_log::CheckLog;
-use super::client_connections::{Connection, Open};
+use super::client_connections::{Connection, PendingRequest};
 use zabsim_types::ServerId;
 use zabsim_types::diagnosis;
 
@@ -31,21 +31,23 @@ pub(super) fn on_idle(
     connection: &Connection,
     quiet: bool,
 ) {
-    let owed = match connection.open.front() {
+    let unanswered = match connection.pending.front() {
         _ if connection.session.is_none() => Some(("connect", "the connect request".to_owned())),
-        Some(Open::Sync(_)) if !quiet => None,
-        Some(Open::Request(xid) | Open::Sync(xid) | Open::Read(xid)) => {
-            Some(("operation", format!("request {}", xid.0)))
+        Some(PendingRequest::Sync(_)) if !quiet => None,
+        Some(
+            PendingRequest::Request(xid) | PendingRequest::Sync(xid) | PendingRequest::Read(xid),
+        ) => Some(("operation", format!("request {}", xid.0))),
+        Some(PendingRequest::SetWatches) => {
+            Some(("set-watches", "the SetWatches request".to_owned()))
         }
-        Some(Open::SetWatches) => Some(("set-watches", "the SetWatches request".to_owned())),
         None if connection.pings > 0 => Some(("ping", "a ping".to_owned())),
         None => None,
     };
-    check_log.require(ID, owed.is_none(), || {
-        let (request, owed) = owed.unwrap_or_default();
+    check_log.require(ID, unanswered.is_none(), || {
+        let (request, unanswered) = unanswered.unwrap_or_default();
         diagnosis!(
             "request-unanswered",
-            "{server} has not replied to {owed}, and the ensemble has no work in flight"
+            "{server} has not replied to {unanswered}, and the ensemble has no work in flight"
         )
         .with("request", request)
     });

@@ -9,13 +9,25 @@ use zab::{DiskOp, Epoch, FileName, Payload, Ticket, Zxid};
 /// A disk operation that is awaiting completion.
 #[derive(Clone, Debug)]
 enum Pending {
-    Synced { file: FileName, len: u64 },
+    Synced {
+        file: FileName,
+        len: u64,
+    },
+    /// A write of acceptedEpoch. `None` means that the bytes are malformed.
     Accepted(Option<Epoch>),
+    /// A write of currentEpoch. `None` means that the bytes are malformed.
     Current(Option<Epoch>),
-    Marked,
-    Renamed { to: FileName },
-    Truncated { file: FileName, len: u64 },
-    Deleted { file: FileName },
+    Initialized,
+    Renamed {
+        to: FileName,
+    },
+    Truncated {
+        file: FileName,
+        len: u64,
+    },
+    Deleted {
+        file: FileName,
+    },
     Other,
 }
 
@@ -38,7 +50,7 @@ pub(super) enum DiskChange {
     /// currentEpoch changed from `before`.
     Current { before: Option<Epoch> },
     /// A file was truncated or deleted.
-    Cut,
+    Removed,
     /// A snapshot from a leader replaced the history.
     Installed,
     /// Nothing that needs a check.
@@ -57,7 +69,7 @@ pub(super) struct Disk {
     pub(super) current: Option<Epoch>,
     /// Whether the disk is durably marked as able to vote. If not, the server counts toward no
     /// quorum.
-    pub(super) marked: bool,
+    pub(super) is_initialized: bool,
     pending: VecDeque<(Ticket, Pending)>,
 }
 
@@ -68,7 +80,7 @@ impl Disk {
             snapshots: BTreeSet::from([(0, Zxid::ZERO)]),
             accepted: Some(accepted),
             current: Some(Epoch(0)),
-            marked: true,
+            is_initialized: true,
             pending: VecDeque::new(),
         }
     }
@@ -78,7 +90,7 @@ impl Disk {
     pub(super) fn blank() -> Disk {
         Disk {
             snapshots: BTreeSet::new(),
-            marked: false,
+            is_initialized: false,
             ..Disk::new(Epoch(0))
         }
     }
@@ -97,12 +109,12 @@ impl Disk {
 
     /// The lowest and highest log tail that a crash could leave, given that any prefix of the
     /// pending operations may complete.
-    pub(super) fn ends_after_crash(&self) -> (Zxid, Zxid) {
+    pub(super) fn tail_range_after_crash(&self) -> (Zxid, Zxid) {
         let (mut low, mut high) = (self.history.durable_tail(), self.history.tail());
         if self.pending.iter().any(|(_, p)| p.changes_history()) {
             let mut after = self.clone();
             while let Some(&(ticket, _)) = after.pending.front() {
-                after.done(ticket);
+                after.complete(ticket);
                 low = low.min(after.history.durable_tail());
                 high = high.max(after.history.tail());
             }
@@ -111,7 +123,7 @@ impl Disk {
     }
 
     /// Whether a write of acceptedEpoch is pending.
-    pub(super) fn is_accepting(&self) -> bool {
+    pub(super) fn is_writing_accepted_epoch(&self) -> bool {
         (self.pending.iter()).any(|(_, p)| matches!(p, Pending::Accepted(_)))
     }
 
@@ -120,6 +132,7 @@ impl Disk {
         self.pending.clear();
     }
 
+    /// Records an operation as pending. Ignores appends, listings and reads.
     pub(super) fn issue(&mut self, op: &DiskOp) {
         let (ticket, pending) = match op {
             DiskOp::Append { .. } | DiskOp::List { .. } | DiskOp::Read { .. } => return,
@@ -133,9 +146,9 @@ impl Disk {
                 ticket,
             } => {
                 let pending = match file {
-                    FileName::AcceptedEpoch => Pending::Accepted(decode::epoch(bytes)),
-                    FileName::CurrentEpoch => Pending::Current(decode::epoch(bytes)),
-                    FileName::Initialized => Pending::Marked,
+                    FileName::AcceptedEpoch => Pending::Accepted(decode::read_epoch(bytes)),
+                    FileName::CurrentEpoch => Pending::Current(decode::read_epoch(bytes)),
+                    FileName::Initialized => Pending::Initialized,
                     _ => Pending::Other,
                 };
                 (*ticket, pending)
@@ -161,9 +174,9 @@ impl Disk {
         history: History,
         epochs: Option<(Epoch, Epoch)>,
     ) {
-        self.history.reloaded(history);
+        self.history.reload(history);
         self.pending.clear();
-        self.marked = files.contains_key(&FileName::Initialized);
+        self.is_initialized = files.contains_key(&FileName::Initialized);
         self.snapshots = (files.keys())
             .filter_map(|name| match name {
                 FileName::Snapshot { generation, zxid } => Some((*generation, *zxid)),
@@ -176,13 +189,14 @@ impl Disk {
         }
     }
 
-    pub(super) fn done(&mut self, ticket: Ticket) -> DiskChange {
+    /// Applies the pending operation with this ticket, and returns what it changed.
+    pub(super) fn complete(&mut self, ticket: Ticket) -> DiskChange {
         let Some(at) = self.pending.iter().position(|(t, _)| *t == ticket) else {
             return DiskChange::Nothing;
         };
         match self.pending.remove(at).map(|(_, p)| p) {
             Some(Pending::Synced { file, len }) => {
-                self.history.synced(file, len);
+                self.history.on_synced(file, len);
                 DiskChange::Log
             }
             Some(Pending::Accepted(epoch)) => DiskChange::Accepted {
@@ -191,8 +205,8 @@ impl Disk {
             Some(Pending::Current(epoch)) => DiskChange::Current {
                 before: std::mem::replace(&mut self.current, epoch),
             },
-            Some(Pending::Marked) => {
-                self.marked = true;
+            Some(Pending::Initialized) => {
+                self.is_initialized = true;
                 DiskChange::Nothing
             }
             Some(Pending::Renamed {
@@ -200,21 +214,21 @@ impl Disk {
             }) => {
                 self.snapshots.insert((generation, zxid));
                 if generation > self.history.generation() {
-                    self.history.installed(generation, zxid);
+                    self.history.on_snapshot_installed(generation, zxid);
                     return DiskChange::Installed;
                 }
                 DiskChange::Nothing
             }
             Some(Pending::Truncated { file, len }) => {
-                self.history.truncated(file, len);
-                DiskChange::Cut
+                self.history.on_truncated(file, len);
+                DiskChange::Removed
             }
             Some(Pending::Deleted { file }) => {
                 if let FileName::Snapshot { generation, zxid } = file {
                     self.snapshots.remove(&(generation, zxid));
                 }
-                self.history.deleted(file);
-                DiskChange::Cut
+                self.history.on_deleted(file);
+                DiskChange::Removed
             }
             Some(Pending::Renamed { .. } | Pending::Other) | None => DiskChange::Nothing,
         }

@@ -31,7 +31,7 @@ pub(super) struct Stream {
     /// The leader's term at LEADERINFO. Replies do not count toward a later term.
     pub(super) term: u32,
     /// The synchronization point: the zxid that must be durable before ACK(NEWLEADER).
-    pub(super) cut: Zxid,
+    pub(super) sync_point: Zxid,
     /// The snapshot's zxid, if the synchronization uses SNAP.
     pub(super) snap: Option<Zxid>,
     /// The epoch of NEWLEADER, once sent. Later messages belong to the broadcast phase.
@@ -65,9 +65,9 @@ pub(super) struct Server {
     /// within an epoch.
     pub(super) term: u32,
     pub(super) disk: Disk,
-    /// The durable state before each damage to the disk. It counts until the server is
-    /// resynchronized.
-    pub(super) held: Vec<StateBeforeDamage>,
+    /// The durable state before each damage to the disk. This state still counts as durable until
+    /// the server is resynchronized.
+    pub(super) before_damage: Vec<StateBeforeDamage>,
     /// Whether the disk was damaged since the last start, so the next start may miss durable data.
     pub(super) damaged_since_boot: bool,
     /// Whether the disk has flipped bits, so a restart may lose data or fail. Cleared by
@@ -83,7 +83,7 @@ pub(super) struct Server {
     /// The last transaction in its tree.
     pub(super) applied: Zxid,
     /// Whether the server has delivered a transaction since it started.
-    pub(super) knows_committed: bool,
+    pub(super) has_delivered: bool,
     /// The highest zxid that the server has ever delivered, across restarts.
     pub(super) delivered: Zxid,
     /// The epoch whose NEWLEADER the server acknowledged in this term, if any.
@@ -93,14 +93,14 @@ pub(super) struct Server {
     /// The zxid of a received snapshot that is in memory but not yet installed on disk, if any.
     pub(super) snap_in_memory: Option<Zxid>,
     /// The lowest and highest log tail that the last crash could have left.
-    pub(super) ends_at_crash: (Zxid, Zxid),
+    pub(super) tail_range_at_crash: (Zxid, Zxid),
     /// What the server sent as leader, indexed by learner ID. This survives role changes and
     /// crashes, which the learner may not have noticed.
     streams: Vec<Stream>,
     /// The current and previous link used to send to each server, indexed by server ID.
     links: Vec<[Option<LinkId>; 2]>,
     /// Whether the apply stage is scheduled and has not run yet.
-    pub(super) awaits_turn: bool,
+    pub(super) is_apply_scheduled: bool,
 }
 
 impl Server {
@@ -118,11 +118,17 @@ impl Server {
     }
 
     /// The history and currentEpoch of the current disk, and of the disk before each damage.
-    pub(super) fn states(&self) -> impl Iterator<Item = (&History, Option<Epoch>)> {
-        let held = self.held.iter().map(|held| (&held.history, held.current));
-        std::iter::once((&self.disk.history, self.disk.current)).chain(held)
+    pub(super) fn current_and_pre_damage_states(
+        &self,
+    ) -> impl Iterator<Item = (&History, Option<Epoch>)> {
+        let before_damage = self
+            .before_damage
+            .iter()
+            .map(|before_damage| (&before_damage.history, before_damage.current));
+        std::iter::once((&self.disk.history, self.disk.current)).chain(before_damage)
     }
 
+    /// Returns what this server, as leader, has sent to learner `to`.
     pub(super) fn stream(&self, to: ServerId) -> Stream {
         self.streams.get(to.0 as usize).copied().unwrap_or_default()
     }
@@ -143,7 +149,7 @@ impl Server {
 
     /// Records that the server sends to `to` on `link`.
     #[inline]
-    pub(super) fn uses(&mut self, to: ServerId, link: LinkId) {
+    pub(super) fn record_link(&mut self, to: ServerId, link: LinkId) {
         let at = to.0 as usize;
         if at >= self.links.len() {
             self.links.resize(at + 1, [None; 2]);
@@ -155,7 +161,7 @@ impl Server {
     }
 
     /// Resets the state that does not survive a restart.
-    fn forget(&mut self) {
+    fn reset_volatile_state(&mut self) {
         self.role = None;
         self.paused = false;
         self.established = None;
@@ -163,8 +169,8 @@ impl Server {
         self.applied = Zxid::ZERO;
         self.acked_epoch = None;
         self.disk_failed = false;
-        self.awaits_turn = false;
-        self.knows_committed = false;
+        self.is_apply_scheduled = false;
+        self.has_delivered = false;
         self.snap_in_memory = None;
         self.term += 1;
     }
@@ -174,7 +180,7 @@ impl Server {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Joint {
     /// Only for the reconfiguration transaction itself.
-    AtItself,
+    ReconfigOnly,
     /// For the reconfiguration and all later transactions, until it is committed.
     WhileUncommitted,
 }
@@ -182,7 +188,7 @@ pub(super) enum Joint {
 /// The observed state of all servers and transactions.
 pub(super) struct ObservedEnsemble {
     /// The ensemble's first configuration.
-    first: Configuration,
+    initial_config: Configuration,
     /// The initial content of `/zookeeper/config`, or `None` if reconfiguration is disabled.
     first_configuration: Option<Arc<str>>,
     pub(super) injected: zab::InjectedBugs,
@@ -215,7 +221,7 @@ impl ObservedEnsemble {
                 } else {
                     Disk::new(facts.accepted)
                 },
-                held: Vec::new(),
+                before_damage: Vec::new(),
                 damaged_since_boot: false,
                 has_bit_rot: false,
                 has_bad_reads: false,
@@ -226,18 +232,18 @@ impl ObservedEnsemble {
                 acked_epoch: None,
                 disk_failed: false,
                 snap_in_memory: None,
-                ends_at_crash: (Zxid::ZERO, Zxid::ZERO),
+                tail_range_at_crash: (Zxid::ZERO, Zxid::ZERO),
                 streams: Vec::new(),
                 links: Vec::new(),
-                awaits_turn: false,
-                knows_committed: false,
+                is_apply_scheduled: false,
+                has_delivered: false,
             });
         }
         ObservedEnsemble {
             first_configuration: facts.first_configuration.clone(),
             injected: facts.injected,
             outstanding_max: facts.outstanding_max as usize,
-            first: Configuration::new(Zxid::ZERO, facts.quorum.clone()),
+            initial_config: Configuration::new(Zxid::ZERO, facts.quorum.clone()),
             servers,
             transactions: KnownTransactions::default(),
         }
@@ -270,39 +276,40 @@ impl ObservedEnsemble {
         self.servers.iter().flatten()
     }
 
-    /// Whether the servers that satisfy `of` form a quorum of the configuration at `end`, and of
-    /// the previous configuration if `joint` requires it.
+    /// Whether the servers that satisfy `predicate` form a quorum of the configuration at `end`,
+    /// and of the previous configuration if `joint` requires it.
     pub(super) fn is_quorum_for(
         &self,
         end: Zxid,
         joint: Joint,
-        of: impl Fn(&Server) -> bool,
+        predicate: impl Fn(&Server) -> bool,
     ) -> bool {
         let set = (self.servers())
-            .filter(|s| of(s))
+            .filter(|s| predicate(s))
             .map(|s| zab::PeerId(s.id.0))
             .collect();
         let (Some(config), before) = self.transactions.configs_at(end) else {
-            return self.first.is_quorum(set);
+            return self.initial_config.is_quorum(set);
         };
         let both = match joint {
-            Joint::AtItself => config.version() == end,
+            Joint::ReconfigOnly => config.version() == end,
             Joint::WhileUncommitted => !self.transactions.is_committed(config.version()),
         };
-        let before = before.map_or(&self.first, |before| before);
+        let before = before.map_or(&self.initial_config, |before| before);
         config.is_quorum(set) && (!both || before.is_quorum(set))
     }
 
     /// Whether the server has a nonzero weight in any configuration so far.
     pub(super) fn has_voting_weight(&self, id: ServerId) -> bool {
-        let weighs = |config: &Configuration| config.quorum().weight(zab::PeerId(id.0)) > 0;
-        weighs(&self.first) || self.transactions.configs().any(|config| weighs(config))
+        let has_weight = |config: &Configuration| config.quorum().weight(zab::PeerId(id.0)) > 0;
+        has_weight(&self.initial_config)
+            || self.transactions.configs().any(|config| has_weight(config))
     }
 
-    /// Lists the servers that satisfy `of`, for a message.
-    pub(super) fn names(&self, of: impl Fn(&Server) -> bool) -> String {
+    /// Lists the servers that satisfy `predicate`, for a message.
+    pub(super) fn format_servers(&self, predicate: impl Fn(&Server) -> bool) -> String {
         let names: Vec<String> = (self.servers())
-            .filter(|s| of(s))
+            .filter(|s| predicate(s))
             .map(|s| s.id.to_string())
             .collect();
         match names.is_empty() {
@@ -311,37 +318,41 @@ impl ObservedEnsemble {
         }
     }
 
-    pub(super) fn booted(&mut self, id: ServerId) {
+    pub(super) fn on_boot(&mut self, id: ServerId) {
         let server = self.server_mut(id);
-        server.forget();
+        server.reset_volatile_state();
         server.up = true;
         server.damaged_since_boot = false;
     }
 
-    pub(super) fn crashed(&mut self, id: ServerId) {
+    pub(super) fn on_crash(&mut self, id: ServerId) {
         let server = self.server_mut(id);
-        server.forget();
+        server.reset_volatile_state();
         if std::mem::take(&mut server.up) && server.damaged_since_boot {
-            // The server kept running on a damaged disk, which only scenarios that allow data loss
-            // do. The damage also destroys what it has made durable since.
+            // The server kept running on a damaged disk, which happens only in scenarios that allow
+            // data loss. The damage also destroys the data that the server wrote afterward.
             let mut history = server.disk.history.clone();
-            history.lose_volatile();
+            history.drop_unsynced();
             let current = server.disk.current;
-            server.held.push(StateBeforeDamage { history, current });
+            server
+                .before_damage
+                .push(StateBeforeDamage { history, current });
         }
-        server.ends_at_crash = server.disk.ends_after_crash();
+        server.tail_range_at_crash = server.disk.tail_range_after_crash();
         server.disk.discard_pending();
-        server.disk.history.lose_volatile();
+        server.disk.history.drop_unsynced();
     }
 
-    pub(super) fn damaged(&mut self, id: ServerId, damage: Damage) {
+    pub(super) fn on_damage(&mut self, id: ServerId, damage: Damage) {
         let server = self.server_mut(id);
         let mut history = server.disk.history.clone();
-        history.lose_volatile();
+        history.drop_unsynced();
         // Keep earlier entries too. A leader may have advanced the log since the previous damage,
         // while an unread flipped bit remained.
         let current = server.disk.current;
-        server.held.push(StateBeforeDamage { history, current });
+        server
+            .before_damage
+            .push(StateBeforeDamage { history, current });
         server.damaged_since_boot = true;
         match damage {
             Damage::Wipe => (server.has_bit_rot, server.has_bad_reads) = (false, false),
@@ -350,33 +361,37 @@ impl ObservedEnsemble {
         }
     }
 
-    pub(super) fn resynchronized(&mut self, id: ServerId) {
+    pub(super) fn on_resynchronized(&mut self, id: ServerId) {
         let server = self.server_mut(id);
-        server.held.clear();
+        server.before_damage.clear();
         (server.has_bit_rot, server.has_bad_reads) = (false, false);
     }
 
     /// Whether `history` contains this transaction, durable or not.
     #[inline]
-    pub(super) fn holds(&self, history: &History, zxid: Zxid, sum: u64) -> bool {
+    pub(super) fn holds(&self, history: &History, zxid: Zxid, hash: u64) -> bool {
         match zxid <= history.base() {
-            true => self.transactions.leads_to(history.base(), zxid),
-            false => history.holds(zxid, sum),
+            true => self.transactions.chain_includes(history.base(), zxid),
+            false => history.holds(zxid, hash),
         }
     }
 
     /// Whether this transaction is durable on `server`, or was before its disk was damaged.
     #[inline]
-    pub(super) fn holds_durably(&self, server: &Server, zxid: Zxid, sum: u64) -> bool {
-        let in_it = |history: &History| match zxid <= history.base() {
-            true => self.transactions.leads_to(history.base(), zxid),
-            false => history.holds_durably(zxid, sum),
+    pub(super) fn holds_durably(&self, server: &Server, zxid: Zxid, hash: u64) -> bool {
+        let is_durable_in = |history: &History| match zxid <= history.base() {
+            true => self.transactions.chain_includes(history.base(), zxid),
+            false => history.holds_durably(zxid, hash),
         };
-        in_it(&server.disk.history) || server.held.iter().any(|held| in_it(&held.history))
+        is_durable_in(&server.disk.history)
+            || server
+                .before_damage
+                .iter()
+                .any(|before_damage| is_durable_in(&before_damage.history))
     }
 
     /// Records a change of role or phase, and returns the previous role.
-    pub(super) fn role(&mut self, id: ServerId, role: &Role) -> Option<Role> {
+    pub(super) fn on_role(&mut self, id: ServerId, role: &Role) -> Option<Role> {
         let server = self.server_mut(id);
         let before = server.role.replace(*role);
         let leaves = matches!(role.phase, Phase::Draining | Phase::Election);
@@ -390,13 +405,13 @@ impl ObservedEnsemble {
 
     /// Records a disk operation that will have a completion. The caller records appends while it
     /// checks their transactions.
-    pub(super) fn disk_op(&mut self, id: ServerId, op: &DiskOp) {
+    pub(super) fn on_disk_op(&mut self, id: ServerId, op: &DiskOp) {
         self.server_mut(id).disk.issue(op);
     }
 
-    pub(super) fn disk_done(&mut self, id: ServerId, ticket: Ticket) -> DiskChange {
+    pub(super) fn on_disk_done(&mut self, id: ServerId, ticket: Ticket) -> DiskChange {
         let server = self.server_mut(id);
-        let change = server.disk.done(ticket);
+        let change = server.disk.complete(ticket);
         if change == DiskChange::Installed {
             server.snap_in_memory = None;
         }
@@ -404,7 +419,7 @@ impl ObservedEnsemble {
     }
 
     /// Records that a server loaded a snapshot, from its own disk or from its leader.
-    pub(super) fn restored(&mut self, id: ServerId, zxid: Zxid) {
+    pub(super) fn on_restored(&mut self, id: ServerId, zxid: Zxid) {
         let server = self.server(id);
         let leader = (server.role)
             .filter(|role| role.phase == Phase::Synchronization)
@@ -417,7 +432,7 @@ impl ObservedEnsemble {
 
     /// Records a message's effect on the synchronization between a leader and a learner.
     #[inline]
-    pub(super) fn sent(&mut self, from: ServerId, to: ServerId, message: &Message) {
+    pub(super) fn on_sent(&mut self, from: ServerId, to: ServerId, message: &Message) {
         match message {
             Message::LeaderInfo { epoch } => {
                 // A new LEADERINFO means that the learner has replaced its link.
@@ -429,19 +444,19 @@ impl ObservedEnsemble {
                     ..Stream::default()
                 };
             }
-            Message::Diff { to: cut } | Message::Trunc { to: cut } => {
-                self.server_mut(from).stream_mut(to).cut = *cut;
+            Message::Diff { to: sync_point } | Message::Trunc { to: sync_point } => {
+                self.server_mut(from).stream_mut(to).sync_point = *sync_point;
             }
             Message::Snap { zxid, .. } => {
                 let stream = self.server_mut(from).stream_mut(to);
-                stream.cut = *zxid;
+                stream.sync_point = *zxid;
                 stream.snap = Some(*zxid);
             }
             Message::Commit { zxid } | Message::CommitAndActivate { zxid, .. } => {
                 let stream = self.server_mut(from).stream_mut(to);
                 stream.announced = *zxid;
                 if stream.new_leader.is_none() {
-                    stream.cut = stream.cut.max(*zxid);
+                    stream.sync_point = stream.sync_point.max(*zxid);
                 }
             }
             Message::Inform(txn) | Message::InformAndActivate { txn, .. } => {
@@ -449,7 +464,7 @@ impl ObservedEnsemble {
             }
             Message::UpToDate => {
                 let stream = self.server_mut(from).stream_mut(to);
-                stream.up_to_date = Some(stream.announced.max(stream.cut));
+                stream.up_to_date = Some(stream.announced.max(stream.sync_point));
             }
             Message::NewLeader { epoch } => {
                 self.server_mut(from).stream_mut(to).new_leader = Some(*epoch);

@@ -16,7 +16,7 @@ use zabsim_types::diagnosis;
 pub(super) const NAME: &str = "prefix-consistency";
 pub(super) const ABOUT: &str = "of any two committed logs, one is a prefix of the other.";
 
-/// Checks a committed entry `zxid` that follows `before` in a server's log. `place` is its position
+/// Checks a committed entry `zxid` that follows `before` in a server's log. `index` is its position
 /// in the committed sequence, or that sequence's length if it is new.
 #[inline]
 pub(super) fn on_committed_entry(
@@ -25,11 +25,11 @@ pub(super) fn on_committed_entry(
     server: ServerId,
     before: Zxid,
     zxid: Zxid,
-    place: usize,
+    index: usize,
 ) {
-    let expected = ensemble.transactions.before_place(place);
+    let expected = ensemble.transactions.committed_before(index);
     check_log.require(ID, follows(expected, before), || {
-        if place == ensemble.transactions.committed().len() {
+        if index == ensemble.transactions.committed().len() {
             diagnosis!(
                 "commit-out-of-sequence",
                 "{server} commits {zxid}, which follows {before} in its log; the committed \

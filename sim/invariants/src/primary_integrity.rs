@@ -2,8 +2,8 @@
 //! earlier epochs that any server ever delivers.
 //!
 //! A leader delivers its initial history when it is established. An epoch's first broadcast is
-//! compared with all commits so far. Each later commit from an earlier epoch is compared with the
-//! newer leader's tree at that broadcast.
+//! compared with all commits so far. If a transaction of an earlier epoch is committed afterward,
+//! the newer leader must have applied it before its first broadcast.
 //!
 //! Source: ZAB, DSN'11 §III, "Primary integrity"; ZooKeeper TLA+ specification, `PrimaryIntegrity`.
 
@@ -22,7 +22,7 @@ pub(super) const ABOUT: &str =
 #[derive(Default)]
 pub(super) struct PrimaryIntegrity {
     /// Each epoch's leader, and its applied zxid at the first broadcast.
-    began: BTreeMap<Epoch, (ServerId, Zxid)>,
+    first_broadcasts: BTreeMap<Epoch, (ServerId, Zxid)>,
 }
 
 impl PrimaryIntegrity {
@@ -39,11 +39,13 @@ impl PrimaryIntegrity {
             return;
         }
         let applied = ensemble.server(leader).applied;
-        self.began.entry(zxid.epoch()).or_insert((leader, applied));
+        self.first_broadcasts
+            .entry(zxid.epoch())
+            .or_insert((leader, applied));
         // A later epoch may already have commits. This leader needs only those of earlier epochs.
         let log = ensemble.transactions.committed();
         let earlier = log.partition_point(|committed| committed.epoch() < zxid.epoch());
-        let committed = ensemble.transactions.before_place(earlier);
+        let committed = ensemble.transactions.committed_before(earlier);
         check_log.require(ID, applied >= committed, || {
             diagnosis!(
                 "broadcast-before-apply",
@@ -56,7 +58,10 @@ impl PrimaryIntegrity {
     /// Checks that the next epoch's leader had applied `zxid` before it started broadcasting.
     #[inline]
     pub(super) fn on_commit(&self, check_log: &mut CheckLog, zxid: Zxid) {
-        let Some((epoch, (leader, applied))) = self.began.range(Epoch(zxid.epoch().0 + 1)..).next()
+        let Some((epoch, (leader, applied))) = self
+            .first_broadcasts
+            .range(Epoch(zxid.epoch().0 + 1)..)
+            .next()
         else {
             return;
         };

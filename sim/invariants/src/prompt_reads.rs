@@ -13,7 +13,7 @@
 
 use super::CheckId::PromptReads as ID;
 use super::check_log::CheckLog;
-use super::client_connections::{ClientConnections, Open};
+use super::client_connections::{ClientConnections, PendingRequest};
 use super::observed_ensemble::ObservedEnsemble;
 use zabsim_types::ServerId;
 use zabsim_types::diagnosis;
@@ -29,16 +29,16 @@ pub(super) fn on_timer(
     connections: &ClientConnections,
     server: ServerId,
 ) {
-    if ensemble.server(server).awaits_turn {
+    if ensemble.server(server).is_apply_scheduled {
         return;
     }
-    for connection in connections.at(server) {
-        let owed = match connection.open.front() {
-            Some(Open::Read(xid)) => Some(xid),
+    for connection in connections.connected_to(server) {
+        let unanswered = match connection.pending.front() {
+            Some(PendingRequest::Read(xid)) => Some(xid),
             _ => None,
         };
-        check_log.require(ID, owed.is_none(), || {
-            let xid = owed.map_or(0, |xid| xid.0);
+        check_log.require(ID, unanswered.is_none(), || {
+            let xid = unanswered.map_or(0, |xid| xid.0);
             diagnosis!(
                 "read-unanswered",
                 "{server} has not replied to request {xid}, a read that \
@@ -55,16 +55,18 @@ pub(super) fn on_reading_stopped(
     connections: &ClientConnections,
     server: ServerId,
 ) {
-    let unanswered = connections.at(server).map(|one| one.open.len() + one.pings);
-    let (waiting, most) = (
+    let unanswered = connections
+        .connected_to(server)
+        .map(|connection| connection.pending.len() + connection.pings);
+    let (waiting, limit) = (
         unanswered.sum::<usize>().saturating_sub(1),
         ensemble.outstanding_max,
     );
-    check_log.require(ID, waiting > most, || {
+    check_log.require(ID, waiting > limit, || {
         diagnosis!(
             "throttled-below-limit",
             "{server} stops reading from a client while {waiting} \
-             requests are pending; it must accept one more than its limit of {most}"
+             requests are pending; it must accept one more than its limit of {limit}"
         )
     });
 }

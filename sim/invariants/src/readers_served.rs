@@ -2,8 +2,8 @@
 //! without a leader for the grace period. This applies only if it has delivered a transaction since
 //! it started, because otherwise it cannot know what is committed.
 //!
-//! No other check detects a server that refuses all clients, because they finish when the quorum
-//! returns.
+//! No other check detects a server that refuses all clients, because the clients' requests still
+//! complete when the quorum returns.
 //!
 //! Source: ZooKeeper's `QuorumPeer.run`, which starts a `ReadOnlyZooKeeperServer` after a grace
 //! period.
@@ -24,7 +24,7 @@ pub(super) const ABOUT: &str =
 pub(super) struct ReadersServed {
     /// The servers that must accept readers, each with the last step in which it had a valid reason
     /// to close a connection.
-    owing: Lookup<ServerId, Option<u64>>,
+    must_serve: Lookup<ServerId, Option<u64>>,
 }
 
 impl ReadersServed {
@@ -36,27 +36,29 @@ impl ReadersServed {
         id: ServerId,
     ) {
         let server = ensemble.server(id);
-        if server.phase() == Some(Phase::Election) && server.knows_committed {
-            check_log.examine(ID);
-            self.owing.insert(id, None);
+        if server.phase() == Some(Phase::Election) && server.has_delivered {
+            check_log.count_evaluation(ID);
+            self.must_serve.insert(id, None);
         }
     }
 
     pub(super) fn on_role(&mut self, server: ServerId, role: &Role) {
         if role.phase != Phase::Election {
-            self.owing.remove(&server);
+            self.must_serve.remove(&server);
         }
     }
 
     pub(super) fn on_crash(&mut self, server: ServerId) {
-        self.owing.remove(&server);
+        self.must_serve.remove(&server);
     }
 
+    /// Allows `server` to close a connection in this step if the coverage mark gives a valid
+    /// reason.
     pub(super) fn on_mark(&mut self, ensemble: &ObservedEnsemble, server: ServerId, mark: &str) {
-        if let Some(excused) = self.owing.get_mut(&server)
+        if let Some(exempt_step) = self.must_serve.get_mut(&server)
             && matches!(mark, "too-many-connections" | "client-out-of-turn")
         {
-            *excused = Some(ensemble.server(server).steps);
+            *exempt_step = Some(ensemble.server(server).steps);
         }
     }
 
@@ -67,14 +69,18 @@ impl ReadersServed {
         check_log: &mut CheckLog,
         server: ServerId,
     ) {
-        if let Some(excused) = self.owing.get(&server) {
-            check_log.require(ID, *excused == Some(ensemble.server(server).steps), || {
-                diagnosis!(
-                    "reader-refused",
-                    "{server} rejects a client before the handshake, \
+        if let Some(exempt_step) = self.must_serve.get(&server) {
+            check_log.require(
+                ID,
+                *exempt_step == Some(ensemble.server(server).steps),
+                || {
+                    diagnosis!(
+                        "reader-refused",
+                        "{server} rejects a client before the handshake, \
                      although it has had no leader for long enough to enter read-only mode"
-                )
-            });
+                    )
+                },
+            );
         }
     }
 }

@@ -17,27 +17,27 @@ use zabsim_types::diagnosis;
 pub(super) const NAME: &str = "same-zxid-same-bytes";
 pub(super) const ABOUT: &str = "a zxid identifies the same bytes on every server.";
 
-/// Compares `record` with `fact`, the first record seen with its zxid. `None` means that the zxid
-/// is implausibly far beyond all others.
+/// Compares `record` with `known_txn`, the first record seen with its zxid. `None` means that the
+/// zxid is implausibly far beyond all others.
 #[inline]
 pub(super) fn on_record(
     check_log: &mut CheckLog,
     server: ServerId,
     record: &Record,
-    fact: Option<&KnownTxn>,
+    known_txn: Option<&KnownTxn>,
 ) {
-    let same = fact.is_some_and(|f| f.sum == record.sum && f.prev == record.prev);
-    check_log.require(ID, same, || match fact {
-        Some(fact) => diagnosis!(
+    let same = known_txn.is_some_and(|f| f.hash == record.hash && f.prev == record.prev);
+    check_log.require(ID, same, || match known_txn {
+        Some(known_txn) => diagnosis!(
             "record-differs",
             "{server} holds {} after {} with record hash {:016x}; {} had it first, after {} with \
              hash {:016x}",
             record.zxid,
             record.prev,
-            record.sum,
-            fact.seen_at,
-            fact.prev,
-            fact.sum
+            record.hash,
+            known_txn.seen_at,
+            known_txn.prev,
+            known_txn.hash
         ),
         None => diagnosis!(
             "zxid-out-of-range",

@@ -25,10 +25,10 @@ pub(super) fn on_applied(
     zxid: Zxid,
     digest: u64,
 ) {
-    let Some(fact) = ensemble.transactions.fact_mut(zxid) else {
+    let Some(known_txn) = ensemble.transactions.get_mut(zxid) else {
         return; // the integrity check reports unknown transactions
     };
-    let (first, by) = *fact.digest.get_or_insert((digest, server));
+    let (first, by) = *known_txn.digest.get_or_insert((digest, server));
     check_log.require(ID, first == digest, || {
         diagnosis!(
             "digest-differs",

@@ -12,7 +12,7 @@ use zabsim_types::ServerId;
 /// Messages and disk operations.
 impl Checks {
     #[inline]
-    pub(super) fn sent(
+    pub(super) fn on_sent(
         &mut self,
         from: ServerId,
         to: ServerId,
@@ -21,8 +21,8 @@ impl Checks {
     ) {
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         no_illegal_event::on_link(ensemble, check_log, from, to, link, message);
-        ensemble.server_mut(from).uses(to, link);
-        ensemble.sent(from, to, message);
+        ensemble.server_mut(from).record_link(to, link);
+        ensemble.on_sent(from, to, message);
         durability_before_ack::on_sent(ensemble, check_log, from, to, message);
         match message {
             Message::LeaderInfo { .. } | Message::AckEpoch { .. } => {
@@ -50,14 +50,14 @@ impl Checks {
     }
 
     #[inline]
-    pub(super) fn disk(&mut self, server: ServerId, op: &DiskOp) {
+    pub(super) fn on_disk_op(&mut self, server: ServerId, op: &DiskOp) {
         let (ensemble, check_log) = (&self.ensemble, &mut self.check_log);
         no_illegal_event::on_disk(ensemble, check_log, server, op);
         match op {
             DiskOp::Append {
                 file: file @ FileName::Log { .. },
                 bytes,
-            } => self.append(server, *file, bytes),
+            } => self.on_log_append(server, *file, bytes),
             DiskOp::Append { .. } => {}
             DiskOp::Replace {
                 file: FileName::CurrentEpoch,
@@ -68,24 +68,25 @@ impl Checks {
                     ensemble,
                     check_log,
                     server,
-                    decode::epoch(bytes),
+                    decode::read_epoch(bytes),
                 );
-                self.ensemble.disk_op(server, op);
+                self.ensemble.on_disk_op(server, op);
             }
-            _ => self.ensemble.disk_op(server, op),
+            _ => self.ensemble.on_disk_op(server, op),
         }
     }
 
-    fn append(&mut self, server: ServerId, file: FileName, bytes: &Payload) {
+    fn on_log_append(&mut self, server: ServerId, file: FileName, bytes: &Payload) {
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         self.records.clear();
-        decode::records(bytes, &mut self.records);
+        decode::read_records(bytes, &mut self.records);
         let mut tail = ensemble.server(server).disk.history.tail();
         for record in &self.records {
-            let fact = ensemble
-                .transactions
-                .enter(record.zxid, record.prev, record.sum, server);
-            same_zxid_same_bytes::on_record(check_log, server, record, fact.as_deref());
+            let known_txn =
+                ensemble
+                    .transactions
+                    .get_or_insert(record.zxid, record.prev, record.hash, server);
+            same_zxid_same_bytes::on_record(check_log, server, record, known_txn.as_deref());
             history_consistency::on_append(ensemble, check_log, server, tail, record);
             epoch_monotonicity::on_append(ensemble, check_log, server, record.zxid);
             if ensemble.server(server).acked_epoch.is_some()
@@ -96,15 +97,15 @@ impl Checks {
             tail = record.zxid;
         }
         let s = ensemble.server_mut(server);
-        let txns = self.records.iter().map(|r| (r.zxid, r.sum, r.end));
+        let txns = self.records.iter().map(|r| (r.zxid, r.hash, r.end));
         s.disk.history.append(file, bytes.len() as u64, txns);
         if s.committed > Zxid::ZERO {
             self.advance_commit(server);
         }
     }
 
-    pub(super) fn disk_done(&mut self, server: ServerId, ticket: zab::Ticket) {
-        let change = self.ensemble.disk_done(server, ticket);
+    pub(super) fn on_disk_done(&mut self, server: ServerId, ticket: zab::Ticket) {
+        let change = self.ensemble.on_disk_done(server, ticket);
         let (ensemble, check_log) = (&self.ensemble, &mut self.check_log);
         match change {
             DiskChange::Accepted { before } => {
@@ -129,8 +130,8 @@ impl Checks {
                     now,
                 );
             }
-            DiskChange::Cut | DiskChange::Installed => {
-                self.disk_only_recovery.forget(server);
+            DiskChange::Removed | DiskChange::Installed => {
+                self.disk_only_recovery.reset_progress(server);
                 committed_durability::on_loss(ensemble, check_log, server);
             }
             DiskChange::Log | DiskChange::Nothing => {}
@@ -140,8 +141,8 @@ impl Checks {
 
 /// Roles and notes.
 impl Checks {
-    pub(super) fn role(&mut self, server: ServerId, role: &zab::Role) {
-        let before = self.ensemble.role(server, role);
+    pub(super) fn on_role(&mut self, server: ServerId, role: &zab::Role) {
+        let before = self.ensemble.on_role(server, role);
         self.session_timeout.on_role(&self.ensemble, server, role);
         self.readers_served.on_role(server, role);
         let serves = role.phase == Phase::Broadcast;
@@ -156,16 +157,16 @@ impl Checks {
     }
 
     #[inline]
-    pub(super) fn zab_note(&mut self, server: ServerId, note: &zab::Note) {
+    pub(super) fn on_zab_note(&mut self, server: ServerId, note: &zab::Note) {
         use zab::Note;
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         match note {
             Note::Logged { zxid } => {
                 durability_before_ack::on_logged(ensemble, check_log, server, *zxid)
             }
-            Note::Committed { zxid } => self.committed(server, *zxid),
-            Note::Proposed { txn } => self.proposed(server, txn),
-            Note::Established { epoch, history } => self.established(server, *epoch, *history),
+            Note::Committed { zxid } => self.on_committed(server, *zxid),
+            Note::Proposed { txn } => self.on_proposed(server, txn),
+            Note::Established { epoch, history } => self.on_established(server, *epoch, *history),
             Note::Recovered { last, .. } => {
                 disk_only_recovery::on_recovered(ensemble, check_log, server, *last);
             }
@@ -182,17 +183,17 @@ impl Checks {
     }
 
     #[inline]
-    pub(super) fn service_note(&mut self, server: ServerId, note: &zabsim_server::Note) {
+    pub(super) fn on_service_note(&mut self, server: ServerId, note: &zabsim_server::Note) {
         use zabsim_server::Note;
         match note {
             Note::Applied {
                 zxid,
                 digest,
                 committed,
-            } => self.applied(server, Zxid(zxid.0), *digest, *committed),
+            } => self.on_applied(server, Zxid(zxid.0), *digest, *committed),
             Note::Restored { zxid } => {
                 let zxid = Zxid(zxid.0);
-                self.ensemble.restored(server, zxid);
+                self.ensemble.on_restored(server, zxid);
                 disk_only_recovery::on_applied(&self.ensemble, &mut self.check_log, server, zxid);
             }
             Note::SessionExpiring { session } => {
@@ -200,7 +201,7 @@ impl Checks {
                 self.session_timeout
                     .on_expiring(ensemble, check_log, server, *session);
             }
-            Note::SessionMoved { session } => self.connections.moved(server, *session),
+            Note::SessionMoved { session } => self.connections.on_session_moved(server, *session),
             Note::Mark(mark) => {
                 self.session_timeout.on_mark(&self.ensemble, server, mark);
                 self.readers_served.on_mark(&self.ensemble, server, mark);

@@ -8,12 +8,13 @@
 //!   session's creation, a frame from the client, and a learner's touch or revalidation.
 //! - A learner that is not paused reports client activity every half tick. It is a violation if a
 //!   session expires while a learner has withheld its activity for a full tick.
-//! - A local session follows the same rule on its own server, but learners' reports do not count,
-//!   because other servers refuse its client. It must end within two ticks after its timeout. No
-//!   transaction shows that, so the check looks at its connection.
+//! - A local session's timeout is counted on its own server. Learners' reports do not count,
+//!   because other servers refuse the client. A local session must expire within two ticks after
+//!   its timeout. Its expiry has no transaction, so the check watches its connection close.
 //!
-//! A frame is not activity if its connection is throttled, it is too long, or it follows failed
-//! authentication. Such sessions are exempt, as are those that a client or operator closes.
+//! A server does not count a frame as activity if the connection is throttled, the frame is too
+//! long, or authentication has failed. Sessions that sent such a frame are exempt, as are sessions
+//! that a client or operator closes.
 //!
 //! Source: ZooKeeper's guarantee on sessions; `SessionTrackerImpl.touchSession`, `Learner.ping`
 //! (carries the touched sessions), `LeaderZooKeeperServer` (a new leader grants full timeouts).
@@ -35,14 +36,14 @@ pub(super) const ABOUT: &str =
 
 /// The timeouts negotiated for a session over all of its connections.
 #[derive(Clone, Copy)]
-struct Granted {
+struct NegotiatedTimeouts {
     /// The shortest negotiated timeout, in milliseconds.
-    timeout_ms: u32,
+    shortest_ms: u32,
     /// The longest negotiated timeout, in milliseconds.
     longest_ms: u32,
     /// Whether the session is exempt: it is closing or closed, or the server did not read its
     /// frames.
-    is_excused: bool,
+    is_exempt: bool,
 }
 
 /// Whether a session is local to one server or global.
@@ -73,16 +74,16 @@ struct Term {
     expiring: Vec<SessionId>,
     /// The session of the most recent frame.
     last_session: SessionId,
-    /// The last step in which a local session expired. A connection closed in that step belongs to
-    /// such a session.
-    ends_local: Option<u64>,
+    /// The last step in which a local session expired. A connection closed in that step is assumed
+    /// to belong to an expired local session.
+    local_expiry_step: Option<u64>,
     /// The time at which the session timer last fired.
-    swept: Time,
+    last_sweep: Time,
 }
 
 pub(super) struct SessionTimeout {
     tick_us: u64,
-    sessions: Lookup<SessionId, Granted>,
+    sessions: Lookup<SessionId, NegotiatedTimeouts>,
     /// The sessions for which a leader has proposed a createSession.
     global: LookupSet<SessionId>,
     /// The servers that are in the broadcast phase.
@@ -113,8 +114,8 @@ impl SessionTimeout {
             activity: Lookup::new(),
             expiring: Vec::new(),
             last_session: SessionId::NONE,
-            ends_local: None,
-            swept: Time::default(),
+            local_expiry_step: None,
+            last_sweep: Time::default(),
         });
     }
 
@@ -146,7 +147,7 @@ impl SessionTimeout {
         term.last_session = session;
         let op = Op::CloseSession;
         if matches!(frame, ClientFrame::Request { op: requested, .. } if *requested == op) {
-            self.excuse(session);
+            self.exempt(session);
         }
     }
 
@@ -157,12 +158,12 @@ impl SessionTimeout {
         connection: &Connection,
         frame: &ServerFrame,
     ) {
-        // The auth reply may have waited for a write, so it need not belong to the most recent
-        // frame.
+        // Use the connection's session, not `last_session`, because an auth reply can be queued
+        // behind a write.
         if let (ServerFrame::Reply { result, .. }, Some(session)) = (frame, connection.session)
             && matches!(result, Err(ErrorCode::AuthFailed))
         {
-            self.excuse(session);
+            self.exempt(session);
         }
         let ServerFrame::Connected(reply) = frame else {
             return;
@@ -170,12 +171,15 @@ impl SessionTimeout {
         if reply.timeout_ms == 0 || reply.read_only {
             return;
         }
-        let granted = self.sessions.entry(reply.session).or_insert(Granted {
-            timeout_ms: reply.timeout_ms,
-            longest_ms: reply.timeout_ms,
-            is_excused: false,
-        });
-        granted.timeout_ms = granted.timeout_ms.min(reply.timeout_ms);
+        let granted = self
+            .sessions
+            .entry(reply.session)
+            .or_insert(NegotiatedTimeouts {
+                shortest_ms: reply.timeout_ms,
+                longest_ms: reply.timeout_ms,
+                is_exempt: false,
+            });
+        granted.shortest_ms = granted.shortest_ms.min(reply.timeout_ms);
         granted.longest_ms = granted.longest_ms.max(reply.timeout_ms);
         // The connect request counts as activity at this server.
         if let Some(term) = self.terms.get_mut(&server) {
@@ -215,9 +219,9 @@ impl SessionTimeout {
     }
 
     /// Exempts a session that is being closed, or whose frames the server does not read.
-    pub(super) fn excuse(&mut self, session: SessionId) {
+    pub(super) fn exempt(&mut self, session: SessionId) {
         if let Some(granted) = self.sessions.get_mut(&session) {
-            granted.is_excused = true;
+            granted.is_exempt = true;
         }
     }
 
@@ -227,10 +231,10 @@ impl SessionTimeout {
             return;
         };
         match mark {
-            "local-session-expired" => term.ends_local = Some(ensemble.server(server).steps),
+            "local-session-expired" => term.local_expiry_step = Some(ensemble.server(server).steps),
             "reading-stopped" | "frame-too-long" | "client-out-of-turn" => {
                 let session = term.last_session;
-                self.excuse(session);
+                self.exempt(session);
             }
             _ => {}
         }
@@ -246,15 +250,18 @@ impl SessionTimeout {
         conn: ConnId,
     ) {
         let step = Some(ensemble.server(server).steps);
-        let ends_local = (self.terms.get(&server)).is_some_and(|term| term.ends_local == step);
-        if ends_local && let Some(session) = connections.get(conn).and_then(|conn| conn.session) {
+        let is_local_expiry =
+            (self.terms.get(&server)).is_some_and(|term| term.local_expiry_step == step);
+        if is_local_expiry
+            && let Some(session) = connections.get(conn).and_then(|conn| conn.session)
+        {
             self.check_expiry(ensemble, check_log, server, session, Scope::Local);
-            self.excuse(session);
+            self.exempt(session);
         }
     }
 
-    /// When the session timer fires, checks that no local session has survived an earlier firing
-    /// that should have expired it.
+    /// Runs when the session timer fires. Checks that the previous sweep expired every overdue
+    /// local session.
     pub(super) fn on_sweep(
         &mut self,
         ensemble: &ObservedEnsemble,
@@ -265,17 +272,19 @@ impl SessionTimeout {
         let Some(term) = self.terms.get_mut(&server) else {
             return;
         };
-        let swept = std::mem::replace(&mut term.swept, ensemble.server(server).clock);
-        // A pending request may be upgrading its session.
-        let idle = connections.at(server).filter(|one| one.open.is_empty());
+        let last_sweep = std::mem::replace(&mut term.last_sweep, ensemble.server(server).clock);
+        // A pending request may be upgrading its session from local to global.
+        let idle = connections
+            .connected_to(server)
+            .filter(|connection| connection.pending.is_empty());
         for session in idle.filter_map(|connection| connection.session) {
             if !self.global.contains(&session)
                 && let Some(granted) = self.sessions.get(&session)
                 && let Some(activity) = term.activity.get(&session)
             {
-                let silent_us = swept.0.saturating_sub(activity.last.0);
+                let silent_us = last_sweep.0.saturating_sub(activity.last.0);
                 let limit_us = u64::from(granted.longest_ms) * 1_000 + 2 * self.tick_us;
-                check_log.require(ID, silent_us <= limit_us || granted.is_excused, || {
+                check_log.require(ID, silent_us <= limit_us || granted.is_exempt, || {
                     let (silent_ms, timeout_ms) = (silent_us / 1_000, granted.longest_ms);
                     diagnosis!(
                         "local-session-outlived-timeout",
@@ -288,8 +297,8 @@ impl SessionTimeout {
     }
 
     /// Whether the session is unknown or exempt from the check.
-    pub(super) fn is_excused(&self, session: SessionId) -> bool {
-        (self.sessions.get(&session)).is_none_or(|granted| granted.is_excused)
+    pub(super) fn is_exempt(&self, session: SessionId) -> bool {
+        (self.sessions.get(&session)).is_none_or(|granted| granted.is_exempt)
     }
 
     /// Checks a session that `leader` has just declared expired.
@@ -319,7 +328,7 @@ impl SessionTimeout {
             None => {}
             Some((session, SessionStep::Begins)) => {
                 self.global.insert(session);
-                // Activity from before an upgrade did not have to be reported.
+                // Learners need not report activity from the time when the session was local.
                 for term in self.terms.values_mut() {
                     if let Some(activity) = term.activity.get_mut(&session) {
                         activity.unreported = None;
@@ -338,7 +347,7 @@ impl SessionTimeout {
                 if !is_checked {
                     self.check_expiry(ensemble, check_log, leader, session, Scope::Global);
                 }
-                self.excuse(session);
+                self.exempt(session);
             }
         }
     }
@@ -356,7 +365,7 @@ impl SessionTimeout {
         else {
             return;
         };
-        if granted.is_excused {
+        if granted.is_exempt {
             return;
         }
         let activity = term.activity.get(&session).copied().unwrap_or_default();
@@ -366,7 +375,7 @@ impl SessionTimeout {
         };
         let last = activity.max(term.began);
         let passed_us = ensemble.server(server).clock.0.saturating_sub(last.0);
-        let timeout_ms = granted.timeout_ms;
+        let timeout_ms = granted.shortest_ms;
         check_log.require(ID, passed_us >= u64::from(timeout_ms) * 1_000, || {
             let since = match activity > term.began {
                 true => "the last contact with its client",

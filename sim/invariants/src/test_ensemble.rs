@@ -19,11 +19,12 @@ pub(super) const S2: ServerId = ServerId(2);
 pub(super) const S3: ServerId = ServerId(3);
 
 /// The initial configuration: a majority quorum of three voters.
-pub(super) fn first() -> Arc<zab::Membership> {
+pub(super) fn initial_membership() -> Arc<zab::Membership> {
     let quorum = zab::QuorumConfig::majority([S1, S2, S3].map(|id| PeerId(id.0)));
     Arc::new(zab::Membership::initial(quorum))
 }
 
+/// Returns the zxid ⟨epoch,counter⟩.
 pub(super) fn z(epoch: u32, counter: u32) -> Zxid {
     Zxid::new(Epoch(epoch), counter)
 }
@@ -32,13 +33,18 @@ pub(super) fn z(epoch: u32, counter: u32) -> Zxid {
 #[derive(Clone, Default)]
 struct Host {
     log: Vec<Arc<Txn>>,
+    /// The number of log entries that are applied to the tree.
     applied: usize,
     /// The log file's contents, of which the first `synced` bytes are durable.
     bytes: Vec<u8>,
     synced: usize,
+    /// The acceptedEpoch on disk.
     accepted: u32,
+    /// The currentEpoch on disk.
     current: u32,
+    /// The number of disk operations issued, which is also the last ticket.
     tickets: u64,
+    /// The number of transactions at the end of `log` that are not durable.
     unsynced_tail: usize,
     /// Whether the disk is new and not marked as able to vote.
     blank: bool,
@@ -47,7 +53,7 @@ struct Host {
 pub(super) struct TestEnsemble {
     pub(super) checks: Checks,
     hosts: BTreeMap<ServerId, Host>,
-    now: u64,
+    now_us: u64,
     /// Whether to report real tree digests. If false, the zxid serves as the digest.
     pub(super) real_digests: bool,
 }
@@ -60,13 +66,13 @@ pub(super) const LOG: FileName = FileName::Log {
 impl TestEnsemble {
     /// Three servers on fresh disks, running, looking for a leader.
     pub(super) fn new() -> TestEnsemble {
-        TestEnsemble::of(zab::QuorumConfig::majority(
+        TestEnsemble::with_quorum(zab::QuorumConfig::majority(
             [S1, S2, S3].map(|id| PeerId(id.0)),
         ))
     }
 
     /// Like `new`, with the given quorum configuration.
-    pub(super) fn of(quorum: zab::QuorumConfig) -> TestEnsemble {
+    pub(super) fn with_quorum(quorum: zab::QuorumConfig) -> TestEnsemble {
         let ids = [S1, S2, S3];
         let mut ensemble = TestEnsemble {
             checks: Checks::new(Facts {
@@ -79,7 +85,7 @@ impl TestEnsemble {
                 quorum,
             }),
             hosts: ids.map(|id| (id, Host::default())).into(),
-            now: 0,
+            now_us: 0,
             real_digests: false,
         };
         for id in ids {
@@ -88,21 +94,22 @@ impl TestEnsemble {
         ensemble
     }
 
-    pub(super) fn see(&mut self, id: ServerId, observed: Observed<'_>) {
-        self.now += 1_000;
-        self.checks.observe(Time(self.now), id, &observed);
+    /// Advances time by 1 ms and reports one event of server `id` to the checks.
+    pub(super) fn observe(&mut self, id: ServerId, observed: Observed<'_>) {
+        self.now_us += 1_000;
+        self.checks.observe(Time(self.now_us), id, &observed);
     }
 
     pub(super) fn note(&mut self, id: ServerId, note: Note) {
-        self.see(id, Observed::Zab(&note));
+        self.observe(id, Observed::Zab(&note));
     }
 
     pub(super) fn send(&mut self, id: ServerId, to: ServerId, message: Message) {
         let (link, message) = (zab::LinkId(0), &message);
-        self.see(id, Observed::Sent { to, link, message });
+        self.observe(id, Observed::Sent { to, link, message });
     }
 
-    pub(super) fn role(
+    pub(super) fn set_role(
         &mut self,
         id: ServerId,
         state: PeerState,
@@ -116,30 +123,35 @@ impl TestEnsemble {
             epoch: Epoch(epoch),
             leader: leader.map(|l| PeerId(l.0)),
         };
-        self.see(id, Observed::Role(&role));
+        self.observe(id, Observed::Role(&role));
         let files = self.files(id);
-        self.checks.at_role_change(Time(self.now), id, &files);
+        self.checks.at_role_change(Time(self.now_us), id, &files);
     }
 
     /// Issues a disk operation without completing it.
-    pub(super) fn issue(&mut self, id: ServerId, op: impl FnOnce(Ticket) -> DiskOp) -> Ticket {
+    pub(super) fn issue_disk_op(
+        &mut self,
+        id: ServerId,
+        op: impl FnOnce(Ticket) -> DiskOp,
+    ) -> Ticket {
         let host = self.host(id);
         host.tickets += 1;
         let ticket = Ticket(host.tickets);
-        self.see(id, Observed::Disk(&op(ticket)));
+        self.observe(id, Observed::Disk(&op(ticket)));
         ticket
     }
 
     /// Issues a disk operation and completes it.
-    pub(super) fn disk(&mut self, id: ServerId, op: impl FnOnce(Ticket) -> DiskOp) {
-        let ticket = self.issue(id, op);
-        self.see(id, Observed::DiskDone(ticket));
+    pub(super) fn complete_disk_op(&mut self, id: ServerId, op: impl FnOnce(Ticket) -> DiskOp) {
+        let ticket = self.issue_disk_op(id, op);
+        self.observe(id, Observed::DiskDone(ticket));
     }
 
     fn host(&mut self, id: ServerId) -> &mut Host {
         self.hosts.get_mut(&id).expect("the server exists")
     }
 
+    /// Returns the last zxid in the server's log, or zero if the log is empty.
     pub(super) fn tail(&self, id: ServerId) -> Zxid {
         self.hosts[&id].log.last().map_or(Zxid::ZERO, |t| t.zxid)
     }
@@ -151,9 +163,9 @@ impl TestEnsemble {
             return BTreeMap::new();
         }
         let mut files = BTreeMap::from([
-            (FileName::Initialized, small_file(3, 0)),
-            (FileName::AcceptedEpoch, small_file(1, host.accepted)),
-            (FileName::CurrentEpoch, small_file(2, host.current)),
+            (FileName::Initialized, encode_epoch_file(3, 0)),
+            (FileName::AcceptedEpoch, encode_epoch_file(1, host.accepted)),
+            (FileName::CurrentEpoch, encode_epoch_file(2, host.current)),
             (
                 FileName::Snapshot {
                     generation: 0,
@@ -169,8 +181,8 @@ impl TestEnsemble {
     }
 
     pub(super) fn boot(&mut self, id: ServerId) {
-        self.see(id, Observed::Booted);
-        self.role(id, PeerState::Looking, Phase::Recovery, 0, None);
+        self.observe(id, Observed::Booted);
+        self.set_role(id, PeerState::Looking, Phase::Recovery, 0, None);
         let host = &self.hosts[&id];
         let (last, accepted, current) = (self.tail(id), Epoch(host.accepted), Epoch(host.current));
         self.note(
@@ -183,51 +195,52 @@ impl TestEnsemble {
                 blank: false,
             },
         );
-        self.restored(id, Zxid::ZERO);
+        self.report_restored(id, Zxid::ZERO);
         self.host(id).applied = 0;
         self.apply(id, false);
-        self.role(id, PeerState::Looking, Phase::Election, 0, None);
+        self.set_role(id, PeerState::Looking, Phase::Election, 0, None);
     }
 
     /// Crashes the server's machine, losing unsynced writes.
     pub(super) fn crash(&mut self, id: ServerId) {
-        self.see(id, Observed::Crashed);
+        self.observe(id, Observed::Crashed);
         let host = self.host(id);
         let lost = host.unsynced_tail;
         host.log.truncate(host.log.len() - lost);
         host.unsynced_tail = 0;
         host.bytes.truncate(host.synced);
         let files = self.files(id);
-        self.checks.at_crash(Time(self.now), id, &files);
+        self.checks.at_crash(Time(self.now_us), id, &files);
     }
 
     /// Crashes the server and erases its disk.
     pub(super) fn wipe(&mut self, id: ServerId) {
-        self.see(id, Observed::Damaged(Damage::Wipe));
+        self.observe(id, Observed::Damaged(Damage::Wipe));
         self.crash(id);
         *self.host(id) = Host {
             blank: true,
             ..Host::default()
         };
-        self.checks.at_crash(Time(self.now), id, &BTreeMap::new());
+        self.checks
+            .at_crash(Time(self.now_us), id, &BTreeMap::new());
     }
 
     /// Makes the server leave its role and start an election.
     pub(super) fn start_election(&mut self, id: ServerId) {
-        self.role(id, PeerState::Looking, Phase::Draining, 0, None);
+        self.set_role(id, PeerState::Looking, Phase::Draining, 0, None);
         self.sync(id);
         self.apply(id, false);
-        self.role(id, PeerState::Looking, Phase::Election, 0, None);
+        self.set_role(id, PeerState::Looking, Phase::Election, 0, None);
     }
 
-    pub(super) fn restored(&mut self, id: ServerId, zxid: Zxid) {
+    pub(super) fn report_restored(&mut self, id: ServerId, zxid: Zxid) {
         let note = zabsim_server::Note::Restored {
             zxid: zabsim_types::Zxid(zxid.0),
         };
-        self.see(id, Observed::Service(&note));
+        self.observe(id, Observed::Service(&note));
     }
 
-    pub(super) fn applied(
+    pub(super) fn report_applied(
         &mut self,
         id: ServerId,
         zxid: Zxid,
@@ -239,10 +252,11 @@ impl TestEnsemble {
             digest,
             committed,
         };
-        self.see(id, Observed::Service(&note));
+        self.observe(id, Observed::Service(&note));
     }
 
-    /// Applies whatever is in the log.
+    /// Applies all unapplied log entries: as deliveries if `committed` is true, and as replay
+    /// otherwise.
     pub(super) fn apply(&mut self, id: ServerId, committed: bool) {
         let host = self.host(id);
         let from = std::mem::replace(&mut host.applied, host.log.len());
@@ -257,25 +271,25 @@ impl TestEnsemble {
             } else {
                 zxid.0
             };
-            self.applied(id, zxid, Some(digest), committed);
+            self.report_applied(id, zxid, Some(digest), committed);
         }
     }
 
-    pub(super) fn accept(&mut self, id: ServerId, epoch: u32) {
+    pub(super) fn write_accepted_epoch(&mut self, id: ServerId, epoch: u32) {
         self.host(id).accepted = epoch;
-        self.disk(id, |ticket| DiskOp::Replace {
+        self.complete_disk_op(id, |ticket| DiskOp::Replace {
             file: FileName::AcceptedEpoch,
-            bytes: small_file(1, epoch),
+            bytes: encode_epoch_file(1, epoch),
             ticket,
         });
         self.note(id, Note::AcceptedEpoch(Epoch(epoch)));
     }
 
-    pub(super) fn adopt(&mut self, id: ServerId, epoch: u32) {
+    pub(super) fn write_current_epoch(&mut self, id: ServerId, epoch: u32) {
         self.host(id).current = epoch;
-        self.disk(id, |ticket| DiskOp::Replace {
+        self.complete_disk_op(id, |ticket| DiskOp::Replace {
             file: FileName::CurrentEpoch,
-            bytes: small_file(2, epoch),
+            bytes: encode_epoch_file(2, epoch),
             ticket,
         });
         self.note(id, Note::CurrentEpoch(Epoch(epoch)));
@@ -296,14 +310,14 @@ impl TestEnsemble {
             file: LOG,
             bytes: bytes.into(),
         };
-        self.see(id, Observed::Disk(&op));
+        self.observe(id, Observed::Disk(&op));
     }
 
     pub(super) fn sync(&mut self, id: ServerId) {
         let host = self.host(id);
         host.synced = host.bytes.len();
         host.unsynced_tail = 0;
-        self.disk(id, |ticket| DiskOp::Sync { file: LOG, ticket });
+        self.complete_disk_op(id, |ticket| DiskOp::Sync { file: LOG, ticket });
         let zxid = self.tail(id);
         self.note(id, Note::Logged { zxid });
     }
@@ -317,7 +331,7 @@ impl TestEnsemble {
         host.bytes.truncate(len);
         host.synced = len;
         host.unsynced_tail = 0;
-        self.disk(id, |ticket| DiskOp::Truncate {
+        self.complete_disk_op(id, |ticket| DiskOp::Truncate {
             file: LOG,
             len: len as u64,
             ticket,
@@ -326,30 +340,30 @@ impl TestEnsemble {
 
     /// Election and discovery: `leader` proposes `epoch`, `follower` accepts it.
     pub(super) fn discover(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
-        self.role(
+        self.set_role(
             leader,
             PeerState::Leading,
             Phase::Discovery,
             0,
             Some(leader),
         );
-        self.role(
+        self.set_role(
             follower,
             PeerState::Following,
             Phase::Discovery,
             0,
             Some(leader),
         );
-        self.introduce(leader, follower);
-        self.accept(leader, epoch);
+        self.send_learner_info(leader, follower);
+        self.write_accepted_epoch(leader, epoch);
         let message = Message::LeaderInfo {
             epoch: Epoch(epoch),
         };
         self.send(leader, follower, message);
-        self.accept(follower, epoch);
+        self.write_accepted_epoch(follower, epoch);
         self.ack_epoch(leader, follower, epoch);
-        self.adopt(leader, epoch);
-        self.role(
+        self.write_current_epoch(leader, epoch);
+        self.set_role(
             leader,
             PeerState::Leading,
             Phase::Synchronization,
@@ -358,7 +372,7 @@ impl TestEnsemble {
         );
     }
 
-    pub(super) fn introduce(&mut self, leader: ServerId, follower: ServerId) {
+    pub(super) fn send_learner_info(&mut self, leader: ServerId, follower: ServerId) {
         let message = Message::LearnerInfo {
             accepted: Epoch(self.hosts[&follower].accepted),
             observer: false,
@@ -368,9 +382,9 @@ impl TestEnsemble {
         self.send(follower, leader, message);
     }
 
-    /// The follower's promise of `epoch`, with which its synchronization begins.
+    /// Makes the follower enter synchronization and send ACKEPOCH.
     pub(super) fn ack_epoch(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
-        self.role(
+        self.set_role(
             follower,
             PeerState::Following,
             Phase::Synchronization,
@@ -387,13 +401,13 @@ impl TestEnsemble {
 
     /// The leader's side of a DIFF: sends the missing transactions and NEWLEADER.
     pub(super) fn send_diff(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
-        let (to, have) = (self.tail(leader), self.tail(follower));
+        let (to, follower_tail) = (self.tail(leader), self.tail(follower));
         self.send(leader, follower, Message::Diff { to });
-        let lacking: Vec<Arc<Txn>> = (self.hosts[&leader].log.iter())
-            .filter(|t| t.zxid > have)
+        let missing: Vec<Arc<Txn>> = (self.hosts[&leader].log.iter())
+            .filter(|t| t.zxid > follower_tail)
             .cloned()
             .collect();
-        for txn in lacking {
+        for txn in missing {
             let zxid = txn.zxid;
             self.send(leader, follower, Message::Proposal(txn));
             self.send(leader, follower, Message::Commit { zxid });
@@ -402,19 +416,20 @@ impl TestEnsemble {
         self.send(leader, follower, Message::NewLeader { epoch });
     }
 
-    /// The follower's side: log, sync, apply, epoch. The ACK(NEWLEADER) is left to the caller.
-    pub(super) fn take_diff(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
-        let have = self.tail(follower);
-        let lacking: Vec<Arc<Txn>> = (self.hosts[&leader].log.iter())
-            .filter(|t| t.zxid > have)
+    /// The follower's side of a DIFF: logs, syncs and applies the missing transactions, then writes
+    /// currentEpoch. The caller sends ACK(NEWLEADER).
+    pub(super) fn apply_diff(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
+        let follower_tail = self.tail(follower);
+        let missing: Vec<Arc<Txn>> = (self.hosts[&leader].log.iter())
+            .filter(|t| t.zxid > follower_tail)
             .cloned()
             .collect();
-        for txn in &lacking {
+        for txn in &missing {
             self.append(follower, txn);
         }
         self.sync(follower);
         self.apply(follower, false);
-        self.adopt(follower, epoch);
+        self.write_current_epoch(follower, epoch);
     }
 
     pub(super) fn ack_new_leader(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
@@ -429,7 +444,7 @@ impl TestEnsemble {
             history,
         };
         self.note(leader, established);
-        self.role(
+        self.set_role(
             leader,
             PeerState::Leading,
             Phase::Broadcast,
@@ -438,11 +453,12 @@ impl TestEnsemble {
         );
     }
 
+    /// Sends UPTODATE, after which the follower commits its log and starts serving.
     pub(super) fn serve(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
         self.send(leader, follower, Message::UpToDate);
         let zxid = self.tail(follower);
         self.note(follower, Note::Committed { zxid });
-        self.role(
+        self.set_role(
             follower,
             PeerState::Following,
             Phase::Broadcast,
@@ -455,7 +471,7 @@ impl TestEnsemble {
     pub(super) fn elect(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
         self.discover(leader, follower, epoch);
         self.send_diff(leader, follower, epoch);
-        self.take_diff(leader, follower, epoch);
+        self.apply_diff(leader, follower, epoch);
         self.ack_new_leader(leader, follower, epoch);
         self.establish(leader, epoch);
         self.serve(leader, follower, epoch);
@@ -469,22 +485,22 @@ impl TestEnsemble {
 
     /// Like `join`, but stops before UPTODATE.
     pub(super) fn synchronize(&mut self, leader: ServerId, follower: ServerId, epoch: u32) {
-        self.role(
+        self.set_role(
             follower,
             PeerState::Following,
             Phase::Discovery,
             0,
             Some(leader),
         );
-        self.introduce(leader, follower);
+        self.send_learner_info(leader, follower);
         let message = Message::LeaderInfo {
             epoch: Epoch(epoch),
         };
         self.send(leader, follower, message);
-        self.accept(follower, epoch);
+        self.write_accepted_epoch(follower, epoch);
         self.ack_epoch(leader, follower, epoch);
         self.send_diff(leader, follower, epoch);
-        self.take_diff(leader, follower, epoch);
+        self.apply_diff(leader, follower, epoch);
         self.ack_new_leader(leader, follower, epoch);
     }
 
@@ -493,15 +509,15 @@ impl TestEnsemble {
         Arc::new(Txn::new(zxid, self.tail(leader), &sample_payload()))
     }
 
-    /// The leader broadcasts and logs, not yet durably.
+    /// Makes the leader broadcast `txn` and append it without syncing.
     pub(super) fn propose(&mut self, leader: ServerId, txn: &Arc<Txn>) {
         let note = Note::Proposed { txn: txn.clone() };
         self.note(leader, note);
         self.append(leader, txn);
     }
 
-    /// A follower logs, durably, and acknowledges.
-    pub(super) fn log(&mut self, leader: ServerId, follower: ServerId, txn: &Arc<Txn>) {
+    /// Sends `txn` to the follower, which logs it durably and acknowledges it.
+    pub(super) fn log_and_ack(&mut self, leader: ServerId, follower: ServerId, txn: &Arc<Txn>) {
         self.send(leader, follower, Message::Proposal(txn.clone()));
         self.append(follower, txn);
         self.sync(follower);
@@ -522,36 +538,37 @@ impl TestEnsemble {
         let txn = self.next_txn(leader, zxid);
         self.propose(leader, &txn);
         self.sync(leader);
-        self.log(leader, follower, &txn);
+        self.log_and_ack(leader, follower, &txn);
         self.commit(leader, follower, zxid);
     }
 
-    /// s1 leads epoch 1 with s2, and ⟨1,1⟩ and ⟨1,2⟩ are committed; s3 is still looking.
+    /// Returns an ensemble in which s2 follows s1 in epoch 1, and ⟨1,1⟩ and ⟨1,2⟩ are committed. s3
+    /// is still looking for a leader.
     pub(super) fn serving() -> TestEnsemble {
         let mut ensemble = TestEnsemble::new();
         ensemble.elect(S1, S2, 1);
         ensemble.write(S1, S2, z(1, 1));
         ensemble.write(S1, S2, z(1, 2));
-        ensemble.holds();
+        ensemble.assert_no_violation();
         ensemble
     }
 
-    pub(super) fn end(&mut self) {
+    pub(super) fn check_at_end(&mut self) {
         let disks: Vec<_> = [S1, S2, S3].map(|id| (id, self.files(id))).into();
         let disks = disks.iter().map(|(id, files)| (*id, files));
-        self.checks.at_end(Time(self.now), disks);
+        self.checks.at_end(Time(self.now_us), disks);
     }
 
     /// Asserts that no check was violated.
     #[track_caller]
-    pub(super) fn holds(&self) {
+    pub(super) fn assert_no_violation(&self) {
         assert_eq!(self.checks.violation(), None);
     }
 
     /// Asserts that the first violation is from `check` and that its message contains `fragment`.
     #[track_caller]
     pub(super) fn assert_violates(&self, check: &str, fragment: &str) {
-        let violation = self.checks.violation().expect("a violation");
+        let violation = self.checks.violation().expect("a check is violated");
         assert_eq!(violation.check, check, "{}", violation.message);
         assert!(
             violation.message.contains(fragment),
@@ -573,16 +590,19 @@ impl TestEnsemble {
     #[track_caller]
     pub(super) fn assert_also_violates(&self, check: &str) {
         let reports = self.checks.reports();
-        let report = reports.iter().find(|r| r.name == check).expect("a check");
+        let report = reports
+            .iter()
+            .find(|r| r.name == check)
+            .expect("the check exists");
         assert!(!report.ok, "{check} found nothing");
     }
 
-    pub(super) fn examined(&self, check: &str) -> u64 {
+    pub(super) fn evaluation_count(&self, check: &str) -> u64 {
         let reports = self.checks.reports();
         reports
             .iter()
             .find(|r| r.name == check)
-            .expect("a check")
+            .expect("the check exists")
             .examined
     }
 }
@@ -590,10 +610,10 @@ impl TestEnsemble {
 /// The payload of a transaction that changes nothing.
 pub(super) fn sample_payload() -> Vec<u8> {
     let body = TxnBody::Error(ErrorCode::NoNode);
-    encoded(1, body)
+    encode_txn(1, body)
 }
 
-pub(super) fn encoded(session: i64, body: TxnBody) -> Vec<u8> {
+pub(super) fn encode_txn(session: i64, body: TxnBody) -> Vec<u8> {
     let txn = zabsim_server::Txn {
         session: SessionId(session),
         conn: ConnId(0),
@@ -605,7 +625,7 @@ pub(super) fn encoded(session: i64, body: TxnBody) -> Vec<u8> {
     txn.encode().to_vec()
 }
 
-fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
+fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     let sum = crc32(&bytes[8..]);
     bytes[4..8].copy_from_slice(&sum.to_le_bytes());
     bytes
@@ -623,10 +643,12 @@ fn encode_header(magic: &[u8; 4], rest: &[u32]) -> Vec<u8> {
     let mut bytes = magic.to_vec();
     bytes.extend_from_slice(&[0; 4]);
     bytes.extend(rest.iter().flat_map(|word| word.to_le_bytes()));
-    sealed(bytes)
+    with_checksum(bytes)
 }
 
-pub(super) fn small_file(kind: u32, epoch: u32) -> Payload {
+/// Encodes an epoch file. `kind` is 1 for acceptedEpoch, 2 for currentEpoch and 3 for the marker of
+/// an initialized disk.
+pub(super) fn encode_epoch_file(kind: u32, epoch: u32) -> Payload {
     encode_header(b"ZEPO", &[kind, epoch]).into()
 }
 
@@ -637,12 +659,12 @@ fn segment_header() -> Vec<u8> {
 fn empty_snapshot() -> Payload {
     let mut bytes = encode_header(b"ZSNP", &[1, 0, 0, 0]);
     // The checksums also cover the generation and the zxid, which are 0.
-    let whose = [0; 12];
+    let snapshot_id = [0; 12];
     // An empty chunk means the initial configuration.
     bytes.extend([0; 4]);
-    bytes.extend(crc32(&whose).to_le_bytes());
+    bytes.extend(crc32(&snapshot_id).to_le_bytes());
     let mut trailer = encode_header(b"ZEND", &[0, 0]);
-    let sum = crc32(&[&whose, &trailer[8..]].concat());
+    let sum = crc32(&[&snapshot_id, &trailer[8..]].concat());
     trailer[4..8].copy_from_slice(&sum.to_le_bytes());
     bytes.extend(trailer);
     bytes.into()

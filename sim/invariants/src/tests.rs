@@ -14,7 +14,9 @@ mod order;
 mod sequence;
 mod synchronization;
 
-use super::test_ensemble::{LOG, S1, S2, S3, TestEnsemble, encoded, first, sample_payload, z};
+use super::test_ensemble::{
+    LOG, S1, S2, S3, TestEnsemble, encode_txn, initial_membership, sample_payload, z,
+};
 use super::{AtClients, Observed, Restless, STEP_CHECKS};
 use crate::Damage;
 use std::sync::Arc;
@@ -35,31 +37,35 @@ fn a_correct_run_satisfies_every_check() {
     ensemble.start_election(S2);
     ensemble.start_election(S3);
     ensemble.elect(S3, S2, 2);
-    let txn = Arc::new(Txn::new(z(2, 1), ensemble.tail(S3), &session_begins(7)));
+    let txn = Arc::new(Txn::new(
+        z(2, 1),
+        ensemble.tail(S3),
+        &create_session_payload(7),
+    ));
     ensemble.propose(S3, &txn);
     ensemble.sync(S3);
-    ensemble.log(S3, S2, &txn);
+    ensemble.log_and_ack(S3, S2, &txn);
     ensemble.commit(S3, S2, z(2, 1));
     clients::attach(&mut ensemble, S3, 7);
-    ensemble.see(S3, Observed::Client(&clients::WAKES));
-    ensemble.see(
+    ensemble.observe(S3, Observed::Client(&clients::SESSION_TIMER));
+    ensemble.observe(
         S3,
         Observed::Client(&AtClients::Idles(clients::CONN, false)),
     );
     ensemble.checks.steps(S3, zab::Time(1_000_000));
-    let bytes = encoded(7, TxnBody::CloseSession { ephemerals: vec![] });
+    let bytes = encode_txn(7, TxnBody::CloseSession { ephemerals: vec![] });
     let txn = Arc::new(Txn::new(z(2, 2), ensemble.tail(S3), &bytes));
     ensemble.propose(S3, &txn);
     ensemble.sync(S3);
-    ensemble.log(S3, S2, &txn);
+    ensemble.log_and_ack(S3, S2, &txn);
     ensemble.commit(S3, S2, z(2, 2));
     ensemble.boot(S1);
     ensemble.join(S3, S1, 2);
-    ensemble.see(S2, Observed::Restless(Restless::LeavesRole, false));
+    ensemble.observe(S2, Observed::Restless(Restless::LeavesRole, false));
     clients::lose_leader(&mut ensemble);
-    ensemble.end();
+    ensemble.check_at_end();
     ensemble.checks.at_listing(S3, || listings::listing(&[]));
-    ensemble.holds();
+    ensemble.assert_no_violation();
     let idle: Vec<_> = (ensemble.checks.reports().into_iter())
         .filter(|r| r.examined == 0)
         .map(|r| r.name)
@@ -83,16 +89,16 @@ fn names_are_kebab_case_and_unique() {
 #[test]
 fn the_first_violation_wins_and_the_others_are_counted() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.applied(S3, z(9, 1), None, true);
-    ensemble.applied(S3, z(9, 2), None, true);
-    let first = ensemble.checks.violation().expect("a violation");
+    ensemble.report_applied(S3, z(9, 1), None, true);
+    ensemble.report_applied(S3, z(9, 2), None, true);
+    let first = ensemble.checks.violation().expect("a check is violated");
     assert_eq!(first.check, "disk-only-recovery");
     let report = (ensemble.checks.reports().into_iter())
         .find(|r| r.name == "integrity")
-        .expect("a check");
+        .expect("the check exists");
     assert!(report.detail.ends_with("(and 1 more)"), "{}", report.detail);
 }
 
-fn session_begins(session: i64) -> Vec<u8> {
-    encoded(session, TxnBody::CreateSession { timeout_ms: 1_000 })
+fn create_session_payload(session: i64) -> Vec<u8> {
+    encode_txn(session, TxnBody::CreateSession { timeout_ms: 1_000 })
 }

@@ -26,14 +26,14 @@ pub(super) fn on_delivered(
     before: Zxid,
     zxid: Zxid,
 ) {
-    let Some(fact) = ensemble.transactions.fact(zxid) else {
+    let Some(known_txn) = ensemble.transactions.get(zxid) else {
         return; // the integrity check reports unknown transactions
     };
-    check_log.require(ID, follows(fact.prev, before), || {
+    check_log.require(ID, follows(known_txn.prev, before), || {
         diagnosis!(
             "wrong-predecessor",
             "{server} delivers {zxid} after {before}, but its predecessor is {}",
-            fact.prev
+            known_txn.prev
         )
     });
 }

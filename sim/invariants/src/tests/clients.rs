@@ -1,4 +1,4 @@
-//! Tests of the checks of client service, such as reply order and session timeouts.
+//! Tests the client-facing checks, such as reply order and session timeouts.
 
 use super::*;
 use zabsim_server::{ConnId, Timer};
@@ -7,17 +7,17 @@ use zabsim_types::{
 };
 
 pub(super) const CONN: ConnId = ConnId(1);
-pub(super) const WAKES: AtClients<'static> = AtClients::Wakes(Timer::Sessions);
+pub(super) const SESSION_TIMER: AtClients<'static> = AtClients::Wakes(Timer::Sessions);
 
-fn at_clients(ensemble: &mut TestEnsemble, server: ServerId, what: AtClients<'_>) {
-    ensemble.see(server, Observed::Client(&what));
+fn observe_client(ensemble: &mut TestEnsemble, server: ServerId, what: AtClients<'_>) {
+    ensemble.observe(server, Observed::Client(&what));
 }
 
-fn clock(ensemble: &mut TestEnsemble, server: ServerId, ms: u64) {
+fn set_clock_ms(ensemble: &mut TestEnsemble, server: ServerId, ms: u64) {
     ensemble.checks.steps(server, zab::Time(ms * 1_000));
 }
 
-fn request_session(session: SessionId) -> ClientFrame {
+fn connect_request(session: SessionId) -> ClientFrame {
     ClientFrame::Connect(ConnectRequest {
         last_zxid_seen: zabsim_types::Zxid::ZERO,
         timeout_ms: 1_000,
@@ -27,7 +27,7 @@ fn request_session(session: SessionId) -> ClientFrame {
     })
 }
 
-fn grants(server: ServerId, session: SessionId) -> ServerFrame {
+fn connect_response(server: ServerId, session: SessionId) -> ServerFrame {
     ServerFrame::Connected(ConnectReply {
         timeout_ms: 1_000,
         session,
@@ -39,15 +39,15 @@ fn grants(server: ServerId, session: SessionId) -> ServerFrame {
 
 /// Opens a session with a one-second timeout on `server`.
 pub(super) fn attach(ensemble: &mut TestEnsemble, server: ServerId, session: i64) {
-    let connect = request_session(SessionId::NONE);
-    at_clients(ensemble, server, AtClients::Asks(CONN, &connect));
-    let connected = grants(server, SessionId(session));
-    at_clients(ensemble, server, AtClients::Answers(CONN, &connected));
+    let connect = connect_request(SessionId::NONE);
+    observe_client(ensemble, server, AtClients::Asks(CONN, &connect));
+    let connected = connect_response(server, SessionId(session));
+    observe_client(ensemble, server, AtClients::Answers(CONN, &connected));
 }
 
 fn send_request(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
     let (xid, op) = (Xid(xid), Op::WhoAmI);
-    at_clients(
+    observe_client(
         ensemble,
         server,
         AtClients::Asks(CONN, &ClientFrame::Request { xid, op }),
@@ -60,13 +60,13 @@ fn send_reply(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
         zxid: zabsim_types::Zxid::ZERO,
         result: Ok(Reply::Identities { ids: Vec::new() }),
     };
-    at_clients(ensemble, server, AtClients::Answers(CONN, &frame));
+    observe_client(ensemble, server, AtClients::Answers(CONN, &frame));
 }
 
-fn expires(ensemble: &mut TestEnsemble, leader: ServerId) {
+fn expire_session(ensemble: &mut TestEnsemble, leader: ServerId) {
     let session = SessionId(7);
     let note = zabsim_server::Note::SessionExpiring { session };
-    ensemble.see(leader, Observed::Service(&note));
+    ensemble.observe(leader, Observed::Service(&note));
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn replies_follow_request_order() {
     attach(&mut ensemble, S2, 7);
     (1..=3).for_each(|xid| send_request(&mut ensemble, S2, xid));
     send_reply(&mut ensemble, S2, 1);
-    ensemble.holds();
+    ensemble.assert_no_violation();
     send_reply(&mut ensemble, S2, 3);
     ensemble.assert_violates(
         "answers-in-order",
@@ -94,7 +94,7 @@ fn an_unsolicited_reply_is_a_violation() {
 #[test]
 fn a_frame_that_a_client_rejects_is_a_violation() {
     let mut ensemble = TestEnsemble::serving();
-    at_clients(
+    observe_client(
         &mut ensemble,
         S2,
         AtClients::GivenUp(ProcessId(4), "answers out of turn"),
@@ -110,12 +110,12 @@ fn a_session_lives_for_its_timeout() {
     for (ends_ms, is_early) in [(5_999, true), (6_000, false)] {
         let mut ensemble = TestEnsemble::serving();
         attach(&mut ensemble, S1, 7);
-        clock(&mut ensemble, S1, 5_000);
+        set_clock_ms(&mut ensemble, S1, 5_000);
         send_request(&mut ensemble, S1, 1);
-        clock(&mut ensemble, S1, ends_ms);
-        expires(&mut ensemble, S1);
+        set_clock_ms(&mut ensemble, S1, ends_ms);
+        expire_session(&mut ensemble, S1);
         match is_early {
-            false => ensemble.holds(),
+            false => ensemble.assert_no_violation(),
             true => ensemble.assert_violates(
                 "session-timeout",
                 "s1 expires session 0x7 999 ms after the last contact with its client; its \
@@ -131,10 +131,10 @@ fn a_new_leader_grants_each_session_its_full_timeout() {
     attach(&mut ensemble, S1, 7);
     ensemble.start_election(S1);
     ensemble.start_election(S2);
-    clock(&mut ensemble, S2, 5_000);
+    set_clock_ms(&mut ensemble, S2, 5_000);
     ensemble.elect(S2, S1, 2);
-    clock(&mut ensemble, S2, 5_400);
-    expires(&mut ensemble, S2);
+    set_clock_ms(&mut ensemble, S2, 5_400);
+    expire_session(&mut ensemble, S2);
     ensemble.assert_violates("session-timeout", "400 ms after it became the leader");
 }
 
@@ -142,11 +142,11 @@ fn a_new_leader_grants_each_session_its_full_timeout() {
 fn a_learner_reports_client_activity() {
     let mut ensemble = TestEnsemble::serving();
     attach(&mut ensemble, S2, 7);
-    clock(&mut ensemble, S2, 5_000);
+    set_clock_ms(&mut ensemble, S2, 5_000);
     send_request(&mut ensemble, S2, 1);
-    clock(&mut ensemble, S2, 6_000);
-    clock(&mut ensemble, S1, 9_000);
-    expires(&mut ensemble, S1);
+    set_clock_ms(&mut ensemble, S2, 6_000);
+    set_clock_ms(&mut ensemble, S1, 9_000);
+    expire_session(&mut ensemble, S1);
     ensemble.assert_violates(
         "session-timeout",
         "s2 had contact with its client and did not report it for 1000 ms",
@@ -157,9 +157,9 @@ fn a_learner_reports_client_activity() {
 fn a_disruption_needs_a_cause() {
     use crate::Restless;
     let mut ensemble = TestEnsemble::serving();
-    ensemble.see(S1, Observed::Restless(Restless::ClosesLink(S2), false));
-    ensemble.holds();
-    ensemble.see(S1, Observed::Restless(Restless::ClosesLink(S2), true));
+    ensemble.observe(S1, Observed::Restless(Restless::ClosesLink(S2), false));
+    ensemble.assert_no_violation();
+    ensemble.observe(S1, Observed::Restless(Restless::ClosesLink(S2), true));
     ensemble.assert_violates("calm", "s1 closes its link to s2, although no recent fault");
 }
 
@@ -169,16 +169,16 @@ fn a_pending_read_needs_a_scheduled_apply_stage() {
     attach(&mut ensemble, S2, 7);
     let (xid, op) = (Xid(1), Op::CloseSession);
     let write = ClientFrame::Request { xid, op };
-    at_clients(&mut ensemble, S2, AtClients::Asks(CONN, &write));
+    observe_client(&mut ensemble, S2, AtClients::Asks(CONN, &write));
     send_request(&mut ensemble, S2, 2);
-    at_clients(&mut ensemble, S2, WAKES);
+    observe_client(&mut ensemble, S2, SESSION_TIMER);
     send_reply(&mut ensemble, S2, 1);
     ensemble.checks.awaits_turn(S2, true);
-    at_clients(&mut ensemble, S2, WAKES);
+    observe_client(&mut ensemble, S2, SESSION_TIMER);
     ensemble.checks.awaits_turn(S2, false);
-    at_clients(&mut ensemble, S3, WAKES);
-    ensemble.holds();
-    at_clients(&mut ensemble, S2, WAKES);
+    observe_client(&mut ensemble, S3, SESSION_TIMER);
+    ensemble.assert_no_violation();
+    observe_client(&mut ensemble, S2, SESSION_TIMER);
     ensemble.assert_violates("prompt-reads", "s2 has not replied to request 2,");
 }
 
@@ -187,31 +187,31 @@ fn a_pending_read_needs_a_scheduled_apply_stage() {
 fn an_abandoned_reattach_excuses_one_session_move() {
     let session = SessionId(7);
     let mut ensemble = TestEnsemble::serving();
-    let attempt = request_session(session);
-    at_clients(&mut ensemble, S3, AtClients::Asks(ConnId(9), &attempt));
-    at_clients(&mut ensemble, S3, AtClients::Gone(ConnId(9)));
-    let moves = |ensemble: &mut TestEnsemble| {
+    let attempt = connect_request(session);
+    observe_client(&mut ensemble, S3, AtClients::Asks(ConnId(9), &attempt));
+    observe_client(&mut ensemble, S3, AtClients::Gone(ConnId(9)));
+    let move_session = |ensemble: &mut TestEnsemble| {
         attach(ensemble, S2, 7);
         let note = zabsim_server::Note::SessionMoved { session };
-        ensemble.see(S2, Observed::Service(&note));
-        at_clients(ensemble, S2, AtClients::Closes(CONN, true));
+        ensemble.observe(S2, Observed::Service(&note));
+        observe_client(ensemble, S2, AtClients::Closes(CONN, true));
     };
-    moves(&mut ensemble);
-    ensemble.holds();
-    moves(&mut ensemble);
+    move_session(&mut ensemble);
+    ensemble.assert_no_violation();
+    move_session(&mut ensemble);
     ensemble.assert_violates("calm", "s2 closes a client connection");
 }
 
 #[test]
-fn a_local_session_outlives_its_timeout() {
+fn detects_a_local_session_that_outlives_its_timeout() {
     let mut ensemble = TestEnsemble::serving();
     attach(&mut ensemble, S2, 7);
     for ms in [3_000, 3_500] {
-        clock(&mut ensemble, S2, ms);
-        at_clients(&mut ensemble, S2, WAKES);
+        set_clock_ms(&mut ensemble, S2, ms);
+        observe_client(&mut ensemble, S2, SESSION_TIMER);
     }
-    ensemble.holds();
-    at_clients(&mut ensemble, S2, WAKES);
+    ensemble.assert_no_violation();
+    observe_client(&mut ensemble, S2, SESSION_TIMER);
     ensemble.assert_violates(
         "session-timeout",
         "s2 keeps the connection of its local session 0x7 after 3500 ms",
@@ -221,19 +221,19 @@ fn a_local_session_outlives_its_timeout() {
 /// Leaves s2 without a leader for the read-only grace period.
 pub(super) fn lose_leader(ensemble: &mut TestEnsemble) {
     ensemble.start_election(S2);
-    at_clients(ensemble, S2, AtClients::Wakes(Timer::ReadOnly));
+    observe_client(ensemble, S2, AtClients::Wakes(Timer::ReadOnly));
 }
 
 #[test]
-fn a_leaderless_server_rejects_readers() {
+fn detects_a_leaderless_server_that_rejects_readers() {
     let mut ensemble = TestEnsemble::serving();
     lose_leader(&mut ensemble);
     let full = zabsim_server::Note::Mark("too-many-connections");
-    ensemble.see(S2, Observed::Service(&full));
-    at_clients(&mut ensemble, S2, AtClients::Closes(CONN, false));
-    ensemble.holds();
-    clock(&mut ensemble, S2, 1);
-    at_clients(&mut ensemble, S2, AtClients::Closes(CONN, false));
+    ensemble.observe(S2, Observed::Service(&full));
+    observe_client(&mut ensemble, S2, AtClients::Closes(CONN, false));
+    ensemble.assert_no_violation();
+    set_clock_ms(&mut ensemble, S2, 1);
+    observe_client(&mut ensemble, S2, AtClients::Closes(CONN, false));
     ensemble.assert_violates("readers-served", "s2 rejects a client before the handshake");
 }
 
@@ -241,48 +241,48 @@ fn a_leaderless_server_rejects_readers() {
 fn a_newly_started_server_may_refuse_readers() {
     let mut ensemble = TestEnsemble::new();
     lose_leader(&mut ensemble);
-    at_clients(&mut ensemble, S2, AtClients::Closes(CONN, false));
-    ensemble.holds();
+    observe_client(&mut ensemble, S2, AtClients::Closes(CONN, false));
+    ensemble.assert_no_violation();
 }
 
 #[test]
-fn a_server_stops_reading_below_its_limit() {
+fn detects_throttling_below_the_limit() {
     let stopped = zabsim_server::Note::Mark("reading-stopped");
     let mut ensemble = TestEnsemble::serving();
     attach(&mut ensemble, S2, 7);
-    at_clients(&mut ensemble, S2, AtClients::Asks(CONN, &ClientFrame::Ping));
+    observe_client(&mut ensemble, S2, AtClients::Asks(CONN, &ClientFrame::Ping));
     (1..=3).for_each(|xid| send_request(&mut ensemble, S2, xid));
-    ensemble.see(S2, Observed::Service(&stopped));
-    ensemble.holds();
+    ensemble.observe(S2, Observed::Service(&stopped));
+    ensemble.assert_no_violation();
     (1..=2).for_each(|xid| send_reply(&mut ensemble, S2, xid));
     send_request(&mut ensemble, S2, 4);
-    ensemble.see(S2, Observed::Service(&stopped));
+    ensemble.observe(S2, Observed::Service(&stopped));
     ensemble.assert_violates("prompt-reads", "s2 stops reading from a client while 2");
 }
 
 #[test]
 fn either_of_two_concurrent_reattaches_may_lose() {
     let session = SessionId(7);
-    let attempt = request_session(session);
+    let attempt = connect_request(session);
     let both = [(S2, ConnId(1)), (S3, ConnId(2))];
     for (loses_at, loser) in both {
         let mut ensemble = TestEnsemble::serving();
         for (server, conn) in both {
-            at_clients(&mut ensemble, server, AtClients::Asks(conn, &attempt));
+            observe_client(&mut ensemble, server, AtClients::Asks(conn, &attempt));
         }
         for (server, conn) in both {
-            let connected = grants(server, session);
-            at_clients(&mut ensemble, server, AtClients::Answers(conn, &connected));
+            let connected = connect_response(server, session);
+            observe_client(&mut ensemble, server, AtClients::Answers(conn, &connected));
         }
-        at_clients(&mut ensemble, loses_at, AtClients::Closes(loser, true));
-        ensemble.holds();
+        observe_client(&mut ensemble, loses_at, AtClients::Closes(loser, true));
+        ensemble.assert_no_violation();
     }
 }
 
 #[test]
 fn an_idle_ensemble_has_no_pending_requests() {
     let (xid, op) = (Xid(1), Op::CloseSession);
-    for (asked, owed) in [
+    for (request, fragment) in [
         (
             ClientFrame::Request { xid, op },
             "s2 has not replied to request 1",
@@ -291,23 +291,23 @@ fn an_idle_ensemble_has_no_pending_requests() {
     ] {
         let mut ensemble = TestEnsemble::serving();
         attach(&mut ensemble, S2, 7);
-        at_clients(&mut ensemble, S2, AtClients::Idles(CONN, false));
-        at_clients(&mut ensemble, S2, AtClients::Asks(CONN, &asked));
-        ensemble.holds();
-        at_clients(&mut ensemble, S2, AtClients::Idles(CONN, false));
-        ensemble.assert_violates("nothing-forgotten", owed);
+        observe_client(&mut ensemble, S2, AtClients::Idles(CONN, false));
+        observe_client(&mut ensemble, S2, AtClients::Asks(CONN, &request));
+        ensemble.assert_no_violation();
+        observe_client(&mut ensemble, S2, AtClients::Idles(CONN, false));
+        ensemble.assert_violates("nothing-forgotten", fragment);
     }
 }
 
 #[test]
 fn an_idle_ensemble_has_no_pending_connects() {
     let mut ensemble = TestEnsemble::serving();
-    at_clients(
+    observe_client(
         &mut ensemble,
         S2,
-        AtClients::Asks(CONN, &request_session(SessionId(7))),
+        AtClients::Asks(CONN, &connect_request(SessionId(7))),
     );
-    at_clients(&mut ensemble, S2, AtClients::Idles(CONN, false));
+    observe_client(&mut ensemble, S2, AtClients::Idles(CONN, false));
     ensemble.assert_violates(
         "nothing-forgotten",
         "s2 has not replied to the connect request",
@@ -315,24 +315,24 @@ fn an_idle_ensemble_has_no_pending_connects() {
 }
 
 #[test]
-fn a_sync_may_wait_for_a_ping_until_all_is_quiet() {
+fn a_sync_may_stay_pending_until_the_ensemble_is_quiet() {
     let mut ensemble = TestEnsemble::serving();
     attach(&mut ensemble, S2, 7);
     let (path, mode) = ("/".into(), zabsim_types::SyncMode::Quorum);
     let (xid, op) = (Xid(1), Op::Sync { path, mode });
-    at_clients(
+    observe_client(
         &mut ensemble,
         S2,
         AtClients::Asks(CONN, &ClientFrame::Request { xid, op }),
     );
-    at_clients(&mut ensemble, S2, AtClients::Idles(CONN, false));
-    ensemble.holds();
-    at_clients(&mut ensemble, S2, AtClients::Idles(CONN, true));
+    observe_client(&mut ensemble, S2, AtClients::Idles(CONN, false));
+    ensemble.assert_no_violation();
+    observe_client(&mut ensemble, S2, AtClients::Idles(CONN, true));
     ensemble.assert_violates("nothing-forgotten", "s2 has not replied to request 1");
 }
 
 #[test]
-fn members_that_all_follow_have_a_quorum() {
+fn detects_a_refused_reconfig_whose_voters_are_all_following() {
     let (since, later) = (zabsim_types::Time(5), zabsim_types::Time(6));
     for (members, disturbed_at, has_reason) in [
         ("server.1=a,server.2=b", since, false),
@@ -351,24 +351,24 @@ fn members_that_all_follow_have_a_quorum() {
             new_members: Some(members.into()),
             from_config: -1,
         };
-        at_clients(
+        observe_client(
             &mut ensemble,
             S2,
             AtClients::AskedInQuiet(CONN, Xid(1), &op, since),
         );
-        at_clients(
+        observe_client(
             &mut ensemble,
             S2,
             AtClients::RefusesMembers(CONN, Xid(2), since),
         );
-        ensemble.holds();
-        at_clients(
+        ensemble.assert_no_violation();
+        observe_client(
             &mut ensemble,
             S2,
             AtClients::RefusesMembers(CONN, Xid(1), disturbed_at),
         );
         match has_reason {
-            true => ensemble.holds(),
+            true => ensemble.assert_no_violation(),
             false => ensemble.assert_violates("calm", "s2 rejects a reconfiguration"),
         }
     }

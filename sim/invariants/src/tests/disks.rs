@@ -3,25 +3,25 @@
 use super::*;
 
 #[test]
-fn an_fsynced_transaction_is_gone_after_a_crash() {
+fn detects_an_fsynced_transaction_lost_in_a_crash() {
     let mut ensemble = TestEnsemble::serving();
     let mut files = ensemble.files(S2);
     let short = files[&LOG][..24].into();
     files.insert(LOG, short);
-    ensemble.see(S2, Observed::Crashed);
+    ensemble.observe(S2, Observed::Crashed);
     ensemble.checks.at_crash(zabsim_types::Time(0), S2, &files);
     ensemble.assert_violates("disk-only-recovery", "was durable up to ⟨1,2⟩");
     ensemble.assert_also_violates("committed-durability");
 }
 
 #[test]
-fn a_crash_may_keep_what_was_not_synced() {
+fn a_crash_may_keep_unsynced_appends() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
     let mut log = ensemble.files(S1)[&LOG].to_vec();
     log.extend_from_slice(&txn.record);
-    ensemble.see(S1, Observed::Crashed);
+    ensemble.observe(S1, Observed::Crashed);
     let mut files = ensemble.files(S1);
     files.insert(LOG, log.into());
     ensemble.checks.at_crash(zabsim_types::Time(0), S1, &files);
@@ -35,15 +35,15 @@ fn a_crash_may_keep_what_was_not_synced() {
             blank: false,
         },
     );
-    ensemble.holds();
+    ensemble.assert_no_violation();
 }
 
 #[test]
-fn a_disk_that_nothing_has_damaged_must_be_readable() {
+fn an_undamaged_disk_must_be_readable() {
     let mut ensemble = TestEnsemble::serving();
     let mut files = ensemble.files(S2);
     files.insert(FileName::CurrentEpoch, [0u8; 3].as_slice().into());
-    ensemble.see(S2, Observed::Crashed);
+    ensemble.observe(S2, Observed::Crashed);
     ensemble.checks.at_crash(zabsim_types::Time(0), S2, &files);
     ensemble.assert_violates("disk-only-recovery", "s2 could not restart from its disk");
 }
@@ -53,18 +53,18 @@ fn a_damaged_disk_may_be_unreadable() {
     let mut ensemble = TestEnsemble::serving();
     let mut files = ensemble.files(S2);
     files.insert(FileName::CurrentEpoch, [0u8; 3].as_slice().into());
-    ensemble.see(S2, Observed::Damaged(Damage::Rot));
-    ensemble.see(S2, Observed::Crashed);
+    ensemble.observe(S2, Observed::Damaged(Damage::Rot));
+    ensemble.observe(S2, Observed::Crashed);
     ensemble.checks.at_crash(zabsim_types::Time(0), S2, &files);
-    ensemble.holds();
+    ensemble.assert_no_violation();
 }
 
 /// Memory and disk have diverged (ZOOKEEPER-2845, 3642).
 #[test]
-fn an_election_starts_with_a_lagging_tree() {
+fn detects_an_election_with_a_lagging_tree() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.restored(S2, z(1, 1));
-    ensemble.role(S2, PeerState::Looking, Phase::Election, 0, None);
+    ensemble.report_restored(S2, z(1, 1));
+    ensemble.set_role(S2, PeerState::Looking, Phase::Election, 0, None);
     ensemble.assert_violates(
         "disk-only-recovery",
         "s2 starts an election with a tree at ⟨1,1⟩; a restart would recover ⟨1,2⟩",
@@ -73,9 +73,9 @@ fn an_election_starts_with_a_lagging_tree() {
 
 /// A transaction is applied but not logged (ZOOKEEPER-1264).
 #[test]
-fn a_tree_ahead_of_the_log() {
+fn detects_a_tree_ahead_of_the_log() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.applied(S2, z(1, 3), None, true);
+    ensemble.report_applied(S2, z(1, 3), None, true);
     ensemble.assert_violates(
         "disk-only-recovery",
         "s2 applies ⟨1,3⟩, but its log is durable only up to ⟨1,2⟩",
@@ -84,19 +84,19 @@ fn a_tree_ahead_of_the_log() {
 
 /// A snapshot beyond the truncation point remains (ZOOKEEPER-1558, 4837).
 #[test]
-fn a_snapshot_beyond_the_truncation_point() {
+fn detects_a_snapshot_beyond_the_truncation_point() {
     let mut ensemble = TestEnsemble::serving();
     let (generation, zxid) = (0, z(1, 3));
     let txn = ensemble.next_txn(S1, zxid);
     ensemble.propose(S1, &txn);
     ensemble.sync(S1);
-    ensemble.disk(S1, |ticket| DiskOp::Rename {
+    ensemble.complete_disk_op(S1, |ticket| DiskOp::Rename {
         from: FileName::SnapshotPart { generation, zxid },
         to: FileName::Snapshot { generation, zxid },
         ticket,
     });
     ensemble.truncate(S1, 2);
-    ensemble.holds();
+    ensemble.assert_no_violation();
     ensemble.note(S1, Note::Truncated { to: z(1, 2) });
     ensemble.assert_violates(
         "disk-only-recovery",
@@ -106,7 +106,7 @@ fn a_snapshot_beyond_the_truncation_point() {
 
 /// The log after the oldest snapshot was purged, which leaves a gap if newer snapshots are corrupt.
 #[test]
-fn a_snapshot_without_its_log() {
+fn detects_a_snapshot_without_its_log() {
     let mut ensemble = TestEnsemble::serving();
     let (generation, first) = (0, z(1, 3));
     let mut files = ensemble.files(S3);
@@ -123,22 +123,22 @@ fn a_snapshot_without_its_log() {
 
 /// The file's bytes differ from those appended (ZOOKEEPER-1489).
 #[test]
-fn other_bytes_in_the_file() {
+fn detects_log_bytes_that_differ_from_the_append() {
     let mut ensemble = TestEnsemble::serving();
     let mut files = ensemble.files(S2);
     let mut log = files[&LOG].to_vec();
     let last = log.len() - 1;
     log[last] ^= 1;
     files.insert(LOG, log.into());
-    ensemble.role(S2, PeerState::Looking, Phase::Draining, 0, None);
+    ensemble.set_role(S2, PeerState::Looking, Phase::Draining, 0, None);
     let role = zab::Role {
         state: PeerState::Looking,
         phase: Phase::Election,
         epoch: Epoch(1),
         leader: None,
     };
-    ensemble.see(S2, Observed::Role(&role));
-    ensemble.holds();
+    ensemble.observe(S2, Observed::Role(&role));
+    ensemble.assert_no_violation();
     // Only the two records added since s2 started serving are compared.
     ensemble
         .checks
@@ -153,46 +153,46 @@ fn other_bytes_in_the_file() {
 fn a_snapshot_from_the_leader_replaces_the_log() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S3);
-    ensemble.role(S3, PeerState::Following, Phase::Discovery, 0, Some(S1));
+    ensemble.set_role(S3, PeerState::Following, Phase::Discovery, 0, Some(S1));
     ensemble.send(S1, S3, Message::LeaderInfo { epoch: Epoch(1) });
-    ensemble.accept(S3, 1);
+    ensemble.write_accepted_epoch(S3, 1);
     ensemble.ack_epoch(S1, S3, 1);
     ensemble.send(
         S1,
         S3,
         Message::Snap {
             zxid: z(1, 2),
-            membership: first(),
+            membership: initial_membership(),
         },
     );
     ensemble.send(S1, S3, Message::NewLeader { epoch: Epoch(1) });
-    ensemble.role(
+    ensemble.set_role(
         S3,
         PeerState::Following,
         Phase::Synchronization,
         1,
         Some(S1),
     );
-    ensemble.restored(S3, z(1, 2)); // in memory before it is on disk
+    ensemble.report_restored(S3, z(1, 2)); // in memory before it is on disk
     let (generation, zxid) = (1, z(1, 2));
-    ensemble.disk(S3, |ticket| DiskOp::Rename {
+    ensemble.complete_disk_op(S3, |ticket| DiskOp::Rename {
         from: FileName::SnapshotPart { generation, zxid },
         to: FileName::Snapshot { generation, zxid },
         ticket,
     });
-    ensemble.adopt(S3, 1);
+    ensemble.write_current_epoch(S3, 1);
     ensemble.ack_new_leader(S1, S3, 1);
-    ensemble.holds();
+    ensemble.assert_no_violation();
 }
 
 /// Synchronization does not excuse applying an unlogged transaction (ZOOKEEPER-3911, 1264).
 #[test]
-fn a_tree_ahead_of_the_log_while_it_is_synchronized() {
+fn detects_a_tree_ahead_of_the_log_during_synchronization() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.discover(S2, S3, 2);
     ensemble.send_diff(S2, S3, 2);
-    ensemble.applied(S3, z(1, 1), None, false);
+    ensemble.report_applied(S3, z(1, 1), None, false);
     ensemble.assert_violates(
         "disk-only-recovery",
         "s3 applies ⟨1,1⟩, but its log is durable only up to ⟨0,0⟩",
@@ -200,7 +200,7 @@ fn a_tree_ahead_of_the_log_while_it_is_synchronized() {
 }
 
 #[test]
-fn a_snapshot_in_memory_excuses_what_is_in_it_and_no_more() {
+fn detects_a_tree_ahead_of_a_received_snapshot() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.discover(S2, S3, 2);
@@ -209,12 +209,12 @@ fn a_snapshot_in_memory_excuses_what_is_in_it_and_no_more() {
         S3,
         Message::Snap {
             zxid: z(1, 2),
-            membership: first(),
+            membership: initial_membership(),
         },
     );
-    ensemble.restored(S3, z(1, 2));
-    ensemble.holds();
-    ensemble.applied(S3, z(1, 3), None, false);
+    ensemble.report_restored(S3, z(1, 2));
+    ensemble.assert_no_violation();
+    ensemble.report_applied(S3, z(1, 3), None, false);
     ensemble.assert_violates(
         "disk-only-recovery",
         "s3 applies ⟨1,3⟩, but its log is durable only up to ⟨0,0⟩, and the snapshot that it \
@@ -223,9 +223,9 @@ fn a_snapshot_in_memory_excuses_what_is_in_it_and_no_more() {
 }
 
 #[test]
-fn a_tree_that_is_in_no_snapshot() {
+fn detects_a_restored_tree_ahead_of_the_disk() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.restored(S2, z(1, 3));
+    ensemble.report_restored(S2, z(1, 3));
     ensemble.assert_violates(
         "disk-only-recovery",
         "s2 applies ⟨1,3⟩, but its log is durable only up to ⟨1,2⟩",
@@ -234,15 +234,15 @@ fn a_tree_that_is_in_no_snapshot() {
 
 /// A background purge does not excuse a lagging tree.
 #[test]
-fn a_tree_behind_the_log_while_old_files_are_removed() {
+fn detects_a_lagging_tree_during_a_purge() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.restored(S2, z(1, 1));
+    ensemble.report_restored(S2, z(1, 1));
     let file = FileName::Snapshot {
         generation: 0,
         zxid: Zxid::ZERO,
     };
-    ensemble.issue(S2, |ticket| DiskOp::Delete { file, ticket });
-    ensemble.role(S2, PeerState::Looking, Phase::Election, 0, None);
+    ensemble.issue_disk_op(S2, |ticket| DiskOp::Delete { file, ticket });
+    ensemble.set_role(S2, PeerState::Looking, Phase::Election, 0, None);
     ensemble.assert_violates(
         "disk-only-recovery",
         "s2 starts an election with a tree at ⟨1,1⟩",
@@ -251,7 +251,7 @@ fn a_tree_behind_the_log_while_old_files_are_removed() {
 
 /// A crash during truncation to ⟨1,2⟩ may keep or lose ⟨1,3⟩, but must keep ⟨1,2⟩.
 #[test]
-fn a_crash_in_a_truncation_takes_no_more_than_that() {
+fn a_crash_during_truncation_may_lose_only_the_truncated_suffix() {
     for (kept, holds) in [(2, true), (3, true), (1, false)] {
         let mut ensemble = TestEnsemble::serving();
         let txn = ensemble.next_txn(S1, z(1, 3));
@@ -259,17 +259,17 @@ fn a_crash_in_a_truncation_takes_no_more_than_that() {
         ensemble.sync(S1);
         let whole = ensemble.files(S1)[&LOG].to_vec();
         let len = |txns: usize| 24 + txns * txn.record.len();
-        ensemble.issue(S1, |ticket| DiskOp::Truncate {
+        ensemble.issue_disk_op(S1, |ticket| DiskOp::Truncate {
             file: LOG,
             len: len(2) as u64,
             ticket,
         });
         let mut files = ensemble.files(S1);
         files.insert(LOG, whole[..len(kept)].into());
-        ensemble.see(S1, Observed::Crashed);
+        ensemble.observe(S1, Observed::Crashed);
         ensemble.checks.at_crash(zabsim_types::Time(0), S1, &files);
         if holds {
-            ensemble.holds();
+            ensemble.assert_no_violation();
         } else {
             ensemble.assert_violates(
                 "disk-only-recovery",
@@ -284,13 +284,13 @@ fn a_crash_in_a_truncation_takes_no_more_than_that() {
 fn a_wiped_disk_must_keep_new_data() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.wipe(S3);
-    ensemble.holds();
+    ensemble.assert_no_violation();
     ensemble.boot(S3);
     let txn = Arc::new(Txn::new(z(1, 1), Zxid::ZERO, &sample_payload()));
-    ensemble.accept(S3, 1);
+    ensemble.write_accepted_epoch(S3, 1);
     ensemble.append(S3, &txn);
     ensemble.sync(S3);
-    ensemble.holds();
+    ensemble.assert_no_violation();
     ensemble.crash(S3); // its files are still those of a blank disk
     ensemble.assert_also_reports(
         "disk-only-recovery",

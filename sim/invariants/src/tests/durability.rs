@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn committed_on_one_disk_only() {
+fn detects_a_commit_durable_on_only_one_disk() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
@@ -17,59 +17,59 @@ fn committed_on_one_disk_only() {
 }
 
 #[test]
-fn a_committed_transaction_is_truncated() {
+fn detects_truncation_of_a_committed_transaction() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.truncate(S2, 1);
     ensemble.assert_violates("committed-durability", "s2's disk has lost it");
 }
 
 #[test]
-fn a_damaged_disk_counts_with_what_it_held() {
+fn data_lost_to_damage_counts_as_durable_until_resynchronization() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.see(S2, Observed::Damaged(Damage::Rot));
+    ensemble.observe(S2, Observed::Damaged(Damage::Rot));
     ensemble.truncate(S2, 0);
     ensemble.crash(S2);
-    ensemble.holds();
-    ensemble.see(S2, Observed::Resynchronized);
+    ensemble.assert_no_violation();
+    ensemble.observe(S2, Observed::Resynchronized);
     ensemble.crash(S2);
     ensemble.assert_violates("committed-durability", "durable only on s1");
 }
 
 /// A proposal is acknowledged before its fsync (ZOOKEEPER-4646).
 #[test]
-fn acknowledged_before_the_fsync() {
+fn detects_an_ack_before_the_fsync() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
     ensemble.append(S2, &txn);
-    let ticket = ensemble.issue(S2, |ticket| DiskOp::Sync { file: LOG, ticket });
-    ensemble.holds();
+    let ticket = ensemble.issue_disk_op(S2, |ticket| DiskOp::Sync { file: LOG, ticket });
+    ensemble.assert_no_violation();
     ensemble.send(S2, S1, Message::Ack { zxid: z(1, 3) });
     ensemble.assert_violates(
         "durability-before-ack",
         "s2 acknowledges ⟨1,3⟩ while its log is durable only up to ⟨1,2⟩",
     );
-    ensemble.see(S2, Observed::DiskDone(ticket));
+    ensemble.observe(S2, Observed::DiskDone(ticket));
 }
 
 #[test]
-fn acknowledged_when_the_fsync_is_done() {
+fn allows_an_ack_after_the_fsync() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
-    ensemble.log(S1, S2, &txn);
-    ensemble.holds();
+    ensemble.log_and_ack(S1, S2, &txn);
+    ensemble.assert_no_violation();
 }
 
 /// An fsync covers what was appended before it was issued, not after.
 #[test]
-fn an_fsync_covers_nothing_that_came_after_it() {
+fn an_fsync_does_not_cover_later_appends() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
-    let ticket = ensemble.issue(S2, |ticket| DiskOp::Sync { file: LOG, ticket });
+    let ticket = ensemble.issue_disk_op(S2, |ticket| DiskOp::Sync { file: LOG, ticket });
     ensemble.append(S2, &txn);
-    ensemble.see(S2, Observed::DiskDone(ticket));
+    ensemble.observe(S2, Observed::DiskDone(ticket));
     ensemble.note(S2, Note::Logged { zxid: z(1, 3) });
     ensemble.assert_violates(
         "durability-before-ack",
@@ -79,10 +79,10 @@ fn an_fsync_covers_nothing_that_came_after_it() {
 
 /// The accepted epoch is only in memory (ZOOKEEPER-335).
 #[test]
-fn a_promise_before_it_is_on_disk() {
+fn detects_ackepoch_before_the_epoch_is_durable() {
     let mut ensemble = TestEnsemble::new();
-    ensemble.role(S1, PeerState::Leading, Phase::Discovery, 0, Some(S1));
-    ensemble.accept(S1, 1);
+    ensemble.set_role(S1, PeerState::Leading, Phase::Discovery, 0, Some(S1));
+    ensemble.write_accepted_epoch(S1, 1);
     ensemble.send(S1, S2, Message::LeaderInfo { epoch: Epoch(1) });
     ensemble.ack_epoch(S1, S2, 1);
     ensemble.assert_violates(
@@ -91,15 +91,15 @@ fn a_promise_before_it_is_on_disk() {
     );
 }
 
-/// The ACKEPOCH for an already accepted epoch counts toward a quorum.
+/// s2 has already accepted the epoch, but sends a second ACKEPOCH that counts toward a quorum.
 #[test]
-fn a_second_promise_of_one_epoch() {
+fn detects_a_second_promise_of_one_epoch() {
     let mut ensemble = TestEnsemble::new();
     ensemble.discover(S1, S2, 1);
-    ensemble.holds();
+    ensemble.assert_no_violation();
     ensemble.start_election(S2);
-    ensemble.role(S3, PeerState::Leading, Phase::Discovery, 0, Some(S3));
-    ensemble.accept(S3, 1);
+    ensemble.set_role(S3, PeerState::Leading, Phase::Discovery, 0, Some(S3));
+    ensemble.write_accepted_epoch(S3, 1);
     ensemble.send(S3, S2, Message::LeaderInfo { epoch: Epoch(1) });
     ensemble.ack_epoch(S3, S2, 1);
     ensemble.assert_violates(
@@ -110,7 +110,7 @@ fn a_second_promise_of_one_epoch() {
 }
 
 #[test]
-fn an_epoch_is_offered_before_it_is_on_disk() {
+fn detects_leaderinfo_before_the_epoch_is_durable() {
     let mut ensemble = TestEnsemble::new();
     ensemble.send(S1, S2, Message::LeaderInfo { epoch: Epoch(1) });
     ensemble.assert_violates("durability-before-ack", "s1 sends LEADERINFO(1)");
@@ -118,18 +118,18 @@ fn an_epoch_is_offered_before_it_is_on_disk() {
 
 /// The transactions of the DIFF are only in memory (ZOOKEEPER-3911).
 #[test]
-fn synchronized_in_memory_only() {
+fn detects_a_diff_that_is_not_logged() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.discover(S2, S3, 2);
     ensemble.send_diff(S2, S3, 2);
-    ensemble.adopt(S3, 2);
+    ensemble.write_current_epoch(S3, 2);
     ensemble.assert_violates(
         "durability-before-ack",
         "s3 writes currentEpoch 2 before its history",
     );
-    ensemble.applied(S3, z(1, 1), None, false);
-    ensemble.applied(S3, z(1, 2), None, false);
+    ensemble.report_applied(S3, z(1, 1), None, false);
+    ensemble.report_applied(S3, z(1, 2), None, false);
     ensemble.assert_also_reports("disk-only-recovery", "s3 applies ⟨1,1⟩");
     ensemble.ack_new_leader(S2, S3, 2);
     ensemble.establish(S2, 2);
@@ -140,11 +140,11 @@ fn synchronized_in_memory_only() {
 
 /// ACK(NEWLEADER) is sent before currentEpoch is written (ZOOKEEPER-1282).
 #[test]
-fn acknowledged_before_the_epoch_is_on_disk() {
+fn detects_a_newleader_ack_before_the_epoch_is_durable() {
     let mut ensemble = TestEnsemble::new();
     ensemble.discover(S1, S2, 1);
     ensemble.send_diff(S1, S2, 1);
-    ensemble.role(
+    ensemble.set_role(
         S2,
         PeerState::Following,
         Phase::Synchronization,
@@ -159,7 +159,7 @@ fn acknowledged_before_the_epoch_is_on_disk() {
 }
 
 #[test]
-fn up_to_date_without_a_quorum() {
+fn detects_uptodate_without_a_quorum() {
     let mut ensemble = TestEnsemble::new();
     ensemble.discover(S1, S2, 1);
     ensemble.send_diff(S1, S2, 1);
@@ -169,7 +169,7 @@ fn up_to_date_without_a_quorum() {
 
 /// The leader commits a transaction that only it has logged.
 #[test]
-fn a_commit_is_sent_without_a_quorum() {
+fn detects_a_commit_sent_without_a_quorum() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
@@ -183,10 +183,10 @@ fn a_commit_is_sent_without_a_quorum() {
 
 /// The epoch is written before the history (ZOOKEEPER-4643).
 #[test]
-fn the_epoch_is_taken_over_before_newleader() {
+fn detects_current_epoch_written_before_newleader() {
     let mut ensemble = TestEnsemble::new();
     ensemble.discover(S1, S2, 1);
-    ensemble.adopt(S2, 1);
+    ensemble.write_current_epoch(S2, 1);
     ensemble.assert_violates(
         "durability-before-ack",
         "s2 writes currentEpoch 1 before its history: s1 has sent NEWLEADER(none)",
@@ -195,9 +195,9 @@ fn the_epoch_is_taken_over_before_newleader() {
 
 /// A damaged disk does not count for data that it never held.
 #[test]
-fn a_damaged_disk_is_no_excuse_for_a_history_that_it_never_held() {
+fn a_damaged_disk_without_the_history_does_not_count_toward_the_quorum() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.see(S3, Observed::Damaged(Damage::Rot));
+    ensemble.observe(S3, Observed::Damaged(Damage::Rot));
     ensemble.start_election(S2);
     ensemble.discover(S2, S3, 2);
     ensemble.send_diff(S2, S3, 2);
@@ -210,26 +210,26 @@ fn a_damaged_disk_is_no_excuse_for_a_history_that_it_never_held() {
 }
 
 #[test]
-fn a_disk_that_held_it_when_it_was_wiped_counts() {
+fn a_disk_wiped_after_its_ack_counts_toward_the_quorum() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.discover(S2, S3, 2);
     ensemble.send_diff(S2, S3, 2);
-    ensemble.take_diff(S2, S3, 2);
+    ensemble.apply_diff(S2, S3, 2);
     ensemble.ack_new_leader(S2, S3, 2);
     ensemble.wipe(S3);
     ensemble.establish(S2, 2); // the acknowledgment was in flight
-    ensemble.holds();
+    ensemble.assert_no_violation();
 }
 
 /// The leader's initial history differs from its log (ZOOKEEPER-2845).
 #[test]
-fn established_on_another_history_than_its_own() {
+fn detects_an_initial_history_that_differs_from_the_log() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.discover(S2, S3, 2);
     ensemble.send_diff(S2, S3, 2);
-    ensemble.take_diff(S2, S3, 2);
+    ensemble.apply_diff(S2, S3, 2);
     ensemble.ack_new_leader(S2, S3, 2);
     ensemble.note(
         S2,
@@ -245,7 +245,7 @@ fn established_on_another_history_than_its_own() {
 }
 
 #[test]
-fn acknowledged_without_being_in_the_log() {
+fn detects_an_ack_of_an_unlogged_transaction() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.elect(S2, S3, 2);
@@ -258,14 +258,14 @@ fn acknowledged_without_being_in_the_log() {
 }
 
 #[test]
-fn a_current_epoch_that_is_not_on_disk() {
+fn detects_a_current_epoch_that_is_not_on_disk() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
-    ensemble.role(S3, PeerState::Leading, Phase::Discovery, 0, Some(S3));
-    ensemble.role(S2, PeerState::Following, Phase::Discovery, 0, Some(S3));
-    ensemble.accept(S3, 2);
+    ensemble.set_role(S3, PeerState::Leading, Phase::Discovery, 0, Some(S3));
+    ensemble.set_role(S2, PeerState::Following, Phase::Discovery, 0, Some(S3));
+    ensemble.write_accepted_epoch(S3, 2);
     ensemble.send(S3, S2, Message::LeaderInfo { epoch: Epoch(2) });
-    ensemble.accept(S2, 2);
+    ensemble.write_accepted_epoch(S2, 2);
     let message = Message::AckEpoch {
         last: z(1, 2),
         current: Some(Epoch(0)),
@@ -280,12 +280,12 @@ fn a_current_epoch_that_is_not_on_disk() {
 
 /// A server with a blank disk claims to be a voter (ZOOKEEPER-2325).
 #[test]
-fn a_blank_server_introduces_itself_as_a_voter() {
+fn detects_a_blank_server_that_registers_as_a_voter() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.wipe(S2);
     ensemble.boot(S2);
-    ensemble.role(S2, PeerState::Following, Phase::Discovery, 0, Some(S1));
-    ensemble.holds();
+    ensemble.set_role(S2, PeerState::Following, Phase::Discovery, 0, Some(S1));
+    ensemble.assert_no_violation();
     let message = Message::LearnerInfo {
         accepted: Epoch(0),
         observer: false,
@@ -300,11 +300,11 @@ fn a_blank_server_introduces_itself_as_a_voter() {
 }
 
 #[test]
-fn up_to_date_before_it_has_acknowledged() {
+fn detects_uptodate_before_the_newleader_ack() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S3);
-    ensemble.role(S3, PeerState::Following, Phase::Discovery, 0, Some(S1));
-    ensemble.introduce(S1, S3);
+    ensemble.set_role(S3, PeerState::Following, Phase::Discovery, 0, Some(S1));
+    ensemble.send_learner_info(S1, S3);
     ensemble.send(S1, S3, Message::LeaderInfo { epoch: Epoch(1) });
     ensemble.send(S1, S3, Message::UpToDate);
     ensemble.assert_violates(

@@ -2,15 +2,19 @@
 
 use super::*;
 
-pub(super) fn write(ensemble: &mut TestEnsemble, zxid: Zxid, session: i64, body: TxnBody) {
-    let txn = Arc::new(Txn::new(zxid, ensemble.tail(S1), &encoded(session, body)));
+pub(super) fn commit_txn(ensemble: &mut TestEnsemble, zxid: Zxid, session: i64, body: TxnBody) {
+    let txn = Arc::new(Txn::new(
+        zxid,
+        ensemble.tail(S1),
+        &encode_txn(session, body),
+    ));
     ensemble.propose(S1, &txn);
     ensemble.sync(S1);
-    ensemble.log(S1, S2, &txn);
+    ensemble.log_and_ack(S1, S2, &txn);
     ensemble.commit(S1, S2, zxid);
 }
 
-pub(super) fn create(path: &str, session: i64) -> TxnBody {
+pub(super) fn create_ephemeral(path: &str, session: i64) -> TxnBody {
     TxnBody::Create {
         path: path.into(),
         data: None,
@@ -22,28 +26,28 @@ pub(super) fn create(path: &str, session: i64) -> TxnBody {
 
 /// The create was prepared after the closeSession (ZOOKEEPER-1208).
 #[test]
-fn an_ephemeral_of_a_session_that_has_ended() {
+fn detects_an_ephemeral_of_a_session_that_has_ended() {
     let mut ensemble = TestEnsemble::serving();
-    write(
+    commit_txn(
         &mut ensemble,
         z(1, 3),
         7,
         TxnBody::CreateSession { timeout_ms: 1 },
     );
-    write(&mut ensemble, z(1, 4), 7, create("/e", 7));
+    commit_txn(&mut ensemble, z(1, 4), 7, create_ephemeral("/e", 7));
     let ephemerals = vec!["/e".into()];
-    write(
+    commit_txn(
         &mut ensemble,
         z(1, 5),
         7,
         TxnBody::CloseSession { ephemerals },
     );
-    ensemble.holds();
-    write(
+    ensemble.assert_no_violation();
+    commit_txn(
         &mut ensemble,
         z(1, 6),
         7,
-        TxnBody::Multi(vec![create("/late", 7)]),
+        TxnBody::Multi(vec![create_ephemeral("/late", 7)]),
     );
     ensemble.assert_violates(
         "ephemeral-owners",
@@ -52,16 +56,16 @@ fn an_ephemeral_of_a_session_that_has_ended() {
 }
 
 #[test]
-fn a_session_ends_without_one_of_its_ephemerals() {
+fn detects_a_close_that_leaves_an_ephemeral() {
     let mut ensemble = TestEnsemble::serving();
-    write(
+    commit_txn(
         &mut ensemble,
         z(1, 3),
         7,
         TxnBody::CreateSession { timeout_ms: 1 },
     );
-    write(&mut ensemble, z(1, 4), 7, create("/e", 7));
-    write(
+    commit_txn(&mut ensemble, z(1, 4), 7, create_ephemeral("/e", 7));
+    commit_txn(
         &mut ensemble,
         z(1, 5),
         7,
@@ -74,16 +78,16 @@ fn a_session_ends_without_one_of_its_ephemerals() {
 }
 
 #[test]
-fn a_close_deletes_another_sessions_ephemeral() {
+fn detects_a_close_that_deletes_another_sessions_ephemeral() {
     let mut ensemble = TestEnsemble::serving();
     for (counter, session) in [(3, 7), (4, 8)] {
-        let begins = TxnBody::CreateSession { timeout_ms: 1 };
-        write(&mut ensemble, z(1, counter), session, begins);
+        let create_session = TxnBody::CreateSession { timeout_ms: 1 };
+        commit_txn(&mut ensemble, z(1, counter), session, create_session);
     }
-    write(&mut ensemble, z(1, 5), 8, create("/e", 8));
-    ensemble.holds();
+    commit_txn(&mut ensemble, z(1, 5), 8, create_ephemeral("/e", 8));
+    ensemble.assert_no_violation();
     let ephemerals = vec!["/e".into()];
-    write(
+    commit_txn(
         &mut ensemble,
         z(1, 6),
         7,

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn an_illegal_message() {
+fn detects_an_illegal_message() {
     let mut ensemble = TestEnsemble::serving();
     let note = Note::IllegalMessage {
         message: "COMMIT",
@@ -19,10 +19,10 @@ fn an_illegal_message() {
 
 /// The log thread's ACK overtakes the main thread's ACK(NEWLEADER) (ZOOKEEPER-4685).
 #[test]
-fn an_ack_overtakes_newleaders() {
+fn detects_an_ack_before_the_newleader_ack() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S3);
-    ensemble.role(
+    ensemble.set_role(
         S3,
         PeerState::Following,
         Phase::Synchronization,
@@ -35,9 +35,9 @@ fn an_ack_overtakes_newleaders() {
 
 /// A leader continues after a failed write (ZOOKEEPER-2247).
 #[test]
-fn sending_after_a_failed_write() {
+fn detects_sending_after_a_failed_write() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.see(S1, Observed::DiskFailed);
+    ensemble.observe(S1, Observed::DiskFailed);
     ensemble.send(S1, S2, Message::Ping { round: 1 });
     ensemble.assert_violates(
         "no-illegal-event",
@@ -46,19 +46,19 @@ fn sending_after_a_failed_write() {
 }
 
 #[test]
-fn stopping_after_a_failed_write_is_right() {
+fn stopping_after_a_failed_write_is_legal() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.see(S1, Observed::DiskFailed);
-    ensemble.see(S1, Observed::Fatal("fsync of log.0.1 failed"));
-    ensemble.holds();
-    assert!(ensemble.examined("no-illegal-event") > 0);
+    ensemble.observe(S1, Observed::DiskFailed);
+    ensemble.observe(S1, Observed::Fatal("fsync of log.0.1 failed"));
+    ensemble.assert_no_violation();
+    assert!(ensemble.evaluation_count("no-illegal-event") > 0);
 }
 
 /// A server stops itself without an external cause (ZOOKEEPER-4394, 2307).
 #[test]
-fn stopping_without_a_cause() {
+fn detects_stopping_without_a_cause() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.see(S1, Observed::Fatal("COMMIT without a proposal"));
+    ensemble.observe(S1, Observed::Fatal("COMMIT without a proposal"));
     ensemble.assert_violates(
         "no-illegal-event",
         "stops without a disk fault: COMMIT without a proposal",
@@ -67,11 +67,11 @@ fn stopping_without_a_cause() {
 
 /// A blank server must join as a learner, not stop.
 #[test]
-fn a_blank_disk_is_no_reason_to_stop() {
+fn detects_stopping_because_of_a_blank_disk() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.wipe(S2);
     ensemble.boot(S2);
-    ensemble.see(S2, Observed::Fatal("no snapshot"));
+    ensemble.observe(S2, Observed::Fatal("no snapshot"));
     ensemble.assert_violates("no-illegal-event", "stops without a disk fault");
 }
 
@@ -79,25 +79,25 @@ fn a_blank_disk_is_no_reason_to_stop() {
 fn stopping_after_a_corrupt_read_is_legal() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.crash(S2);
-    ensemble.see(S2, Observed::Damaged(Damage::BadRead));
-    ensemble.see(S2, Observed::Booted);
-    ensemble.see(S2, Observed::Fatal("log.0.1: found checksum 0"));
-    ensemble.holds();
+    ensemble.observe(S2, Observed::Damaged(Damage::BadRead));
+    ensemble.observe(S2, Observed::Booted);
+    ensemble.observe(S2, Observed::Fatal("log.0.1: found checksum 0"));
+    ensemble.assert_no_violation();
 }
 
 #[test]
-fn writing_on_after_a_failed_write() {
+fn detects_disk_use_after_a_failed_write() {
     let mut ensemble = TestEnsemble::serving();
-    ensemble.see(S1, Observed::DiskFailed);
-    ensemble.issue(S1, |ticket| DiskOp::Sync { file: LOG, ticket });
+    ensemble.observe(S1, Observed::DiskFailed);
+    ensemble.issue_disk_op(S1, |ticket| DiskOp::Sync { file: LOG, ticket });
     ensemble.assert_violates("no-illegal-event", "after a disk operation has failed");
 }
 
 /// The sender is checked even if the message is lost or its recipient ignores it.
 #[test]
-fn a_message_that_the_senders_role_forbids() {
-    type Wrong = fn(&mut TestEnsemble);
-    let cases: [(Wrong, &str); 4] = [
+fn detects_a_message_that_the_senders_role_forbids() {
+    type IllegalSend = fn(&mut TestEnsemble);
+    let cases: [(IllegalSend, &str); 4] = [
         (
             |ensemble| ensemble.send(S3, S1, Message::Pong { round: 1 }),
             "s3 sends PONG to s1, which its role does not allow: Looking, in Election",
@@ -119,15 +119,15 @@ fn a_message_that_the_senders_role_forbids() {
             "s3 sends PING to s2, which its role does not allow: Leading s3, in Synchronization",
         ),
     ];
-    for (wrong, fragment) in cases {
+    for (send_illegal, fragment) in cases {
         let mut ensemble = TestEnsemble::serving();
-        wrong(&mut ensemble);
+        send_illegal(&mut ensemble);
         ensemble.assert_violates("no-illegal-event", fragment);
     }
 }
 
 #[test]
-fn an_acknowledgement_of_a_newleader_that_was_not_sent() {
+fn detects_an_ack_of_an_unsent_newleader() {
     let mut ensemble = TestEnsemble::new();
     ensemble.discover(S1, S2, 1);
     ensemble.ack_new_leader(S1, S2, 1);
@@ -138,16 +138,16 @@ fn an_acknowledgement_of_a_newleader_that_was_not_sent() {
 }
 
 #[test]
-fn a_leader_goes_back_to_a_link_that_was_replaced() {
+fn detects_sending_on_a_replaced_link() {
     let mut ensemble = TestEnsemble::serving();
-    let ping = |ensemble: &mut TestEnsemble, to, link| {
+    let send_on_link = |ensemble: &mut TestEnsemble, to, link| {
         let (link, message) = (zab::LinkId(link), &Message::UpToDate);
-        ensemble.see(S1, Observed::Sent { to, link, message });
+        ensemble.observe(S1, Observed::Sent { to, link, message });
     };
-    ping(&mut ensemble, S2, 5);
-    ping(&mut ensemble, S2, 6);
-    ping(&mut ensemble, S2, 6);
-    ensemble.holds();
-    ping(&mut ensemble, S2, 5);
+    send_on_link(&mut ensemble, S2, 5);
+    send_on_link(&mut ensemble, S2, 6);
+    send_on_link(&mut ensemble, S2, 6);
+    ensemble.assert_no_violation();
+    send_on_link(&mut ensemble, S2, 5);
     ensemble.assert_violates("no-illegal-event", "on a link that has been replaced");
 }

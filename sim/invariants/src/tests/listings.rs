@@ -1,6 +1,6 @@
 //! Tests of the servers' listings at the end of a run.
 
-use super::ephemerals::{create, write};
+use super::ephemerals::{commit_txn, create_ephemeral};
 use super::*;
 use zabsim_server::Monitor;
 
@@ -20,22 +20,22 @@ pub(super) fn listing(ephemerals: &[&str]) -> Monitor {
 /// `/e` is committed, and applied by s1 and s2.
 fn with_an_ephemeral() -> TestEnsemble {
     let mut ensemble = TestEnsemble::serving();
-    let begins = TxnBody::CreateSession { timeout_ms: 1 };
-    write(&mut ensemble, z(1, 3), 7, begins);
-    write(&mut ensemble, z(1, 4), 7, create("/e", 7));
+    let create_session = TxnBody::CreateSession { timeout_ms: 1 };
+    commit_txn(&mut ensemble, z(1, 3), 7, create_session);
+    commit_txn(&mut ensemble, z(1, 4), 7, create_ephemeral("/e", 7));
     ensemble
 }
 
 #[test]
-fn a_server_that_is_behind_may_list_less() {
+fn the_listing_of_a_lagging_server_is_not_checked() {
     let mut ensemble = with_an_ephemeral();
     ensemble.checks.at_listing(S1, || listing(&["/e"]));
     ensemble.checks.at_listing(S3, || listing(&[]));
-    ensemble.holds();
+    ensemble.assert_no_violation();
 }
 
 #[test]
-fn a_listing_with_too_much_or_too_little() {
+fn detects_extra_and_missing_entries() {
     let without_owner = Monitor {
         ephemerals: Vec::new(),
         ..listing(&["/e"])
@@ -55,7 +55,7 @@ fn a_listing_with_too_much_or_too_little() {
 }
 
 #[test]
-fn a_watch_ends_with_its_connection() {
+fn detects_a_watch_of_a_closed_connection() {
     let watched = || Monitor {
         watches: vec![(clients::CONN, vec!["/e".into()])],
         ..listing(&["/e"])
@@ -63,8 +63,8 @@ fn a_watch_ends_with_its_connection() {
     let mut ensemble = with_an_ephemeral();
     clients::attach(&mut ensemble, S1, 7);
     ensemble.checks.at_listing(S1, watched);
-    ensemble.holds();
-    ensemble.see(S1, Observed::Client(&AtClients::Gone(clients::CONN)));
+    ensemble.assert_no_violation();
+    ensemble.observe(S1, Observed::Client(&AtClients::Gone(clients::CONN)));
     ensemble.checks.at_listing(S1, watched);
     ensemble.assert_violates("listings", "s1 keeps a watch on /e");
 }

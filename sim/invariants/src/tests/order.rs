@@ -1,21 +1,21 @@
-//! Total order, local and global primary order, primary integrity.
+//! Tests total order, local and global primary order, and primary integrity.
 
 use super::*;
 
 /// A server delivers the second of two transactions before the first.
 #[test]
-fn a_hole_in_what_is_delivered() {
+fn detects_a_gap_in_deliveries() {
     let mut ensemble = TestEnsemble::serving();
     for counter in [3, 4] {
         let txn = ensemble.next_txn(S1, z(1, counter));
         ensemble.propose(S1, &txn);
         ensemble.sync(S1);
-        ensemble.log(S1, S2, &txn);
+        ensemble.log_and_ack(S1, S2, &txn);
     }
     ensemble.note(S1, Note::Committed { zxid: z(1, 4) });
     ensemble.note(S2, Note::Committed { zxid: z(1, 4) });
-    ensemble.holds();
-    ensemble.applied(S2, z(1, 4), None, true);
+    ensemble.assert_no_violation();
+    ensemble.report_applied(S2, z(1, 4), None, true);
     ensemble.assert_violates(
         "total-order",
         "s2 delivers ⟨1,4⟩ after ⟨1,2⟩, but its predecessor is ⟨1,3⟩",
@@ -24,7 +24,7 @@ fn a_hole_in_what_is_delivered() {
 }
 
 #[test]
-fn a_leader_skips_a_number() {
+fn detects_a_skipped_zxid() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(1, 4));
     ensemble.propose(S1, &txn);
@@ -33,7 +33,7 @@ fn a_leader_skips_a_number() {
 
 /// The counter has overflowed into the epoch (ZOOKEEPER-1277).
 #[test]
-fn a_leader_broadcasts_in_an_epoch_that_is_not_its_own() {
+fn detects_a_broadcast_outside_the_established_epoch() {
     let mut ensemble = TestEnsemble::serving();
     let txn = ensemble.next_txn(S1, z(2, 1));
     ensemble.note(S1, Note::Proposed { txn });
@@ -44,29 +44,29 @@ fn a_leader_broadcasts_in_an_epoch_that_is_not_its_own() {
 }
 
 #[test]
-fn a_later_epoch_before_the_end_of_an_earlier_one() {
+fn detects_delivery_that_skips_the_end_of_an_epoch() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S1);
     ensemble.start_election(S2);
     ensemble.elect(S1, S2, 2);
     ensemble.write(S1, S2, z(2, 1));
     ensemble.join(S1, S3, 2);
-    ensemble.holds();
+    ensemble.assert_no_violation();
     // s3's tree is reset to ⟨1,1⟩ and continues with the new epoch.
-    ensemble.restored(S3, z(1, 1));
-    ensemble.applied(S3, z(2, 1), None, true);
+    ensemble.report_restored(S3, z(1, 1));
+    ensemble.report_applied(S3, z(2, 1), None, true);
     ensemble.assert_also_violates("global-primary-order");
     ensemble.assert_also_violates("total-order");
     ensemble.assert_violates("total-order", "its predecessor is ⟨1,2⟩");
 }
 
 #[test]
-fn a_leader_broadcasts_on_a_tree_that_lags() {
+fn detects_a_broadcast_from_a_lagging_tree() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S1);
     ensemble.start_election(S2);
     ensemble.elect(S1, S2, 2);
-    ensemble.restored(S1, z(1, 1));
+    ensemble.report_restored(S1, z(1, 1));
     let txn = ensemble.next_txn(S1, z(2, 1));
     ensemble.propose(S1, &txn);
     ensemble.assert_violates(
@@ -77,7 +77,7 @@ fn a_leader_broadcasts_on_a_tree_that_lags() {
 
 /// A later epoch already has commits. This leader must still have applied those of earlier epochs.
 #[test]
-fn a_leader_of_an_overtaken_epoch_broadcasts_on_a_tree_that_lags() {
+fn detects_a_deposed_leader_broadcasting_from_a_lagging_tree() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S1);
     ensemble.start_election(S2);
@@ -85,8 +85,8 @@ fn a_leader_of_an_overtaken_epoch_broadcasts_on_a_tree_that_lags() {
     ensemble.start_election(S2);
     ensemble.elect(S2, S3, 3);
     ensemble.write(S2, S3, z(3, 1));
-    ensemble.holds();
-    ensemble.restored(S1, z(1, 1));
+    ensemble.assert_no_violation();
+    ensemble.report_restored(S1, z(1, 1));
     let txn = ensemble.next_txn(S1, z(2, 1));
     ensemble.note(S1, Note::Proposed { txn });
     ensemble.assert_violates(

@@ -5,12 +5,12 @@ use super::*;
 
 /// A deposed leader keeps committing, which forks the committed sequence.
 #[test]
-fn two_leaders_commit_concurrently() {
+fn detects_two_leaders_committing_concurrently() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.elect(S2, S3, 2);
     ensemble.write(S2, S3, z(2, 1));
-    ensemble.holds();
+    ensemble.assert_no_violation();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
     ensemble.sync(S1);
@@ -26,7 +26,7 @@ fn two_leaders_commit_concurrently() {
 
 /// s2 delivers a transaction that no leader has committed.
 #[test]
-fn a_server_delivers_what_the_others_never_will() {
+fn detects_delivery_outside_the_committed_sequence() {
     let mut ensemble = TestEnsemble::serving();
     let stray = ensemble.next_txn(S1, z(1, 3));
     ensemble.note(S1, Note::Proposed { txn: stray.clone() });
@@ -40,7 +40,7 @@ fn a_server_delivers_what_the_others_never_will() {
 
 /// An established leader must have every committed transaction (ZOOKEEPER-4643, 1282, 2325).
 #[test]
-fn a_leader_is_established_without_what_was_committed() {
+fn detects_an_established_leader_that_lacks_a_commit() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.discover(S3, S2, 2);
@@ -60,30 +60,30 @@ fn an_uncommitted_tail_is_not_a_violation() {
     ensemble.start_election(S2);
     ensemble.elect(S2, S3, 2);
     ensemble.start_election(S1);
-    ensemble.holds();
+    ensemble.assert_no_violation();
 }
 
 #[test]
-fn a_commit_point_goes_back() {
+fn detects_a_decreasing_commit_point() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.note(S2, Note::Committed { zxid: z(1, 1) });
     ensemble.assert_violates("committed-monotonic", "from ⟨1,2⟩ to ⟨1,1⟩");
 }
 
 #[test]
-fn a_server_serves_again_with_less_than_it_delivered() {
+fn detects_serving_without_earlier_deliveries_after_a_restart() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.crash(S2);
     ensemble.boot(S2);
-    ensemble.role(
+    ensemble.set_role(
         S2,
         PeerState::Following,
         Phase::Synchronization,
         1,
         Some(S3),
     );
-    ensemble.restored(S2, Zxid::ZERO);
-    ensemble.role(S2, PeerState::Following, Phase::Broadcast, 1, Some(S3));
+    ensemble.report_restored(S2, Zxid::ZERO);
+    ensemble.set_role(S2, PeerState::Following, Phase::Broadcast, 1, Some(S3));
     ensemble.assert_violates(
         "committed-monotonic",
         "although it has already delivered ⟨1,2⟩",
@@ -92,7 +92,7 @@ fn a_server_serves_again_with_less_than_it_delivered() {
 
 /// A late commit from two epochs ago has a low zxid, but is still not in the initial history.
 #[test]
-fn a_leader_deposed_long_ago_commits() {
+fn detects_a_late_commit_from_two_epochs_ago() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.start_election(S2);
     ensemble.elect(S2, S3, 2);
@@ -100,7 +100,7 @@ fn a_leader_deposed_long_ago_commits() {
     ensemble.start_election(S2);
     ensemble.start_election(S3);
     ensemble.elect(S3, S2, 3);
-    ensemble.holds();
+    ensemble.assert_no_violation();
     let txn = ensemble.next_txn(S1, z(1, 3));
     ensemble.propose(S1, &txn);
     ensemble.sync(S1);
@@ -113,18 +113,18 @@ fn a_leader_deposed_long_ago_commits() {
 
 /// A wiped server must get its data back from the leader before it serves.
 #[test]
-fn a_wiped_server_serves_with_less_than_it_delivered() {
+fn detects_serving_without_earlier_deliveries_after_a_wipe() {
     let mut ensemble = TestEnsemble::serving();
     ensemble.wipe(S2);
     ensemble.boot(S2);
-    ensemble.role(
+    ensemble.set_role(
         S2,
         PeerState::Following,
         Phase::Synchronization,
         1,
         Some(S1),
     );
-    ensemble.role(S2, PeerState::Following, Phase::Broadcast, 1, Some(S1));
+    ensemble.set_role(S2, PeerState::Following, Phase::Broadcast, 1, Some(S1));
     ensemble.assert_violates(
         "committed-monotonic",
         "although it has already delivered ⟨1,2⟩",
