@@ -14,10 +14,10 @@ use zabsim_types::{ClientFrame, ServerFrame, ServerId, Xid};
 pub struct ClientConnection {
     server: ServerId,
     is_connected: bool,
-    arrived: Frames,
+    input: Frames,
     output: Vec<u8>,
     /// The xid and opcode of each unanswered request.
-    waiting: VecDeque<(Xid, i32)>,
+    pending: VecDeque<(Xid, i32)>,
 }
 
 impl ClientConnection {
@@ -26,9 +26,9 @@ impl ClientConnection {
         ClientConnection {
             server,
             is_connected: false,
-            arrived: Frames::default(),
+            input: Frames::default(),
             output: Vec::new(),
-            waiting: VecDeque::new(),
+            pending: VecDeque::new(),
         }
     }
 
@@ -38,8 +38,8 @@ impl ClientConnection {
         match frame {
             ClientFrame::Connect(request) => handshake::write_request(request, &mut self.output),
             frame => {
-                let waiting = request::encode(frame, &mut self.output)?;
-                self.waiting.push_back(waiting);
+                let pending = request::encode(frame, &mut self.output)?;
+                self.pending.push_back(pending);
             }
         }
         Ok(())
@@ -52,7 +52,7 @@ impl ClientConnection {
 
     /// Buffers bytes received from the server.
     pub fn receive(&mut self, bytes: &[u8]) {
-        self.arrived.push(bytes);
+        self.input.push(bytes);
     }
 
     /// Decodes the next frame, or returns `None` if it has not fully arrived. The connection is
@@ -60,7 +60,7 @@ impl ClientConnection {
     pub fn poll_frame(&mut self) -> Result<Option<ServerFrame>, DecodeError> {
         // Replies may exceed the server's limit for requests.
         let most = i32::MAX as usize;
-        let frame = self.arrived.next(most).map_err(|length| DecodeError {
+        let frame = self.input.next(most).map_err(|length| DecodeError {
             record: "frame",
             field: "length",
             at: 0,
@@ -81,10 +81,10 @@ impl ClientConnection {
         if header.xid == XID_EVENT {
             return reply::read_event(header, reader).map(Some);
         }
-        let of_it = |(xid, _): &(Xid, i32)| *xid == header.xid;
-        let at = self.waiting.iter().position(of_it);
-        let Some((_, opcode)) = at.and_then(|at| self.waiting.remove(at)) else {
-            return Err(reply::unknown_xid(header.xid));
+        let has_same_xid = |(xid, _): &(Xid, i32)| *xid == header.xid;
+        let at = self.pending.iter().position(has_same_xid);
+        let Some((_, opcode)) = at.and_then(|at| self.pending.remove(at)) else {
+            return Err(reply::unknown_xid_error(header.xid));
         };
         reply::read_reply(header, reader, opcode).map(Some)
     }

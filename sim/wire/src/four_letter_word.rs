@@ -63,8 +63,8 @@ words! {
 impl Word {
     /// Returns the command that `bytes` spells, if any.
     pub fn from_bytes(bytes: [u8; 4]) -> Option<Word> {
-        let known = |word: &Word| word.text().as_bytes() == bytes;
-        Word::ALL.iter().copied().find(known)
+        let matches_bytes = |word: &Word| word.text().as_bytes() == bytes;
+        Word::ALL.iter().copied().find(matches_bytes)
     }
 }
 

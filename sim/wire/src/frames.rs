@@ -1,7 +1,7 @@
 //! Splits a byte stream into frames, each with a four-byte length prefix.
 
-/// An empty buffer with a larger capacity than this is freed.
-const KEPT_BYTES: usize = 64 * 1024;
+/// The maximum capacity in bytes that an empty buffer keeps. A larger buffer is freed.
+const IDLE_CAPACITY_MAX: usize = 64 * 1024;
 
 /// A receive buffer. It grows only with the bytes received, never with an announced length.
 #[derive(Default, Debug)]
@@ -19,33 +19,33 @@ impl Frames {
     pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.bytes.drain(..self.start);
         self.start = 0;
-        if self.bytes.is_empty() && self.bytes.capacity() > KEPT_BYTES {
+        if self.bytes.is_empty() && self.bytes.capacity() > IDLE_CAPACITY_MAX {
             self.bytes = Vec::new();
         }
         self.bytes.extend_from_slice(bytes);
     }
 
     /// Returns the next four bytes without consuming them, or `None` if fewer have arrived.
-    pub(crate) fn first_four(&self) -> Option<[u8; 4]> {
+    pub(crate) fn peek_prefix(&self) -> Option<[u8; 4]> {
         self.bytes[self.start..].first_chunk().copied()
     }
 
     /// Returns the next frame's length, or `None` if its prefix is incomplete. Fails if it is
-    /// negative or exceeds `most`.
-    pub(crate) fn length(&self, most: usize) -> Result<Option<usize>, BadLength> {
-        let Some(bytes) = self.first_four() else {
+    /// negative or exceeds `max_bytes`.
+    pub(crate) fn length(&self, max_bytes: usize) -> Result<Option<usize>, BadLength> {
+        let Some(bytes) = self.peek_prefix() else {
             return Ok(None);
         };
         let found = i32::from_be_bytes(bytes);
         match usize::try_from(found) {
-            Ok(length) if length <= most => Ok(Some(length)),
+            Ok(length) if length <= max_bytes => Ok(Some(length)),
             _ => Err(BadLength(found)),
         }
     }
 
     /// Whether `next` would return a frame or an error.
-    pub(crate) fn has_frame(&self, most: usize) -> bool {
-        match self.length(most) {
+    pub(crate) fn has_frame(&self, max_bytes: usize) -> bool {
+        match self.length(max_bytes) {
             Ok(Some(length)) => self.bytes.len() - self.start >= 4 + length,
             Ok(None) => false,
             Err(_) => true,
@@ -53,8 +53,8 @@ impl Frames {
     }
 
     /// Consumes the next frame and returns it without its prefix, or `None` if it is incomplete.
-    pub(crate) fn next(&mut self, most: usize) -> Result<Option<&[u8]>, BadLength> {
-        let Some(length) = self.length(most)? else {
+    pub(crate) fn next(&mut self, max_bytes: usize) -> Result<Option<&[u8]>, BadLength> {
+        let Some(length) = self.length(max_bytes)? else {
             return Ok(None);
         };
         let frame = self.start + 4..self.start + 4 + length;
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_whole_however_they_arrive() {
+    fn frames_are_reassembled_from_chunks_of_any_size() {
         let stream = [0, 0, 0, 2, 7, 8, 0, 0, 0, 0, 0, 0, 0, 1, 9, 0, 0];
         for piece in 1..=stream.len() {
             let (mut frames, mut found) = (Frames::default(), Vec::new());
@@ -106,8 +106,8 @@ mod tests {
         let mut frames = Frames::default();
         frames.push(&100_000_i32.to_be_bytes());
         frames.push(&[0; 100_000]);
-        assert!(frames.next(100_000).expect("it is allowed").is_some());
+        assert!(frames.next(100_000).expect("the length is valid").is_some());
         frames.push(&[1]);
-        assert!(frames.bytes.capacity() <= KEPT_BYTES);
+        assert!(frames.bytes.capacity() <= IDLE_CAPACITY_MAX);
     }
 }

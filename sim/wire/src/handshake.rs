@@ -7,7 +7,7 @@ use crate::jute::{Reader, Writer};
 use zabsim_types::{ConnectReply, ConnectRequest, ServerId, SessionId, Zxid};
 
 /// Decodes a connect request. Also returns whether it has the optional `readOnly` byte, because the
-/// response must match.
+/// response must include that byte only if the request did.
 pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), DecodeError> {
     let mut r = Reader::new(frame, "connect request");
     // The client's protocol version is ignored.
@@ -16,14 +16,14 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
     let timeout_ms = r.int("timeOut")?;
     let session = SessionId(r.long("sessionId")?);
     let password = r.buffer("passwd")?.unwrap_or_default();
-    let has_read_only = r.left() > 0;
+    let has_read_only = r.remaining() > 0;
     let request = ConnectRequest {
-        // The field is signed. A negative zxid is accepted by every server, like zero.
+        // The field is signed. Treat a negative zxid as zero, because every server accepts both.
         last_zxid_seen: Zxid(u64::try_from(last_zxid_seen).unwrap_or(0)),
-        // A negative timeout gets the server's minimum, like zero.
+        // Treat a negative timeout as zero, because the server raises both to its minimum.
         timeout_ms: u32::try_from(timeout_ms).unwrap_or(0),
         session,
-        password: password_of(password),
+        password: fixed_size_password(password),
         read_only: has_read_only && r.bool("readOnly")?,
     };
     Ok((request, has_read_only))
@@ -31,7 +31,7 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
 
 /// Converts a password to 16 bytes. A password of any other length must stay invalid. Padding a
 /// prefix of the right password with zeros could make it valid, so the bytes are inverted.
-fn password_of(bytes: &[u8]) -> [u8; 16] {
+fn fixed_size_password(bytes: &[u8]) -> [u8; 16] {
     bytes.try_into().unwrap_or_else(|_| {
         let mut password = [0xff; 16];
         for (to, from) in password.iter_mut().zip(bytes) {
@@ -72,8 +72,8 @@ pub(crate) fn read_reply(frame: &[u8], server: ServerId) -> Result<ConnectReply,
     Ok(ConnectReply {
         timeout_ms: u32::try_from(r.int("timeOut")?).unwrap_or(0),
         session: SessionId(r.long("sessionId")?),
-        password: password_of(r.buffer("passwd")?.unwrap_or_default()),
+        password: fixed_size_password(r.buffer("passwd")?.unwrap_or_default()),
         server,
-        read_only: r.left() > 0 && r.bool("readOnly")?,
+        read_only: r.remaining() > 0 && r.bool("readOnly")?,
     })
 }

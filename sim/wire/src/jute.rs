@@ -13,17 +13,22 @@ use crate::error::{Cause, DecodeError};
 use std::sync::{Arc, LazyLock};
 use zabsim_types::{Acl, AclEntry, Data, Id, Perms, SessionId, Stat, Zxid};
 
-/// A shared empty string. A 1 MB frame can contain 250,000 of them.
+/// A shared empty string. It saves allocations, because a 1 MB frame can contain 250,000 empty
+/// strings.
 static EMPTY: LazyLock<Arc<str>> = LazyLock::new(|| Arc::from(""));
 
 /// Decodes one record. Trailing bytes are ignored, because that is how the protocol adds fields.
+/// Each method that is named after a type reads one value of that type. Its `field` argument names
+/// the value in errors.
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
+    /// The offset of the next unread byte.
     at: usize,
+    /// The record's name, for error messages.
     pub(crate) record: &'static str,
 }
 
-type Read<T> = Result<T, DecodeError>;
+type DecodeResult<T> = Result<T, DecodeError>;
 
 impl<'a> Reader<'a> {
     pub(crate) fn new(bytes: &'a [u8], record: &'static str) -> Reader<'a> {
@@ -31,7 +36,8 @@ impl<'a> Reader<'a> {
         Reader { bytes, at, record }
     }
 
-    pub(crate) fn left(&self) -> usize {
+    /// Returns the number of unread bytes.
+    pub(crate) fn remaining(&self) -> usize {
         self.bytes.len() - self.at
     }
 
@@ -46,7 +52,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the error for an `int` that was just read and is not a defined value.
-    pub(crate) fn unknown(
+    pub(crate) fn unknown_value_error(
         &self,
         field: &'static str,
         found: i32,
@@ -55,51 +61,55 @@ impl<'a> Reader<'a> {
         self.error(field, 4, Cause::Unknown { found, allowed })
     }
 
-    fn array<const N: usize>(&mut self, field: &'static str) -> Read<[u8; N]> {
+    fn array<const N: usize>(&mut self, field: &'static str) -> DecodeResult<[u8; N]> {
         match self.bytes[self.at..].first_chunk() {
             Some(bytes) => {
                 self.at += N;
                 Ok(*bytes)
             }
             None => {
-                let left = self.left();
+                let left = self.remaining();
                 Err(self.error(field, 0, Cause::Short { needed: N, left }))
             }
         }
     }
 
-    pub(crate) fn int(&mut self, field: &'static str) -> Read<i32> {
+    pub(crate) fn int(&mut self, field: &'static str) -> DecodeResult<i32> {
         self.array(field).map(i32::from_be_bytes)
     }
 
-    pub(crate) fn long(&mut self, field: &'static str) -> Read<i64> {
+    pub(crate) fn long(&mut self, field: &'static str) -> DecodeResult<i64> {
         self.array(field).map(i64::from_be_bytes)
     }
 
-    pub(crate) fn zxid(&mut self, field: &'static str) -> Read<Zxid> {
+    pub(crate) fn zxid(&mut self, field: &'static str) -> DecodeResult<Zxid> {
         self.array(field)
             .map(|bytes| Zxid(u64::from_be_bytes(bytes)))
     }
 
-    pub(crate) fn bool(&mut self, field: &'static str) -> Read<bool> {
+    pub(crate) fn bool(&mut self, field: &'static str) -> DecodeResult<bool> {
         self.array(field).map(|[byte]| byte != 0)
     }
 
-    /// Reads a length prefix, and checks that this number of items of at least `each` bytes fits in
-    /// the frame. Returns `None` for null.
-    fn length(&mut self, field: &'static str, each: usize) -> Read<Option<usize>> {
+    /// Reads an item count, and checks that the items can fit in the frame at `item_bytes_min`
+    /// bytes each. Returns `None` for null.
+    fn length(
+        &mut self,
+        field: &'static str,
+        item_bytes_min: usize,
+    ) -> DecodeResult<Option<usize>> {
         let found = self.int(field)?;
         if found == -1 {
             return Ok(None);
         }
-        let most = self.left() / each;
+        let most = self.remaining() / item_bytes_min;
         match usize::try_from(found) {
             Ok(length) if length <= most => Ok(Some(length)),
             _ => Err(self.error(field, 4, Cause::Length { found, most })),
         }
     }
 
-    pub(crate) fn buffer(&mut self, field: &'static str) -> Read<Option<&'a [u8]>> {
+    pub(crate) fn buffer(&mut self, field: &'static str) -> DecodeResult<Option<&'a [u8]>> {
         let Some(length) = self.length(field, 1)? else {
             return Ok(None);
         };
@@ -108,35 +118,36 @@ impl<'a> Reader<'a> {
         Ok(Some(bytes))
     }
 
-    pub(crate) fn data(&mut self, field: &'static str) -> Read<Data> {
+    pub(crate) fn data(&mut self, field: &'static str) -> DecodeResult<Data> {
         Ok(self.buffer(field)?.map(Arc::from))
     }
 
-    pub(crate) fn text_or_null(&mut self, field: &'static str) -> Read<Option<Arc<str>>> {
-        Ok(self.buffer(field)?.map(text))
+    pub(crate) fn text_or_null(&mut self, field: &'static str) -> DecodeResult<Option<Arc<str>>> {
+        Ok(self.buffer(field)?.map(decode_text))
     }
 
-    pub(crate) fn text(&mut self, field: &'static str) -> Read<Arc<str>> {
+    pub(crate) fn text(&mut self, field: &'static str) -> DecodeResult<Arc<str>> {
         let text = self.text_or_null(field)?;
         self.not_null(field, text)
     }
 
     /// Fails if the value that was just read is null.
-    fn not_null<T>(&self, field: &'static str, value: Option<T>) -> Read<T> {
+    fn not_null<T>(&self, field: &'static str, value: Option<T>) -> DecodeResult<T> {
         value.ok_or_else(|| self.error(field, 4, Cause::Null))
     }
 
-    /// Reads a vector whose items take at least `each` bytes. Returns `None` for null.
+    /// Reads a vector whose items take at least `item_bytes_min` bytes. Returns `None` for null.
     pub(crate) fn vector_or_null<T>(
         &mut self,
         field: &'static str,
-        each: usize,
-        mut read: impl FnMut(&mut Reader<'a>) -> Read<T>,
-    ) -> Read<Option<Vec<T>>> {
-        let Some(length) = self.length(field, each)? else {
+        item_bytes_min: usize,
+        mut read: impl FnMut(&mut Reader<'a>) -> DecodeResult<T>,
+    ) -> DecodeResult<Option<Vec<T>>> {
+        let Some(length) = self.length(field, item_bytes_min)? else {
             return Ok(None);
         };
-        // The length is validated. Growing the vector instead could use twice the memory.
+        // Preallocating is safe because the length is validated. Growing the vector could use twice
+        // the memory.
         let mut items = Vec::with_capacity(length);
         for _ in 0..length {
             items.push(read(self)?);
@@ -147,19 +158,19 @@ impl<'a> Reader<'a> {
     pub(crate) fn vector<T>(
         &mut self,
         field: &'static str,
-        each: usize,
-        read: impl FnMut(&mut Reader<'a>) -> Read<T>,
-    ) -> Read<Vec<T>> {
-        let items = self.vector_or_null(field, each, read)?;
+        item_bytes_min: usize,
+        read: impl FnMut(&mut Reader<'a>) -> DecodeResult<T>,
+    ) -> DecodeResult<Vec<T>> {
+        let items = self.vector_or_null(field, item_bytes_min, read)?;
         self.not_null(field, items)
     }
 
-    pub(crate) fn texts(&mut self, field: &'static str) -> Read<Vec<Arc<str>>> {
+    pub(crate) fn texts(&mut self, field: &'static str) -> DecodeResult<Vec<Arc<str>>> {
         self.vector(field, 4, |r| r.text(field))
     }
 
     /// Reads an ACL. Returns `None` for null.
-    pub(crate) fn acl_or_null(&mut self) -> Read<Option<Acl>> {
+    pub(crate) fn acl_or_null(&mut self) -> DecodeResult<Option<Acl>> {
         let entries = self.vector_or_null("acl", 12, |r| {
             let perms = Perms(r.int("acl permissions")?);
             // A real server parses an entry without a scheme, and rejects it only later.
@@ -176,12 +187,12 @@ impl<'a> Reader<'a> {
         Ok(entries.map(Acl::new))
     }
 
-    pub(crate) fn acl(&mut self) -> Read<Acl> {
+    pub(crate) fn acl(&mut self) -> DecodeResult<Acl> {
         let acl = self.acl_or_null()?;
         self.not_null("acl", acl)
     }
 
-    pub(crate) fn stat(&mut self) -> Read<Stat> {
+    pub(crate) fn stat(&mut self) -> DecodeResult<Stat> {
         Ok(Stat {
             czxid: self.zxid("stat czxid")?,
             mzxid: self.zxid("stat mzxid")?,
@@ -198,26 +209,26 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn text(bytes: &[u8]) -> Arc<str> {
+fn decode_text(bytes: &[u8]) -> Arc<str> {
     match std::str::from_utf8(bytes) {
         Ok("") => EMPTY.clone(),
         Ok(text) => text.into(),
-        Err(_) => lossy(bytes).into(),
+        Err(_) => decode_lossy(bytes).into(),
     }
 }
 
 /// Decodes invalid UTF-8. Java encodes a supplementary character as two three-byte surrogates,
 /// which are recombined. All other malformed bytes become U+FFFD.
-fn lossy(bytes: &[u8]) -> String {
+fn decode_lossy(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len());
     let mut rest = bytes;
     loop {
         let pair = rest
             .windows(6)
-            .position(|window| surrogates(window).is_some());
+            .position(|window| decode_surrogate_pair(window).is_some());
         let (before, from) = rest.split_at(pair.unwrap_or(rest.len()));
         out.push_str(&String::from_utf8_lossy(before));
-        match surrogates(from) {
+        match decode_surrogate_pair(from) {
             Some(c) => out.push(c),
             None => return out,
         }
@@ -226,7 +237,7 @@ fn lossy(bytes: &[u8]) -> String {
 }
 
 /// Decodes a surrogate pair of the form `ED A0…AF xx ED B0…BF xx` at the start of `bytes`.
-fn surrogates(bytes: &[u8]) -> Option<char> {
+fn decode_surrogate_pair(bytes: &[u8]) -> Option<char> {
     let [
         0xed,
         a @ 0xa0..=0xaf,
@@ -245,9 +256,11 @@ fn surrogates(bytes: &[u8]) -> Option<char> {
     char::from_u32(0x1_0000 + (high << 10 | low))
 }
 
-/// Appends one frame to a buffer. [`Writer::end`] fills in its length prefix.
+/// Appends one frame to a buffer. [`Writer::end`] fills in its length prefix. Each method that is
+/// named after a type writes one value of that type.
 pub(crate) struct Writer<'a> {
     bytes: &'a mut Vec<u8>,
+    /// The offset of the frame's length prefix in `bytes`.
     start: usize,
 }
 
@@ -295,8 +308,8 @@ impl Writer<'_> {
         self.bytes.push(u8::from(v));
     }
 
-    /// Writes a length prefix. If it overflows 31 bits, so does the frame's, and [`Writer::end`]
-    /// fails.
+    /// Writes a length prefix. A length above `i32::MAX` also makes the frame too long, so
+    /// [`Writer::end`] reports the error.
     fn length(&mut self, length: usize) {
         self.int(i32::try_from(length).unwrap_or(i32::MAX));
     }
@@ -356,7 +369,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_is_read_whatever_its_bytes() {
+    fn text_decoding_accepts_surrogates_and_invalid_utf8() {
         for (bytes, read) in [
             (&b"/a"[..], "/a"),
             ("/ü😀".as_bytes(), "/ü😀"),
@@ -365,16 +378,18 @@ mod tests {
             (b"<\xff>", "<\u{fffd}>"),
             (b"\xed\xa0\xbd", "\u{fffd}\u{fffd}\u{fffd}"),
         ] {
-            assert_eq!(&*text(bytes), read, "{bytes:x?}");
+            assert_eq!(&*decode_text(bytes), read, "{bytes:x?}");
         }
     }
 
     #[test]
-    fn a_length_beyond_the_frame_is_refused_with_its_place() {
+    fn a_length_beyond_the_frame_is_rejected_with_its_offset() {
         let bytes = [0, 0, 0, 9, 0x7f, 0xff, 0xff, 0xff, 1, 2];
         let mut reader = Reader::new(&bytes, "test record");
         assert_eq!(reader.int("number"), Ok(9));
-        let refused = reader.data("data").expect_err("the frame is shorter");
+        let refused = reader
+            .data("data")
+            .expect_err("the length exceeds the frame");
         assert_eq!(
             refused.to_string(),
             "test record, data at byte 4: length 2147483647; allowed is -1 for null, or 0 to 2, which the frame has room for"

@@ -17,8 +17,8 @@
 //! 1. Accept it and call [`ServerConnection::new`].
 //! 2. While [`wants_bytes`](ServerConnection::wants_bytes) is true, read from the socket and call
 //!    [`receive`](ServerConnection::receive). Otherwise leave the bytes in the socket. The Java
-//!    client's Netty transport sends requests without waiting for the handshake, so they are held
-//!    until the server has answered it.
+//!    client's Netty transport sends requests without waiting for the handshake, so the connection
+//!    holds those requests until the handshake completes.
 //! 3. After each call that changes the connection, drain
 //!    [`poll_event`](ServerConnection::poll_event). See [`Event`] for how to handle each.
 //! 4. Pass the server's frames to [`send`](ServerConnection::send) in order. Call
@@ -70,8 +70,8 @@
 //! };
 //! server.send(ServerFrame::Connected(session.clone()));
 //! let xid = Xid(7);
-//! let asked = ClientFrame::Request { xid, op };
-//! assert_eq!(server.poll_event(), Some(Event::Frame(asked)));
+//! let request = ClientFrame::Request { xid, op };
+//! assert_eq!(server.poll_event(), Some(Event::Frame(request)));
 //! let (zxid, result) = (Zxid(2), Err(ErrorCode::NoNode));
 //! server.send(ServerFrame::Reply { xid, zxid, result: result.clone() });
 //!

@@ -72,7 +72,7 @@ pub struct QuorumStream {
 const SNAPSHOT_END: &[u8] = b"\0\0\0\x0aBenWasHere";
 
 /// The maximum payload size in bytes, far above the default `jute.maxbuffer`.
-const DATA_MAX: usize = 64 << 20;
+const DATA_BYTES_MAX: usize = 64 << 20;
 
 impl QuorumStream {
     /// Buffers bytes from the stream.
@@ -83,7 +83,7 @@ impl QuorumStream {
     /// Decodes the next packet, or returns `None` if it has not fully arrived. The stream is
     /// unusable after an error.
     pub fn poll_packet(&mut self) -> Result<Option<QuorumPacket>, DecodeError> {
-        if self.is_in_snapshot && !self.leave_snapshot() {
+        if self.is_in_snapshot && !self.skip_snapshot() {
             return Ok(None);
         }
         let Some((packet, length)) = read_packet(&self.bytes)? else {
@@ -95,15 +95,15 @@ impl QuorumStream {
     }
 
     /// Skips the buffered part of a snapshot. Returns whether the snapshot has ended.
-    fn leave_snapshot(&mut self) -> bool {
+    fn skip_snapshot(&mut self) -> bool {
         let mut windows = self.bytes.windows(SNAPSHOT_END.len());
         let end = windows.position(|window| window == SNAPSHOT_END);
-        let passed = match end {
+        let skipped = match end {
             Some(at) => at + SNAPSHOT_END.len(),
             // Keep the last bytes, which may be the start of the signature.
             None => self.bytes.len().saturating_sub(SNAPSHOT_END.len() - 1),
         };
-        self.bytes.drain(..passed);
+        self.bytes.drain(..skipped);
         self.is_in_snapshot = end.is_none();
         end.is_some()
     }
@@ -114,51 +114,54 @@ impl QuorumStream {
 fn read_packet(bytes: &[u8]) -> Result<Option<(QuorumPacket, usize)>, DecodeError> {
     const RECORD: &str = "packet between servers";
     // The size of the type, the zxid and the payload's length prefix.
-    const HEAD: usize = 16;
-    if bytes.len() < HEAD + 4 {
+    const HEADER_BYTES: usize = 16;
+    if bytes.len() < HEADER_BYTES + 4 {
         return Ok(None);
     }
     let mut reader = Reader::new(bytes, RECORD);
     let number = reader.int("type")?;
     let kind = QuorumPacketKind::from_number(number)
-        .ok_or_else(|| reader.unknown("type", number, "1 to 19"))?;
+        .ok_or_else(|| reader.unknown_value_error("type", number, "1 to 19"))?;
     let zxid = reader.zxid("zxid")?;
     let length = reader.int("data")?;
-    let wrong = |found| DecodeError {
+    let length_error = |found| DecodeError {
         record: RECORD,
         field: "data",
-        at: HEAD - 4,
+        at: HEADER_BYTES - 4,
         cause: Cause::Length {
             found,
-            most: DATA_MAX,
+            most: DATA_BYTES_MAX,
         },
     };
     let length = match usize::try_from(length) {
-        Ok(length) if length <= DATA_MAX => length,
+        Ok(length) if length <= DATA_BYTES_MAX => length,
         _ if length == -1 => 0,
-        _ => return Err(wrong(length)),
+        _ => return Err(length_error(length)),
     };
-    let Some(rest) = bytes.get(HEAD + length..).filter(|rest| rest.len() >= 4) else {
+    let Some(rest) = bytes
+        .get(HEADER_BYTES + length..)
+        .filter(|rest| rest.len() >= 4)
+    else {
         return Ok(None);
     };
-    let mut authority = Reader::new(rest, RECORD);
+    let mut auth_reader = Reader::new(rest, RECORD);
     // Skip `authinfo`, the client's identities in a forwarded request.
-    let count = authority.int("authinfo")?;
-    let mut taken = 4;
+    let count = auth_reader.int("authinfo")?;
+    let mut auth_bytes = 4;
     for _ in 0..count.max(0) * 2 {
-        let Some(length) = rest.get(taken..taken + 4) else {
+        let Some(length) = rest.get(auth_bytes..auth_bytes + 4) else {
             return Ok(None);
         };
         let length = Reader::new(length, RECORD).int("authinfo")?.max(0) as usize;
-        taken += 4 + length;
+        auth_bytes += 4 + length;
     }
-    if rest.len() < taken {
+    if rest.len() < auth_bytes {
         return Ok(None);
     }
-    let data = bytes[HEAD..HEAD + length].to_vec();
+    let data = bytes[HEADER_BYTES..HEADER_BYTES + length].to_vec();
     Ok(Some((
         QuorumPacket { kind, zxid, data },
-        HEAD + length + taken,
+        HEADER_BYTES + length + auth_bytes,
     )))
 }
 
@@ -166,7 +169,7 @@ fn read_packet(bytes: &[u8]) -> Result<Option<(QuorumPacket, usize)>, DecodeErro
 mod tests {
     use super::*;
 
-    fn packet(kind: i32, zxid: u64, data: Option<&[u8]>) -> Vec<u8> {
+    fn encode_packet(kind: i32, zxid: u64, data: Option<&[u8]>) -> Vec<u8> {
         let mut bytes = kind.to_be_bytes().to_vec();
         bytes.extend(zxid.to_be_bytes());
         bytes.extend(data.map_or(-1, |data| data.len() as i32).to_be_bytes());
@@ -175,8 +178,8 @@ mod tests {
         bytes
     }
 
-    fn names(stream: &mut QuorumStream) -> Vec<&'static str> {
-        let next = || stream.poll_packet().expect("packets");
+    fn drain_packet_names(stream: &mut QuorumStream) -> Vec<&'static str> {
+        let next = || stream.poll_packet().expect("the packets are valid");
         std::iter::from_fn(next)
             .map(|packet| packet.kind.name())
             .collect()
@@ -184,18 +187,18 @@ mod tests {
 
     #[test]
     fn split_packets_are_decoded_and_snapshots_skipped() {
-        let mut all = packet(17, 1 << 32, Some(&[0, 0, 0, 1]));
-        all.extend(packet(15, 7, None));
+        let mut all = encode_packet(17, 1 << 32, Some(&[0, 0, 0, 1]));
+        all.extend(encode_packet(15, 7, None));
         all.extend(b"\0\0\0\x0aBenWas\0\0\0\x05 packet-like bytes \0\0\0\x0aBenWasHere");
-        all.extend(packet(10, 1 << 32, None));
-        all.extend(packet(12, 0, None));
+        all.extend(encode_packet(10, 1 << 32, None));
+        all.extend(encode_packet(12, 0, None));
         let expected = ["LEADERINFO", "SNAP", "NEWLEADER", "UPTODATE"];
         for piece in [1, 3, 20, all.len()] {
             let mut stream = QuorumStream::default();
             let mut found = Vec::new();
             for bytes in all.chunks(piece) {
                 stream.receive(bytes);
-                found.extend(names(&mut stream));
+                found.extend(drain_packet_names(&mut stream));
             }
             assert_eq!(found, expected, "in pieces of {piece}");
         }
@@ -203,14 +206,16 @@ mod tests {
 
     #[test]
     fn an_unknown_packet_type_is_an_error() {
-        for wrong in [packet(20, 0, None), packet(-1, 0, None)] {
+        for wrong in [encode_packet(20, 0, None), encode_packet(-1, 0, None)] {
             let mut stream = QuorumStream::default();
             stream.receive(&wrong);
-            let error = stream.poll_packet().expect_err("there is no such type");
+            let error = stream
+                .poll_packet()
+                .expect_err("the packet type is unknown");
             assert!(error.to_string().contains("1 to 19"), "{error}");
         }
         let mut stream = QuorumStream::default();
-        let mut long = packet(2, 0, None);
+        let mut long = encode_packet(2, 0, None);
         long[12..16].copy_from_slice(&i32::MAX.to_be_bytes());
         stream.receive(&long);
         assert!(stream.poll_packet().is_err());

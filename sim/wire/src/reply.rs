@@ -7,7 +7,7 @@
 use crate::error::{Cause, DecodeError, EncodeError};
 use crate::jute::{Reader, Writer};
 use crate::opcode::*;
-use crate::request::part_header;
+use crate::request::write_multi_header;
 use std::sync::Arc;
 use zabsim_types::{ErrorCode, Id, OpResult, Reply, ServerFrame, WatchEvent, WatchKind, Xid, Zxid};
 
@@ -24,17 +24,18 @@ pub(crate) struct Header {
 }
 
 impl Header {
-    /// Appends a reply whose body is empty or, with `has_null`, a null path or token.
+    /// Appends a reply with this header. Its body is a null path or token if `has_null` is true,
+    /// and is empty otherwise.
     pub(crate) fn write(self, has_null: bool, out: &mut Vec<u8>) {
         let mut w = Writer::begin(out);
-        self.put(&mut w);
+        self.write_fields(&mut w);
         if has_null {
             w.text_or_null(None);
         }
         w.end().expect("20 bytes at most");
     }
 
-    fn put(self, w: &mut Writer<'_>) {
+    fn write_fields(self, w: &mut Writer<'_>) {
         w.int(self.xid.0);
         w.zxid(self.zxid);
         w.int(self.error);
@@ -53,7 +54,7 @@ pub(crate) fn write_event(
         zxid: zxid.unwrap_or(Zxid::NO_STATE),
         error: 0,
     };
-    header.put(&mut w);
+    header.write_fields(&mut w);
     w.int(match event.kind {
         WatchKind::NodeCreated => 1,
         WatchKind::NodeDeleted => 2,
@@ -80,14 +81,14 @@ pub(crate) fn write_reply(
         Err(error) => error.code(),
     };
     let mut w = Writer::begin(out);
-    Header { xid, zxid, error }.put(&mut w);
+    Header { xid, zxid, error }.write_fields(&mut w);
     if let Ok(reply) = result {
-        body(&mut w, reply);
+        write_body(&mut w, reply);
     }
     w.end().map_err(|bytes| EncodeError::TooLong { bytes })
 }
 
-fn body(w: &mut Writer<'_>, reply: &Reply) {
+fn write_body(w: &mut Writer<'_>, reply: &Reply) {
     match reply {
         Reply::Created { path, stat } => {
             w.text(path);
@@ -105,26 +106,28 @@ fn body(w: &mut Writer<'_>, reply: &Reply) {
         Reply::Synced { path } => w.text(path),
         Reply::Multi { results } => {
             for reply in results {
-                part_header(w, part_opcode(reply), false, 0);
-                body(w, reply);
+                write_multi_header(w, part_opcode(reply), false, 0);
+                write_body(w, reply);
             }
-            part_header(w, ERROR, true, -1);
+            write_multi_header(w, ERROR, true, -1);
         }
         Reply::MultiFailed { errors } => {
-            errors.iter().for_each(|error| failed_part(w, *error));
-            part_header(w, ERROR, true, -1);
+            errors
+                .iter()
+                .for_each(|error| write_failed_result(w, *error));
+            write_multi_header(w, ERROR, true, -1);
         }
         Reply::MultiRead { results } => {
             for result in results {
                 match result {
                     Ok(reply) => {
-                        part_header(w, part_opcode(reply), false, 0);
-                        body(w, reply);
+                        write_multi_header(w, part_opcode(reply), false, 0);
+                        write_body(w, reply);
                     }
-                    Err(error) => failed_part(w, *error),
+                    Err(error) => write_failed_result(w, *error),
                 }
             }
-            part_header(w, ERROR, true, -1);
+            write_multi_header(w, ERROR, true, -1);
         }
         Reply::Acl { acl, stat } => {
             w.acl(acl);
@@ -148,8 +151,8 @@ fn body(w: &mut Writer<'_>, reply: &Reply) {
 }
 
 /// Returns the number of bytes that a reply's data, names and paths occupy in memory.
-pub(crate) fn bytes(reply: &Reply) -> usize {
-    let of_names = |names: &[Arc<str>]| {
+pub(crate) fn memory_bytes(reply: &Reply) -> usize {
+    let names_bytes = |names: &[Arc<str>]| {
         names
             .iter()
             .map(|name| size_of_val(name) + name.len())
@@ -159,16 +162,16 @@ pub(crate) fn bytes(reply: &Reply) -> usize {
         Reply::Data { data, .. } | Reply::Reconfigured { data, .. } => {
             data.as_ref().map_or(0, |data| data.len())
         }
-        Reply::Children { names, .. } => of_names(names),
-        Reply::Ephemerals { paths } => of_names(paths),
-        Reply::Multi { results } => results.iter().map(bytes).sum(),
-        Reply::MultiRead { results } => results.iter().flatten().map(bytes).sum(),
+        Reply::Children { names, .. } => names_bytes(names),
+        Reply::Ephemerals { paths } => names_bytes(paths),
+        Reply::Multi { results } => results.iter().map(memory_bytes).sum(),
+        Reply::MultiRead { results } => results.iter().flatten().map(memory_bytes).sum(),
         _ => 0,
     }
 }
 
-fn failed_part(w: &mut Writer<'_>, error: ErrorCode) {
-    part_header(w, ERROR, false, error.code());
+fn write_failed_result(w: &mut Writer<'_>, error: ErrorCode) {
+    write_multi_header(w, ERROR, false, error.code());
     w.int(error.code());
 }
 
@@ -198,7 +201,7 @@ pub(crate) fn read_header<'a>(frame: &'a [u8]) -> Result<(Header, Reader<'a>), D
 }
 
 /// Returns the error for a reply that matches no pending request.
-pub(crate) fn unknown_xid(xid: Xid) -> DecodeError {
+pub(crate) fn unknown_xid_error(xid: Xid) -> DecodeError {
     DecodeError {
         record: "reply header",
         field: "xid",
@@ -218,7 +221,7 @@ pub(crate) fn read_event(header: Header, mut r: Reader<'_>) -> Result<ServerFram
         2 => WatchKind::NodeDeleted,
         3 => WatchKind::NodeDataChanged,
         4 => WatchKind::NodeChildrenChanged,
-        other => return Err(r.unknown("type", other, "1 to 4")),
+        other => return Err(r.unknown_value_error("type", other, "1 to 4")),
     };
     r.int("state")?;
     let path = r.text("path")?;
@@ -237,7 +240,7 @@ pub(crate) fn read_reply(
     // A real server sometimes sends a body after an error code. It is ignored.
     let result = match header.error {
         0 => Ok(read_body(r, opcode)?),
-        code => Err(error_code(&r, code)?),
+        code => Err(parse_error_code(&r, code)?),
     };
     Ok(match opcode {
         PING => ServerFrame::Pong { zxid },
@@ -246,8 +249,8 @@ pub(crate) fn read_reply(
     })
 }
 
-fn error_code(r: &Reader<'_>, code: i32) -> Result<ErrorCode, DecodeError> {
-    let unknown = || r.unknown("err", code, "a code of KeeperException");
+fn parse_error_code(r: &Reader<'_>, code: i32) -> Result<ErrorCode, DecodeError> {
+    let unknown = || r.unknown_value_error("err", code, "a code of KeeperException");
     ErrorCode::from_code(code).ok_or_else(unknown)
 }
 
@@ -289,7 +292,7 @@ fn read_body(mut r: Reader<'_>, opcode: i32) -> Result<Reply, DecodeError> {
         CHECK => Reply::Checked,
         MULTI => read_multi(r)?,
         MULTI_READ => Reply::MultiRead {
-            results: read_parts(r)?,
+            results: read_multi_results(r)?,
         },
         RECONFIG => Reply::Reconfigured {
             data: r.data("config")?,
@@ -321,7 +324,7 @@ fn read_body(mut r: Reader<'_>, opcode: i32) -> Result<Reply, DecodeError> {
 
 /// Decodes a multi's results. In a failed multi, every result is an error code.
 fn read_multi(r: &mut Reader<'_>) -> Result<Reply, DecodeError> {
-    let results = read_parts(r)?;
+    let results = read_multi_results(r)?;
     if !results.iter().any(Result::is_err) {
         let results = results.into_iter().flatten().collect();
         return Ok(Reply::Multi { results });
@@ -335,11 +338,11 @@ fn read_multi(r: &mut Reader<'_>) -> Result<Reply, DecodeError> {
     })
 }
 
-fn read_parts(r: &mut Reader<'_>) -> Result<Vec<OpResult>, DecodeError> {
+fn read_multi_results(r: &mut Reader<'_>) -> Result<Vec<OpResult>, DecodeError> {
     let mut results = Vec::new();
     loop {
         let opcode = r.int("part's type")?;
-        let unknown = r.unknown("part's type", opcode, "-1, 1, 2, 4, 5, 8, 13 or 15");
+        let unknown = r.unknown_value_error("part's type", opcode, "-1, 1, 2, 4, 5, 8, 13 or 15");
         if r.bool("part's done")? {
             return Ok(results);
         }
@@ -347,7 +350,7 @@ fn read_parts(r: &mut Reader<'_>) -> Result<Vec<OpResult>, DecodeError> {
         results.push(match opcode {
             ERROR => {
                 let code = r.int("part's error")?;
-                Err(error_code(r, code)?)
+                Err(parse_error_code(r, code)?)
             }
             CREATE => Ok(Reply::Created {
                 path: r.text("part's path")?,

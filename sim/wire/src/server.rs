@@ -30,11 +30,11 @@ pub struct Limits {
     /// The number of unanswered requests and unsent frames at which reading pauses. ZooKeeper's
     /// `globalOutstandingLimit` is similar, but applies to a whole server.
     pub requests: usize,
-    /// The total size in bytes of those requests and frames at which reading pauses. Without it, a
-    /// thousand maximum-size frames would take a gigabyte.
+    /// The total size in bytes of unanswered requests and unsent frames at which reading pauses.
+    /// Without it, a thousand maximum-size frames would take a gigabyte.
     pub bytes: usize,
-    /// The maximum number of unsent frames, above which the connection is reset. Pausing reads does
-    /// not limit watch events.
+    /// The maximum number of unsent frames, above which the connection is reset. This limit is
+    /// needed because watch events keep arriving while reading is paused.
     pub unsent_frames: usize,
 }
 
@@ -113,17 +113,18 @@ pub enum Ending {
 pub struct ServerConnection {
     limits: Limits,
     phase: Phase,
-    arrived: Frames,
+    input: Frames,
     /// The unanswered requests, in order.
-    waiting: VecDeque<Waiting>,
+    pending: VecDeque<PendingRequest>,
     /// Replies and events with their sizes. They are encoded lazily, because until then they share
     /// their data with the server's tree.
     unsent: VecDeque<(Unsent, usize)>,
-    /// The total size of `waiting` and `unsent` in bytes. Not maintained after the connection ends.
+    /// The total size of `pending` and `unsent` in bytes. Not maintained after the connection ends.
     bytes: usize,
     output: Vec<u8>,
     /// The number of bytes of `output` that the driver has written.
     written: usize,
+    /// The reason for a close that `poll_event` has yet to report.
     closed: Option<Closed>,
     ending: Option<Ending>,
 }
@@ -131,27 +132,27 @@ pub struct ServerConnection {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     /// Waiting for the first four bytes.
-    Fresh,
+    AwaitingPrefix,
     /// Waiting for the driver to answer a four-letter word.
     Word,
     /// Waiting for the rest of the connect request.
     Handshake,
     /// Waiting for the server's connect response. Later requests are held, because the Java
     /// client's Netty transport sends them without waiting.
-    Held {
+    AwaitingSession {
         has_read_only: bool,
     },
     Open,
     /// Waiting to answer a request that closes the connection. Later input is discarded.
-    Deaf,
-    Over,
+    Rejecting,
+    Ended,
 }
 
 /// A request that the server has not answered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Waiting {
+struct PendingRequest {
     xid: Xid,
-    what: Expected,
+    expected: Expected,
     /// The request's size in bytes.
     bytes: usize,
 }
@@ -166,17 +167,20 @@ enum Expected {
     SyncOfNull,
     WatchesSet,
     Pong,
-    // These requests reach the server as pings. That keeps their replies in order, gives them the
-    // last applied zxid, and keeps the session alive.
+    // SASL and rejected requests reach the server as pings. That keeps their replies in order,
+    // gives them the last applied zxid, and keeps the session alive.
     Sasl,
     Refused(Refusal),
 }
 
+/// A frame for the client that is not encoded yet.
 #[derive(Debug)]
 enum Unsent {
+    /// A connect response, and whether to include its `readOnly` byte.
     Connected(ConnectReply, bool),
     Event(Option<Zxid>, WatchEvent),
     Reply(Xid, Zxid, OpResult),
+    /// A reply without a body.
     Header(Header),
     /// A reply whose body is null.
     Null(Header),
@@ -186,7 +190,7 @@ impl Unsent {
     /// Returns the size of the frame's data, names and paths in bytes.
     fn bytes(&self) -> usize {
         match self {
-            Unsent::Reply(_, _, Ok(reply)) => reply::bytes(reply),
+            Unsent::Reply(_, _, Ok(reply)) => reply::memory_bytes(reply),
             Unsent::Event(_, event) => event.path.len(),
             _ => 0,
         }
@@ -198,9 +202,9 @@ impl ServerConnection {
     pub fn new(limits: Limits) -> ServerConnection {
         ServerConnection {
             limits,
-            phase: Phase::Fresh,
-            arrived: Frames::default(),
-            waiting: VecDeque::new(),
+            phase: Phase::AwaitingPrefix,
+            input: Frames::default(),
+            pending: VecDeque::new(),
             unsent: VecDeque::new(),
             bytes: 0,
             output: Vec::new(),
@@ -214,23 +218,23 @@ impl ServerConnection {
     /// backpressure to the client.
     pub fn wants_bytes(&self) -> bool {
         match self.phase {
-            Phase::Fresh | Phase::Handshake => true,
+            Phase::AwaitingPrefix | Phase::Handshake => true,
             // Process buffered frames first, or a client that does not read could grow the buffer.
-            Phase::Open => !self.is_busy() && !self.arrived.has_frame(self.limits.frame_bytes),
-            Phase::Word | Phase::Held { .. } | Phase::Deaf | Phase::Over => false,
+            Phase::Open => !self.is_throttled() && !self.input.has_frame(self.limits.frame_bytes),
+            Phase::Word | Phase::AwaitingSession { .. } | Phase::Rejecting | Phase::Ended => false,
         }
     }
 
     /// Buffers bytes received from the client. Pass at most some tens of kilobytes at a time.
     pub fn receive(&mut self, bytes: &[u8]) {
-        if !matches!(self.phase, Phase::Word | Phase::Deaf | Phase::Over) {
-            self.arrived.push(bytes);
+        if !matches!(self.phase, Phase::Word | Phase::Rejecting | Phase::Ended) {
+            self.input.push(bytes);
         }
     }
 
     /// Whether the connect request has not arrived yet. The driver allows [`HANDSHAKE_MS`] for it.
     pub fn awaits_handshake(&self) -> bool {
-        matches!(self.phase, Phase::Fresh | Phase::Handshake)
+        matches!(self.phase, Phase::AwaitingPrefix | Phase::Handshake)
     }
 
     /// Returns the next event, if any. Drain the events after each call to
@@ -240,51 +244,52 @@ impl ServerConnection {
             return Some(Event::Closed(closed));
         }
         match self.phase {
-            Phase::Fresh => self.begin(),
+            Phase::AwaitingPrefix => self.process_first_bytes(),
             Phase::Handshake => self.process_handshake(),
             Phase::Open => self.next_request(),
-            Phase::Word | Phase::Held { .. } | Phase::Deaf | Phase::Over => None,
+            Phase::Word | Phase::AwaitingSession { .. } | Phase::Rejecting | Phase::Ended => None,
         }
     }
 
-    fn begin(&mut self) -> Option<Event> {
-        let bytes = self.arrived.first_four()?;
+    /// Determines whether the client is sending a four-letter word or a handshake.
+    fn process_first_bytes(&mut self) -> Option<Event> {
+        let bytes = self.input.peek_prefix()?;
         // No four-letter word is a valid frame length, so this is unambiguous.
         if let Some(word) = Word::from_bytes(bytes) {
             self.phase = Phase::Word;
-            self.arrived.clear();
+            self.input.clear();
             return Some(Event::Word(word));
         }
-        match self.arrived.length(self.limits.frame_bytes) {
+        match self.input.length(self.limits.frame_bytes) {
             Ok(_) => {
                 self.phase = Phase::Handshake;
                 Some(Event::Opened)
             }
-            Err(length) => self.end_for_length(length),
+            Err(length) => self.close_for_bad_length(length),
         }
     }
 
     fn process_handshake(&mut self) -> Option<Event> {
-        let frame = match self.arrived.next(self.limits.frame_bytes) {
+        let frame = match self.input.next(self.limits.frame_bytes) {
             Ok(frame) => frame?,
-            Err(length) => return self.end_for_length(length),
+            Err(length) => return self.close_for_bad_length(length),
         };
         match handshake::read_request(frame) {
             Ok((request, has_read_only)) => {
-                self.phase = Phase::Held { has_read_only };
+                self.phase = Phase::AwaitingSession { has_read_only };
                 Some(Event::Frame(ClientFrame::Connect(request)))
             }
-            Err(error) => self.end(Closed::Handshake(error)),
+            Err(error) => self.close_with_reason(Closed::Handshake(error)),
         }
     }
 
     fn next_request(&mut self) -> Option<Event> {
-        if self.is_busy() {
+        if self.is_throttled() {
             return None;
         }
-        let frame = match self.arrived.next(self.limits.frame_bytes) {
+        let frame = match self.input.next(self.limits.frame_bytes) {
             Ok(frame) => frame?,
-            Err(length) => return self.end_for_length(length),
+            Err(length) => return self.close_for_bad_length(length),
         };
         let bytes = frame.len();
         let Request {
@@ -292,14 +297,14 @@ impl ServerConnection {
             opcode,
             decoded,
         } = request::decode(frame);
-        let (what, frame) = match decoded {
+        let (expected, frame) = match decoded {
             RequestBody::Frame(frame) => {
-                let what = match frame {
+                let expected = match frame {
                     ClientFrame::Ping => Expected::Pong,
                     ClientFrame::SetWatches { .. } => Expected::WatchesSet,
                     _ => Expected::Reply { opcode },
                 };
-                (what, frame)
+                (expected, frame)
             }
             RequestBody::SyncOfNull => {
                 let (path, mode) = (ZPath::default(), SyncMode::Leader);
@@ -308,34 +313,38 @@ impl ServerConnection {
             }
             RequestBody::Sasl => (Expected::Sasl, ClientFrame::Ping),
             RequestBody::Refused(Refusal::Closed, _) => {
-                return self.end(Closed::Refused(Refusal::Closed));
+                return self.close_with_reason(Closed::Refused(Refusal::Closed));
             }
             RequestBody::Refused(refusal, _) => {
                 if refusal != Refusal::Unreadable {
-                    self.phase = Phase::Deaf;
-                    self.arrived.clear();
+                    self.phase = Phase::Rejecting;
+                    self.input.clear();
                 }
                 (Expected::Refused(refusal), ClientFrame::Ping)
             }
         };
-        self.waiting.push_back(Waiting { xid, what, bytes });
+        self.pending.push_back(PendingRequest {
+            xid,
+            expected,
+            bytes,
+        });
         self.bytes += bytes;
         Some(Event::Frame(frame))
     }
 
-    fn is_busy(&self) -> bool {
-        let frames = self.waiting.len() + self.unsent.len();
+    fn is_throttled(&self) -> bool {
+        let frames = self.pending.len() + self.unsent.len();
         frames >= self.limits.requests || self.bytes >= self.limits.bytes
     }
 
-    fn end_for_length(&mut self, BadLength(found): BadLength) -> Option<Event> {
+    fn close_for_bad_length(&mut self, BadLength(found): BadLength) -> Option<Event> {
         let most = self.limits.frame_bytes;
-        self.end(Closed::BadLength { found, most })
+        self.close_with_reason(Closed::BadLength { found, most })
     }
 
-    fn end(&mut self, why: Closed) -> Option<Event> {
+    fn close_with_reason(&mut self, reason: Closed) -> Option<Event> {
         self.close();
-        Some(Event::Closed(why))
+        Some(Event::Closed(reason))
     }
 
     /// Queues a frame from the server. Frames are sent in order, and are discarded after the
@@ -345,19 +354,19 @@ impl ServerConnection {
     ///
     /// Panics if the frame responds to no pending request.
     pub fn send(&mut self, frame: ServerFrame) {
-        if matches!(self.phase, Phase::Over | Phase::Word) {
+        if matches!(self.phase, Phase::Ended | Phase::Word) {
             return;
         }
         let unsent = match frame {
-            ServerFrame::Connected(reply) => self.connected(reply),
+            ServerFrame::Connected(reply) => self.on_connect_response(reply),
             ServerFrame::Event { zxid, event } => Unsent::Event(zxid, event),
-            ServerFrame::Reply { xid, zxid, result } => self.reply(xid, zxid, result),
+            ServerFrame::Reply { xid, zxid, result } => self.on_reply(xid, zxid, result),
             ServerFrame::WatchesSet { zxid } => {
-                let decoded = self.take_pending(|waiting| waiting.what == Expected::WatchesSet);
+                let decoded = self.take_pending(|pending| pending.expected == Expected::WatchesSet);
                 let (xid, error) = (decoded.xid, 0);
                 Unsent::Header(Header { xid, zxid, error })
             }
-            ServerFrame::Pong { zxid } => self.pong(zxid),
+            ServerFrame::Pong { zxid } => self.on_pong(zxid),
         };
         let bytes = unsent.bytes();
         self.unsent.push_back((unsent, bytes));
@@ -369,8 +378,8 @@ impl ServerConnection {
         }
     }
 
-    fn connected(&mut self, reply: ConnectReply) -> Unsent {
-        let Phase::Held { has_read_only } = self.phase else {
+    fn on_connect_response(&mut self, reply: ConnectReply) -> Unsent {
+        let Phase::AwaitingSession { has_read_only } = self.phase else {
             panic!("{} is connected without a connect request", reply.session);
         };
         // If the session has expired, keep holding the requests. The server closes the connection
@@ -381,17 +390,20 @@ impl ServerConnection {
         Unsent::Connected(reply, has_read_only)
     }
 
-    fn reply(&mut self, xid: Xid, mut zxid: Zxid, result: OpResult) -> Unsent {
-        let is_match = |waiting: &Waiting| {
-            let is_request = matches!(waiting.what, Expected::Reply { .. } | Expected::SyncOfNull);
-            is_request && waiting.xid == xid
+    fn on_reply(&mut self, xid: Xid, mut zxid: Zxid, result: OpResult) -> Unsent {
+        let is_match = |pending: &PendingRequest| {
+            let is_request = matches!(
+                pending.expected,
+                Expected::Reply { .. } | Expected::SyncOfNull
+            );
+            is_request && pending.xid == xid
         };
-        let Waiting { what, .. } = self.take_pending(is_match);
-        if what == Expected::SyncOfNull && matches!(result, Ok(Reply::Synced { .. })) {
+        let PendingRequest { expected, .. } = self.take_pending(is_match);
+        if expected == Expected::SyncOfNull && matches!(result, Ok(Reply::Synced { .. })) {
             let error = 0;
             return Unsent::Null(Header { xid, zxid, error });
         }
-        if what == (Expected::Reply { opcode: CHECK }) && result.is_err() {
+        if expected == (Expected::Reply { opcode: CHECK }) && result.is_err() {
             // Outside a multi, `check` is an unknown operation, whose reply has zxid −1.
             zxid = Zxid::NO_STATE;
         }
@@ -399,15 +411,15 @@ impl ServerConnection {
     }
 
     /// Converts a pong to the reply for the request that was sent to the server as a ping.
-    fn pong(&mut self, zxid: Zxid) -> Unsent {
-        let is_ping = |waiting: &Waiting| {
+    fn on_pong(&mut self, zxid: Zxid) -> Unsent {
+        let is_ping = |pending: &PendingRequest| {
             matches!(
-                waiting.what,
+                pending.expected,
                 Expected::Pong | Expected::Sasl | Expected::Refused(_)
             )
         };
-        let Waiting { xid, what, .. } = self.take_pending(is_ping);
-        let (zxid, error) = match what {
+        let PendingRequest { xid, expected, .. } = self.take_pending(is_ping);
+        let (zxid, error) = match expected {
             Expected::Sasl => {
                 let (zxid, error) = (Zxid::ZERO, 0);
                 return Unsent::Null(Header { xid, zxid, error });
@@ -432,12 +444,12 @@ impl ServerConnection {
 
     /// Removes the oldest pending request that matches. Servers reply in order, so this is the
     /// first one unless a bug is injected.
-    fn take_pending(&mut self, predicate: impl Fn(&Waiting) -> bool) -> Waiting {
-        let at = self.waiting.iter().position(predicate);
-        let waiting = at.and_then(|at| self.waiting.remove(at));
-        let waiting = waiting.expect("every reply matches a pending request");
-        self.bytes -= waiting.bytes;
-        waiting
+    fn take_pending(&mut self, predicate: impl Fn(&PendingRequest) -> bool) -> PendingRequest {
+        let at = self.pending.iter().position(predicate);
+        let pending = at.and_then(|at| self.pending.remove(at));
+        let pending = pending.expect("every reply matches a pending request");
+        self.bytes -= pending.bytes;
+        pending
     }
 
     /// Sends the response to a four-letter word and closes the connection.
@@ -450,9 +462,9 @@ impl ServerConnection {
 
     /// Closes the connection. Frames that are already queued are still sent.
     pub fn close(&mut self) {
-        self.phase = Phase::Over;
-        self.arrived.clear();
-        self.waiting = VecDeque::new();
+        self.phase = Phase::Ended;
+        self.input.clear();
+        self.pending = VecDeque::new();
         self.ending.get_or_insert(Ending::Orderly);
     }
 

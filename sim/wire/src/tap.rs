@@ -36,9 +36,10 @@ pub struct Tap {
     /// The number of frames that the client has sent.
     frame_count: u64,
     is_connected: bool,
+    /// Whether the connection turned out to be undecodable, so that further bytes are ignored.
     is_disabled: bool,
     /// The xid, opcode and frame index of each unanswered request.
-    waiting: VecDeque<(Xid, i32, u64)>,
+    pending: VecDeque<(Xid, i32, u64)>,
 }
 
 /// The maximum frame size in bytes. It exceeds any real frame, but is less than the length that a
@@ -59,7 +60,7 @@ impl Tap {
             frame_count: 0,
             is_connected: false,
             is_disabled: false,
-            waiting: VecDeque::new(),
+            pending: VecDeque::new(),
         }
     }
 
@@ -73,7 +74,7 @@ impl Tap {
         if self.frame_count == 0
             && self
                 .from_client
-                .first_four()
+                .peek_prefix()
                 .and_then(Word::from_bytes)
                 .is_some()
         {
@@ -86,14 +87,14 @@ impl Tap {
                 Ok(None) => return events,
                 Err(length) => return self.disable("client", length.0, events),
             };
-            let number = self.frame_count;
+            let index = self.frame_count;
             self.frame_count += 1;
-            if number == 0 {
+            if index == 0 {
                 events.push(match handshake::read_request(frame) {
                     Ok((request, _)) => Heard::Asked(0, ClientFrame::Connect(request)),
                     Err(error) => {
                         self.is_disabled = true;
-                        return vec![unreadable(&error, frame)];
+                        return vec![unreadable_event(&error, frame)];
                     }
                 });
                 continue;
@@ -101,20 +102,24 @@ impl Tap {
             let request = request::decode(frame);
             let (xid, opcode) = (request.xid, request.opcode);
             match request.decoded {
-                RequestBody::Frame(frame) => events.push(Heard::Asked(number, frame)),
+                RequestBody::Frame(frame) => events.push(Heard::Asked(index, frame)),
                 RequestBody::SyncOfNull => {
                     let (path, mode) = (ZPath::default(), SyncMode::Leader);
                     let op = Op::Sync { path, mode };
                     let frame = ClientFrame::Request { xid, op };
-                    events.push(Heard::Asked(number, frame));
+                    events.push(Heard::Asked(index, frame));
                 }
                 RequestBody::Sasl => {}
                 RequestBody::Refused(refusal, error) => {
-                    let why = error.map_or_else(|| refusal.to_string(), |error| error.to_string());
-                    events.push(Heard::Unreadable(format!("{why}: {}", hex(frame))));
+                    let reason =
+                        error.map_or_else(|| refusal.to_string(), |error| error.to_string());
+                    events.push(Heard::Unreadable(format!(
+                        "{reason}: {}",
+                        hex_prefix(frame)
+                    )));
                 }
             }
-            self.waiting.push_back((xid, opcode, number));
+            self.pending.push_back((xid, opcode, index));
         }
     }
 
@@ -134,20 +139,21 @@ impl Tap {
             let read = match std::mem::replace(&mut self.is_connected, true) {
                 false => handshake::read_reply(frame, self.server)
                     .map(|reply| (Some(0), ServerFrame::Connected(reply))),
-                true => decode_reply(frame, &mut self.waiting),
+                true => decode_reply(frame, &mut self.pending),
             };
             events.push(match read {
-                Ok((number, frame)) => Heard::Answered(number, frame),
-                Err(error) => unreadable(&error, frame),
+                Ok((index, frame)) => Heard::Answered(index, frame),
+                Err(error) => unreadable_event(&error, frame),
             });
         }
     }
 
-    fn disable(&mut self, who: &str, length: i32, mut events: Vec<Heard>) -> Vec<Heard> {
+    /// Stops decoding after an invalid frame length. Returns `events` with the error appended.
+    fn disable(&mut self, sender: &str, length: i32, mut events: Vec<Heard>) -> Vec<Heard> {
         self.is_disabled = true;
         events.push(Heard::Unreadable(format!(
-            "the {who} does not use ZooKeeper's plaintext protocol (frame length {length}); is it \
-             TLS?"
+            "the {sender} does not use ZooKeeper's plaintext protocol (frame length {length}); \
+             is it TLS?"
         )));
         events
     }
@@ -156,26 +162,27 @@ impl Tap {
 /// Decodes a server frame, and returns it with the index of the request that it answers.
 fn decode_reply(
     frame: &[u8],
-    waiting: &mut VecDeque<(Xid, i32, u64)>,
+    pending: &mut VecDeque<(Xid, i32, u64)>,
 ) -> Result<(Option<u64>, ServerFrame), DecodeError> {
     let (header, reader) = reply::read_header(frame)?;
     if header.xid == XID_EVENT {
         return Ok((None, reply::read_event(header, reader)?));
     }
-    // Some xids repeat. The oldest such request is answered first.
-    let of_it = |(xid, ..): &(Xid, i32, u64)| *xid == header.xid;
-    let at = waiting.iter().position(of_it);
-    let Some((_, opcode, number)) = at.and_then(|at| waiting.remove(at)) else {
-        return Err(reply::unknown_xid(header.xid));
+    // Pings and `auth` requests reuse their xids, so a reply belongs to the oldest request with its
+    // xid.
+    let has_same_xid = |(xid, ..): &(Xid, i32, u64)| *xid == header.xid;
+    let at = pending.iter().position(has_same_xid);
+    let Some((_, opcode, index)) = at.and_then(|at| pending.remove(at)) else {
+        return Err(reply::unknown_xid_error(header.xid));
     };
-    Ok((Some(number), reply::read_reply(header, reader, opcode)?))
+    Ok((Some(index), reply::read_reply(header, reader, opcode)?))
 }
 
-fn unreadable(error: &DecodeError, frame: &[u8]) -> Heard {
-    Heard::Unreadable(format!("{error}: {}", hex(frame)))
+fn unreadable_event(error: &DecodeError, frame: &[u8]) -> Heard {
+    Heard::Unreadable(format!("{error}: {}", hex_prefix(frame)))
 }
 
-fn hex(frame: &[u8]) -> String {
+fn hex_prefix(frame: &[u8]) -> String {
     let shown = frame
         .iter()
         .take(HEX_BYTES_MAX)

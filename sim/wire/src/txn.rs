@@ -89,7 +89,7 @@ pub enum NodeLife {
     Ttl(i64),
 }
 
-type Read<T> = Result<T, DecodeError>;
+type DecodeResult<T> = Result<T, DecodeError>;
 
 const RECORD: &str = "transaction";
 
@@ -107,19 +107,19 @@ impl Txn {
             cxid,
             zxid,
             time_ms,
-            change: change(&mut reader, kind)?,
+            change: read_change(&mut reader, kind)?,
         })
     }
 }
 
-fn change(reader: &mut Reader<'_>, kind: i32) -> Read<Change> {
+fn read_change(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
     Ok(match kind {
         CREATE_SESSION => Change::CreateSession {
             timeout_ms: reader.int("timeOut")?,
         },
         // Some versions append the session's ephemeral paths, which are ignored.
         CLOSE_SESSION => Change::CloseSession,
-        CREATE | CREATE_2 | CREATE_CONTAINER | CREATE_TTL => create(reader, kind)?,
+        CREATE | CREATE_2 | CREATE_CONTAINER | CREATE_TTL => read_create(reader, kind)?,
         DELETE | DELETE_CONTAINER => Change::Delete {
             path: reader.text("path")?,
         },
@@ -139,7 +139,7 @@ fn change(reader: &mut Reader<'_>, kind: i32) -> Read<Change> {
         MULTI => Change::Multi(reader.vector("txns", 8, |reader| {
             let kind = reader.int("type")?;
             let data = reader.buffer("data")?.unwrap_or_default();
-            change(&mut Reader::new(data, RECORD), kind)
+            read_change(&mut Reader::new(data, RECORD), kind)
         })?),
         found => {
             return Err(DecodeError {
@@ -155,12 +155,12 @@ fn change(reader: &mut Reader<'_>, kind: i32) -> Read<Change> {
     })
 }
 
-fn create(reader: &mut Reader<'_>, kind: i32) -> Read<Change> {
+fn read_create(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
     let (path, data) = (reader.text("path")?, reader.data("data")?);
     reader.acl_or_null()?;
     let is_ephemeral = matches!(kind, CREATE | CREATE_2) && reader.bool("ephemeral")?;
     // Early versions omit this field.
-    if reader.left() >= 4 {
+    if reader.remaining() >= 4 {
         reader.int("parentCVersion")?;
     }
     let life = match kind {
@@ -176,7 +176,7 @@ fn create(reader: &mut Reader<'_>, kind: i32) -> Read<Change> {
 mod tests {
     use super::*;
 
-    fn header(kind: i32) -> Vec<u8> {
+    fn encode_header(kind: i32) -> Vec<u8> {
         let mut bytes = 0x1000_0000_0000_0001_i64.to_be_bytes().to_vec();
         bytes.extend(3i32.to_be_bytes());
         bytes.extend(0x1_0000_0002_u64.to_be_bytes());
@@ -185,16 +185,16 @@ mod tests {
         bytes
     }
 
-    fn text(bytes: &mut Vec<u8>, text: &str) {
+    fn write_text(bytes: &mut Vec<u8>, text: &str) {
         bytes.extend((text.len() as i32).to_be_bytes());
         bytes.extend(text.as_bytes());
     }
 
     /// Encodes a `CreateTxn` with an empty ACL.
-    fn create(path: &str, is_ephemeral: bool) -> Vec<u8> {
+    fn encode_create(path: &str, is_ephemeral: bool) -> Vec<u8> {
         let mut bytes = Vec::new();
-        text(&mut bytes, path);
-        text(&mut bytes, "hi");
+        write_text(&mut bytes, path);
+        write_text(&mut bytes, "hi");
         bytes.extend(0i32.to_be_bytes());
         bytes.push(u8::from(is_ephemeral));
         bytes.extend(1i32.to_be_bytes());
@@ -203,11 +203,11 @@ mod tests {
 
     #[test]
     fn a_transaction_is_read_with_its_header() {
-        let mut bytes = header(CREATE);
-        bytes.extend(create("/a", true));
+        let mut bytes = encode_header(CREATE);
+        bytes.extend(encode_create("/a", true));
         // A trailing digest.
         bytes.extend([7; 12]);
-        let txn = Txn::read(&bytes).expect("a transaction");
+        let txn = Txn::read(&bytes).expect("the transaction is valid");
         let change = Change::Create {
             path: "/a".into(),
             data: Some(Arc::from(&b"hi"[..])),
@@ -224,10 +224,10 @@ mod tests {
     }
 
     #[test]
-    fn the_parts_of_a_multi_are_transactions_of_their_own() {
-        let mut bytes = header(MULTI);
+    fn a_multi_decodes_into_its_changes() {
+        let mut bytes = encode_header(MULTI);
         let parts = [
-            (CREATE, create("/b", false)),
+            (CREATE, encode_create("/b", false)),
             (ERROR, (-101i32).to_be_bytes().to_vec()),
         ];
         bytes.extend((parts.len() as i32).to_be_bytes());
@@ -236,8 +236,9 @@ mod tests {
             bytes.extend((data.len() as i32).to_be_bytes());
             bytes.extend(data);
         }
-        let Change::Multi(parts) = Txn::read(&bytes).expect("a transaction").change else {
-            panic!("a multi");
+        let Change::Multi(parts) = Txn::read(&bytes).expect("the transaction is valid").change
+        else {
+            panic!("expected a multi");
         };
         assert_eq!(parts.len(), 2);
         assert_eq!(parts[1], Change::Error(-101));
@@ -245,8 +246,8 @@ mod tests {
 
     #[test]
     fn an_invalid_transaction_type_is_an_error() {
-        let error = Txn::read(&header(4)).expect_err("a read is never logged");
+        let error = Txn::read(&encode_header(4)).expect_err("a read is never logged");
         assert!(error.to_string().contains("what servers log"), "{error}");
-        assert!(Txn::read(&header(CREATE)[..20]).is_err());
+        assert!(Txn::read(&encode_header(CREATE)[..20]).is_err());
     }
 }

@@ -8,7 +8,7 @@ use zabsim_wire::{Event, Limits, ServerConnection};
 #[global_allocator]
 static ALLOCATED: PeakAlloc = PeakAlloc;
 
-fn open() -> ServerConnection {
+fn open_connection() -> ServerConnection {
     let mut server = ServerConnection::new(Limits::default());
     let mut connect = vec![0; 4 + 44];
     connect[3] = 44;
@@ -28,9 +28,9 @@ fn open() -> ServerConnection {
     server
 }
 
-/// Receives and decodes one request of about 1 MB. Returns the peak allocation and the frame's
-/// size, both in bytes.
-fn taken(opcode: i32, body: &[u8], repeated: &[u8]) -> (usize, usize) {
+/// Receives and decodes one request that consists of `body`, padded to about 1 MB with copies of
+/// `repeated`. Returns the peak allocation and the frame's size, both in bytes.
+fn measure_request(opcode: i32, body: &[u8], repeated: &[u8]) -> (usize, usize) {
     let mut frame = vec![0; 8];
     frame.extend(opcode.to_be_bytes());
     frame.extend(body);
@@ -39,32 +39,32 @@ fn taken(opcode: i32, body: &[u8], repeated: &[u8]) -> (usize, usize) {
     }
     let length = frame.len() as i32 - 4;
     frame[..4].copy_from_slice(&length.to_be_bytes());
-    let mut server = open();
+    let mut server = open_connection();
     ALLOCATED.reset_peak_usage();
     let before = ALLOCATED.current_usage();
     for bytes in frame.chunks(64 * 1024) {
         server.receive(bytes);
     }
     let event = server.poll_event();
-    let taken = ALLOCATED.peak_usage() - before;
+    let peak_bytes = ALLOCATED.peak_usage() - before;
     drop(event);
-    (taken, frame.len())
+    (peak_bytes, frame.len())
 }
 
 #[test]
-fn a_request_takes_a_small_multiple_of_its_bytes() {
-    let count = |items: i32| items.to_be_bytes();
-    let check = [&count(13)[..], &[0], &count(-1), &count(0), &count(0)].concat();
-    let set_watches = |items| [&[0; 8][..], &count(items)].concat();
-    let create = [&count(0)[..], &count(0), &count(83_000)].concat();
+fn decoding_allocates_less_than_ten_times_the_frame_size() {
+    let int = |items: i32| items.to_be_bytes();
+    let check = [&int(13)[..], &[0], &int(-1), &int(0), &int(0)].concat();
+    let set_watches = |items| [&[0; 8][..], &int(items)].concat();
+    let create = [&int(0)[..], &int(0), &int(83_000)].concat();
     for (what, opcode, body, repeated) in [
         (
             "one buffer",
             5,
-            [&count(0)[..], &count(999_000)].concat(),
+            [&int(0)[..], &int(999_000)].concat(),
             vec![0],
         ),
-        ("empty paths", 101, set_watches(249_000), count(0).to_vec()),
+        ("empty paths", 101, set_watches(249_000), int(0).to_vec()),
         (
             "one-character paths",
             101,
@@ -74,19 +74,22 @@ fn a_request_takes_a_small_multiple_of_its_bytes() {
         ("an access control list", 1, create, vec![0; 12]),
         ("parts of a multi", 14, vec![], check),
     ] {
-        let (taken, length) = taken(opcode, &body, &repeated);
+        let (peak_bytes, length) = measure_request(opcode, &body, &repeated);
         println!(
-            "{what}: {length} bytes take {taken}, {} times",
-            taken / length
+            "{what}: {length} bytes take {peak_bytes}, {} times",
+            peak_bytes / length
         );
-        assert!(taken < 10 * length, "{what}: {length} bytes take {taken}");
+        assert!(
+            peak_bytes < 10 * length,
+            "{what}: {length} bytes take {peak_bytes}"
+        );
     }
 }
 
 /// A length prefix alone allocates nothing, however large it is.
 #[test]
 fn an_announced_length_takes_no_memory() {
-    let mut server = open();
+    let mut server = open_connection();
     let before = ALLOCATED.current_usage();
     server.receive(&1_000_000_i32.to_be_bytes());
     assert_eq!(server.poll_event(), None);

@@ -1,14 +1,14 @@
 //! Tests of requests that the codec rejects, and of unusual ones that it must accept.
 
-use super::{bytes, events, open, take};
+use super::{drain_events, drain_output, from_hex, open_connection};
 use crate::{Closed, Ending, Event, Limits, Refusal};
 use zabsim_types::{
     Acl, ClientFrame, CreateMode, ErrorCode, Op, Perms, Reply, ServerFrame, SyncMode, Xid, Zxid,
 };
 
 /// Encodes a request with xid 9 and this opcode and hex body.
-fn request(opcode: i32, body: &str) -> Vec<u8> {
-    let body = bytes(body);
+fn encode_request(opcode: i32, body: &str) -> Vec<u8> {
+    let body = from_hex(body);
     let mut frame = (body.len() as i32 + 8).to_be_bytes().to_vec();
     frame.extend(9_i32.to_be_bytes());
     frame.extend(opcode.to_be_bytes());
@@ -17,10 +17,10 @@ fn request(opcode: i32, body: &str) -> Vec<u8> {
 }
 
 /// Returns the operation that this request decodes to.
-fn requested(opcode: i32, body: &str) -> Op {
-    let mut server = open(Limits::default());
-    server.receive(&request(opcode, body));
-    match &events(&mut server)[..] {
+fn decode_op(opcode: i32, body: &str) -> Op {
+    let mut server = open_connection(Limits::default());
+    server.receive(&encode_request(opcode, body));
+    match &drain_events(&mut server)[..] {
         [Event::Frame(ClientFrame::Request { op, .. })] => op.clone(),
         other => panic!("{opcode}: {other:?}"),
     }
@@ -55,21 +55,25 @@ fn a_malformed_request_fails_without_closing() {
             "00000001 00 ffffffff 00000002 2f61 00000000 ffffffff 00000000 ffffffff 01 ffffffff",
         ),
     ] {
-        let mut server = open(Limits::default());
-        server.receive(&request(opcode, body));
-        assert_eq!(events(&mut server), [Event::Frame(ClientFrame::Ping)]);
+        let mut server = open_connection(Limits::default());
+        server.receive(&encode_request(opcode, body));
+        assert_eq!(drain_events(&mut server), [Event::Frame(ClientFrame::Ping)]);
         server.send(ServerFrame::Pong { zxid: Zxid(7) });
         let refused = "00000010 00000009 0000000000000007 fffffffb";
-        assert_eq!(take(&mut server), bytes(refused), "{opcode} {body}");
+        assert_eq!(
+            drain_output(&mut server),
+            from_hex(refused),
+            "{opcode} {body}"
+        );
         assert_eq!(server.ending(), None);
         assert!(server.wants_bytes());
     }
 }
 
 #[test]
-fn an_unknown_operation_and_a_missing_proof_end_the_connection() {
+fn an_unknown_opcode_or_null_credentials_close_the_connection() {
     let unknown = "00000010 00000009 ffffffffffffffff fffffffa";
-    let no_proof = "00000010 00000009 0000000000000000 ffffff8d";
+    let auth_failed = "00000010 00000009 0000000000000000 ffffff8d";
     for (opcode, body, response, refusal) in [
         (0, "", unknown, Refusal::UnknownOperation),
         (-1, "", unknown, Refusal::UnknownOperation),
@@ -80,27 +84,31 @@ fn an_unknown_operation_and_a_missing_proof_end_the_connection() {
         (
             100,
             "00000000 ffffffff 00000000",
-            no_proof,
+            auth_failed,
             Refusal::NoProof,
         ),
         (
             100,
             "00000000 00000002 6970 ffffffff",
-            no_proof,
+            auth_failed,
             Refusal::NoProof,
         ),
     ] {
-        let mut server = open(Limits::default());
-        server.receive(&request(opcode, body));
-        server.receive(&request(11, ""));
+        let mut server = open_connection(Limits::default());
+        server.receive(&encode_request(opcode, body));
+        server.receive(&encode_request(11, ""));
         // The second request is discarded.
-        assert_eq!(events(&mut server), [Event::Frame(ClientFrame::Ping)]);
+        assert_eq!(drain_events(&mut server), [Event::Frame(ClientFrame::Ping)]);
         server.send(ServerFrame::Pong { zxid: Zxid(7) });
         assert_eq!(
-            events(&mut server),
+            drain_events(&mut server),
             [Event::Closed(Closed::Refused(refusal))]
         );
-        assert_eq!(take(&mut server), bytes(response), "{opcode} {body}");
+        assert_eq!(
+            drain_output(&mut server),
+            from_hex(response),
+            "{opcode} {body}"
+        );
         assert_eq!(server.ending(), Some(Ending::Orderly));
     }
 }
@@ -109,15 +117,15 @@ fn an_unknown_operation_and_a_missing_proof_end_the_connection() {
 fn an_unrecoverable_request_closes_without_a_reply() {
     for frame in [
         // A truncated header, a truncated `auth` and a null SASL token.
-        bytes("00000007 00000001 000000"),
-        request(100, "00000000 00000006 6469"),
-        request(102, "ffffffff"),
+        from_hex("00000007 00000001 000000"),
+        encode_request(100, "00000000 00000006 6469"),
+        encode_request(102, "ffffffff"),
     ] {
-        let mut server = open(Limits::default());
+        let mut server = open_connection(Limits::default());
         server.receive(&frame);
         let closed = Event::Closed(Closed::Refused(Refusal::Closed));
-        assert_eq!(events(&mut server), [closed]);
-        assert!(take(&mut server).is_empty());
+        assert_eq!(drain_events(&mut server), [closed]);
+        assert!(drain_output(&mut server).is_empty());
         assert_eq!(server.ending(), Some(Ending::Orderly));
     }
 }
@@ -125,33 +133,33 @@ fn an_unrecoverable_request_closes_without_a_reply() {
 /// A server without SASL responds with a null token, and clients then continue without SASL.
 #[test]
 fn sasl_returns_a_null_token() {
-    let mut server = open(Limits::default());
-    server.receive(&request(102, "00000000"));
-    assert_eq!(events(&mut server), [Event::Frame(ClientFrame::Ping)]);
+    let mut server = open_connection(Limits::default());
+    server.receive(&encode_request(102, "00000000"));
+    assert_eq!(drain_events(&mut server), [Event::Frame(ClientFrame::Ping)]);
     server.send(ServerFrame::Pong { zxid: Zxid(7) });
     let response = "00000014 00000009 0000000000000000 00000000 ffffffff";
-    assert_eq!(take(&mut server), bytes(response));
+    assert_eq!(drain_output(&mut server), from_hex(response));
 }
 
 #[test]
 fn null_is_accepted_as_in_zookeeper() {
-    let mut server = open(Limits::default());
-    server.receive(&request(9, "ffffffff"));
+    let mut server = open_connection(Limits::default());
+    server.receive(&encode_request(9, "ffffffff"));
     let (path, mode) = ("".into(), SyncMode::Leader);
     let (xid, op) = (Xid(9), Op::Sync { path, mode });
     assert_eq!(
-        events(&mut server),
+        drain_events(&mut server),
         [Event::Frame(ClientFrame::Request { xid, op })]
     );
     let (zxid, path) = (Zxid(7), "".into());
     let result = Ok(Reply::Synced { path });
     server.send(ServerFrame::Reply { xid, zxid, result });
     let echoed = "00000014 00000009 0000000000000007 00000000 ffffffff";
-    assert_eq!(take(&mut server), bytes(echoed));
+    assert_eq!(drain_output(&mut server), from_hex(echoed));
 
     let prefix = "".into();
-    assert_eq!(requested(103, "ffffffff"), Op::GetEphemerals { prefix });
-    let no_acl = requested(1, "00000002 2f61 ffffffff ffffffff 00000000");
+    assert_eq!(decode_op(103, "ffffffff"), Op::GetEphemerals { prefix });
+    let no_acl = decode_op(1, "00000002 2f61 ffffffff ffffffff 00000000");
     let Op::Create { data, acl, .. } = no_acl else {
         panic!("{no_acl:?}");
     };
@@ -166,7 +174,7 @@ fn null_is_accepted_as_in_zookeeper() {
         ("ffffffff ffffffff", Acl::one(Perms::ALL, "", "")),
     ] {
         let body = format!("00000002 2f61 ffffffff 00000001 0000001f {id} 00000000");
-        let create = requested(1, &body);
+        let create = decode_op(1, &body);
         assert!(
             matches!(&create, Op::Create { acl, .. } if *acl == read),
             "{create:?}"
@@ -174,13 +182,14 @@ fn null_is_accepted_as_in_zookeeper() {
     }
 }
 
-/// Outside a multi, the opcode decides whether a node is a container. In a multi, the flags do.
+/// Outside a multi, the opcode decides whether a node is a container. In a multi, the flags can
+/// also make it a container.
 #[test]
 fn create_flags_depend_on_the_opcode() {
     let alone = |opcode, flags: &str| {
         let ttl = if opcode == 21 { "0000000000000005" } else { "" };
         let body = format!("00000002 2f61 00000000 00000000 {flags} {ttl}");
-        match requested(opcode, &body) {
+        match decode_op(opcode, &body) {
             Op::Create {
                 mode, with_stat, ..
             } => (mode, with_stat),
@@ -204,7 +213,7 @@ fn create_flags_depend_on_the_opcode() {
             "{opcode} {flags}"
         );
     }
-    let multi = requested(
+    let multi = decode_op(
         14,
         "00000001 00 ffffffff 00000002 2f61 00000000 00000000 00000004 ffffffff 01 ffffffff",
     );
@@ -223,9 +232,9 @@ fn create_flags_depend_on_the_opcode() {
 /// Outside a multi, `check` is an unknown operation.
 #[test]
 fn the_reply_to_a_bare_check_has_no_zxid() {
-    let mut server = open(Limits::default());
-    server.receive(&request(13, "00000002 2f61 00000000"));
-    assert_eq!(events(&mut server).len(), 1);
+    let mut server = open_connection(Limits::default());
+    server.receive(&encode_request(13, "00000002 2f61 00000000"));
+    assert_eq!(drain_events(&mut server).len(), 1);
     server.send(ServerFrame::Reply {
         xid: Xid(9),
         zxid: Zxid(7),
@@ -233,5 +242,5 @@ fn the_reply_to_a_bare_check_has_no_zxid() {
     });
     server.close();
     let response = "00000010 00000009 ffffffffffffffff fffffffa";
-    assert_eq!(take(&mut server), bytes(response));
+    assert_eq!(drain_output(&mut server), from_hex(response));
 }

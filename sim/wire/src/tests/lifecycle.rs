@@ -1,6 +1,6 @@
 //! Tests of the handshake, the resource limits and the ways in which a connection ends.
 
-use super::{CONNECT, bytes, events, open, session, take};
+use super::{CONNECT, connect_reply, drain_events, drain_output, from_hex, open_connection};
 use crate::{ClientConnection, Closed, Ending, Event, Limits, ServerConnection, Word};
 use zabsim_types::{
     ClientFrame, ConnectReply, Data, Op, Reply, ServerFrame, ServerId, SessionId, Stat, WatchEvent,
@@ -12,16 +12,16 @@ const PING: &str = "00000008 fffffffe 0000000b";
 #[test]
 fn requests_wait_for_the_handshake() {
     let mut server = ServerConnection::new(Limits::default());
-    server.receive(&bytes(CONNECT));
-    server.receive(&bytes(PING));
-    let began = events(&mut server);
+    server.receive(&from_hex(CONNECT));
+    server.receive(&from_hex(PING));
+    let first_events = drain_events(&mut server);
     assert!(matches!(
-        &began[..],
+        &first_events[..],
         [Event::Opened, Event::Frame(ClientFrame::Connect(_))]
     ));
     assert!(!server.wants_bytes() && !server.awaits_handshake());
-    server.send(ServerFrame::Connected(session()));
-    assert_eq!(events(&mut server), [Event::Frame(ClientFrame::Ping)]);
+    server.send(ServerFrame::Connected(connect_reply()));
+    assert_eq!(drain_events(&mut server), [Event::Frame(ClientFrame::Ping)]);
     assert!(server.wants_bytes());
 }
 
@@ -29,36 +29,36 @@ fn requests_wait_for_the_handshake() {
 #[test]
 fn expiry_is_reported_before_the_connection_closes() {
     let mut server = ServerConnection::new(Limits::default());
-    server.receive(&bytes(CONNECT));
-    server.receive(&bytes(PING));
-    events(&mut server);
+    server.receive(&from_hex(CONNECT));
+    server.receive(&from_hex(PING));
+    drain_events(&mut server);
     let expired = ConnectReply {
         timeout_ms: 0,
         session: SessionId::NONE,
         password: [0; 16],
-        ..session()
+        ..connect_reply()
     };
     server.send(ServerFrame::Connected(expired));
-    assert!(events(&mut server).is_empty());
+    assert!(drain_events(&mut server).is_empty());
     server.close();
     let answer =
         "00000025 00000000 00000000 0000000000000000 00000010 00000000000000000000000000000000 00";
-    assert_eq!(take(&mut server), bytes(answer));
+    assert_eq!(drain_output(&mut server), from_hex(answer));
     assert_eq!(server.ending(), Some(Ending::Orderly));
 }
 
 /// A padded prefix of the right password must not become valid.
 #[test]
-fn a_password_of_another_length_is_wrong() {
+fn a_password_of_the_wrong_length_stays_invalid() {
     let right = [7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 0];
     for length in [0, 4, 15, 17] {
-        let mut frame = bytes("00000000 0000000000000000 00000fa0 0100000000000001");
+        let mut frame = from_hex("00000000 0000000000000000 00000fa0 0100000000000001");
         frame.extend((length as i32).to_be_bytes());
         frame.extend(right.iter().cycle().take(length));
         let mut server = ServerConnection::new(Limits::default());
         server.receive(&(frame.len() as i32).to_be_bytes());
         server.receive(&frame);
-        match events(&mut server).pop() {
+        match drain_events(&mut server).pop() {
             Some(Event::Frame(ClientFrame::Connect(request))) => {
                 assert_ne!(request.password, right, "{length}");
             }
@@ -75,39 +75,39 @@ fn a_four_letter_word_gets_a_response_and_closes() {
         assert_eq!(server.poll_event(), None);
         server.receive(&word.text().as_bytes()[3..]);
         server.receive(b"\n");
-        assert_eq!(events(&mut server), [Event::Word(*word)]);
+        assert_eq!(drain_events(&mut server), [Event::Word(*word)]);
         server.answer("imok");
-        assert_eq!(take(&mut server), b"imok");
+        assert_eq!(drain_output(&mut server), b"imok");
         assert_eq!(server.ending(), Some(Ending::Orderly));
     }
 }
 
 #[test]
-fn garbage_closes_without_a_byte() {
+fn an_invalid_first_frame_closes_without_a_response() {
     let short = "0000001b 00000000 0000000000000000 00000fa0 0000000000000000 000000";
     for (first, opened) in [("6e6f7065", false), ("ffffffff", false), (short, true)] {
         let mut server = ServerConnection::new(Limits::default());
-        server.receive(&bytes(first));
-        let events = events(&mut server);
+        server.receive(&from_hex(first));
+        let events = drain_events(&mut server);
         assert_eq!(events.contains(&Event::Opened), opened, "{first}");
         assert!(matches!(events.last(), Some(Event::Closed(_))), "{first}");
-        assert!(take(&mut server).is_empty());
+        assert!(drain_output(&mut server).is_empty());
     }
 }
 
 /// A four-letter word is recognized only at the start. Later it is an invalid length.
 #[test]
-fn a_frame_above_the_limit_closes_before_it_arrives() {
+fn an_oversized_length_prefix_closes_the_connection() {
     for length in [0x7275_6f6b, 101] {
         let frame_bytes = 100;
-        let mut server = open(Limits {
+        let mut server = open_connection(Limits {
             frame_bytes,
             ..Limits::default()
         });
         server.receive(&i32::to_be_bytes(length));
         let (found, most) = (length, frame_bytes);
         let closed = Event::Closed(Closed::BadLength { found, most });
-        assert_eq!(events(&mut server), [closed]);
+        assert_eq!(drain_events(&mut server), [closed]);
         assert!(!server.wants_bytes());
     }
 }
@@ -115,21 +115,21 @@ fn a_frame_above_the_limit_closes_before_it_arrives() {
 /// Reading pauses while a client does not read its replies, and resumes when it does.
 #[test]
 fn a_client_that_does_not_read_is_throttled() {
-    let mut server = open(Limits {
+    let mut server = open_connection(Limits {
         requests: 3,
         ..Limits::default()
     });
     for _ in 0..5 {
-        server.receive(&bytes(PING));
+        server.receive(&from_hex(PING));
     }
-    assert_eq!(events(&mut server).len(), 3);
+    assert_eq!(drain_events(&mut server).len(), 3);
     assert!(!server.wants_bytes());
     for _ in 0..3 {
         server.send(ServerFrame::Pong { zxid: Zxid(1) });
     }
-    assert_eq!(events(&mut server).len(), 0);
-    assert_eq!(take(&mut server).len(), 3 * 20);
-    assert_eq!(events(&mut server).len(), 2);
+    assert_eq!(drain_events(&mut server).len(), 0);
+    assert_eq!(drain_output(&mut server).len(), 3 * 20);
+    assert_eq!(drain_events(&mut server).len(), 2);
 }
 
 /// Reading also pauses at the byte limit, because a thousand large frames would take a gigabyte.
@@ -147,7 +147,7 @@ fn large_frames_are_throttled_by_size() {
         (set, Reply::Set { stat }),
         (get, Reply::Data { data, stat }),
     ] {
-        let mut server = open(Limits {
+        let mut server = open_connection(Limits {
             bytes: 3_000,
             ..Limits::default()
         });
@@ -158,7 +158,7 @@ fn large_frames_are_throttled_by_size() {
             let request = ClientFrame::Request { xid, op };
             client.send(&request).expect("the request can be encoded");
             server.receive(&client.take_output());
-            received += events(&mut server).len();
+            received += drain_events(&mut server).len();
             // Answer the reads immediately. The client does not read the replies.
             if matches!(reply, Reply::Data { .. }) && received == xid.0 as usize {
                 let (zxid, result) = (Zxid(1), Ok(reply.clone()));
@@ -172,10 +172,10 @@ fn large_frames_are_throttled_by_size() {
                 server.send(ServerFrame::Reply { xid, zxid, result });
             }
         }
-        take(&mut server);
+        drain_output(&mut server);
         // Buffered frames are processed before the socket is read again.
         assert!(!server.wants_bytes());
-        assert_eq!(events(&mut server).len(), 2);
+        assert_eq!(drain_events(&mut server).len(), 2);
         assert!(server.wants_bytes());
     }
 }
@@ -183,7 +183,7 @@ fn large_frames_are_throttled_by_size() {
 #[test]
 fn a_client_that_does_not_read_events_is_disconnected() {
     let unsent_frames = 10;
-    let mut server = open(Limits {
+    let mut server = open_connection(Limits {
         unsent_frames,
         ..Limits::default()
     });
@@ -193,32 +193,32 @@ fn a_client_that_does_not_read_events_is_disconnected() {
         server.send(ServerFrame::Event { zxid: None, event });
     }
     let closed = Event::Closed(Closed::UnsentFrames(11));
-    assert_eq!(events(&mut server), [closed]);
+    assert_eq!(drain_events(&mut server), [closed]);
     assert_eq!(server.ending(), Some(Ending::Reset));
     assert!(server.output().is_empty());
 }
 
 /// The server's last frame is delivered after a close, but not after a reset.
 #[test]
-fn the_tail_arrives_unless_it_is_lost() {
-    for is_lost in [false, true] {
-        let mut server = open(Limits::default());
-        server.receive(&bytes("00000008 0000000a fffffff5"));
+fn close_flushes_queued_frames_and_reset_discards_them() {
+    for resets in [false, true] {
+        let mut server = open_connection(Limits::default());
+        server.receive(&from_hex("00000008 0000000a fffffff5"));
         let (xid, op) = (Xid(10), Op::CloseSession);
         let requested = ClientFrame::Request { xid, op };
-        assert_eq!(events(&mut server), [Event::Frame(requested)]);
+        assert_eq!(drain_events(&mut server), [Event::Frame(requested)]);
         let (zxid, result) = (Zxid(6), Ok(Reply::Closed));
         server.send(ServerFrame::Reply { xid, zxid, result });
-        let (ending, bytes) = match is_lost {
+        let (ending, bytes) = match resets {
             true => (Ending::Reset, 0),
             false => (Ending::Orderly, 20),
         };
-        if is_lost {
+        if resets {
             server.reset();
         } else {
             server.close();
         }
         assert_eq!(server.ending(), Some(ending));
-        assert_eq!(take(&mut server).len(), bytes);
+        assert_eq!(drain_output(&mut server).len(), bytes);
     }
 }

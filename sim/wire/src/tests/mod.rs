@@ -10,10 +10,10 @@ use crate::{Event, Limits, ServerConnection};
 use zabsim_types::{ClientFrame, ConnectReply, ServerFrame, ServerId, SessionId};
 
 /// Parses a hex dump, ignoring whitespace.
-fn bytes(hex: &str) -> Vec<u8> {
+fn from_hex(hex: &str) -> Vec<u8> {
     let digits: Vec<u8> = hex.bytes().filter(|c| !c.is_ascii_whitespace()).collect();
     let byte = |pair: &[u8]| {
-        let pair = std::str::from_utf8(pair).expect("ASCII");
+        let pair = std::str::from_utf8(pair).expect("the hex dump is ASCII");
         u8::from_str_radix(pair, 16).expect("two hexadecimal digits")
     };
     digits.chunks(2).map(byte).collect()
@@ -23,7 +23,7 @@ fn bytes(hex: &str) -> Vec<u8> {
 const CONNECT: &str = "0000002d 00000000 0000000000000000 00000fa0 0000000000000000
     00000010 00000000000000000000000000000000 00";
 
-fn session() -> ConnectReply {
+fn connect_reply() -> ConnectReply {
     ConnectReply {
         timeout_ms: 4_000,
         session: SessionId(0x0100_0003_8cfb_0000),
@@ -34,21 +34,21 @@ fn session() -> ConnectReply {
 }
 
 /// Returns a connection that has completed its handshake and has no pending output.
-fn open(limits: Limits) -> ServerConnection {
+fn open_connection(limits: Limits) -> ServerConnection {
     let mut server = ServerConnection::new(limits);
-    server.receive(&bytes(CONNECT));
+    server.receive(&from_hex(CONNECT));
     assert_eq!(server.poll_event(), Some(Event::Opened));
     assert!(matches!(
         server.poll_event(),
         Some(Event::Frame(ClientFrame::Connect(_)))
     ));
-    server.send(ServerFrame::Connected(session()));
-    take(&mut server);
+    server.send(ServerFrame::Connected(connect_reply()));
+    drain_output(&mut server);
     server
 }
 
 /// Drains the bytes for the client.
-fn take(server: &mut ServerConnection) -> Vec<u8> {
+fn drain_output(server: &mut ServerConnection) -> Vec<u8> {
     let mut taken = Vec::new();
     while !server.output().is_empty() {
         let output = server.output().to_vec();
@@ -59,6 +59,6 @@ fn take(server: &mut ServerConnection) -> Vec<u8> {
 }
 
 /// Drains the pending events.
-fn events(server: &mut ServerConnection) -> Vec<Event> {
+fn drain_events(server: &mut ServerConnection) -> Vec<Event> {
     std::iter::from_fn(|| server.poll_event()).collect()
 }

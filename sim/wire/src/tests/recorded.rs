@@ -1,6 +1,6 @@
 //! Byte-for-byte tests against frames recorded from a fresh standalone ZooKeeper 3.9.5.
 
-use super::{CONNECT, bytes, events, open, session, take};
+use super::{CONNECT, connect_reply, drain_events, drain_output, from_hex, open_connection};
 use crate::{ClientConnection, Event, Limits, ServerConnection};
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, Reply, ServerFrame, ServerId,
@@ -9,18 +9,18 @@ use zabsim_types::{
 
 /// A request and the server's frames in response, each decoded and as hex.
 struct Exchange {
-    requested: ClientFrame,
-    request: &'static str,
-    sent: Vec<ServerFrame>,
-    response: &'static str,
+    client_frame: ClientFrame,
+    client_hex: &'static str,
+    server_frames: Vec<ServerFrame>,
+    server_hex: &'static str,
 }
 
-fn op(xid: i32, op: Op) -> ClientFrame {
+fn request_frame(xid: i32, op: Op) -> ClientFrame {
     let xid = Xid(xid);
     ClientFrame::Request { xid, op }
 }
 
-fn reply(xid: i32, zxid: u64, reply: Reply) -> ServerFrame {
+fn reply_frame(xid: i32, zxid: u64, reply: Reply) -> ServerFrame {
     ServerFrame::Reply {
         xid: Xid(xid),
         zxid: Zxid(zxid),
@@ -30,7 +30,7 @@ fn reply(xid: i32, zxid: u64, reply: Reply) -> ServerFrame {
 
 fn exchanges() -> Vec<Exchange> {
     let time = 0x01a2_9272_345f;
-    let made = Stat {
+    let created = Stat {
         czxid: Zxid(2),
         mzxid: Zxid(2),
         ctime: time,
@@ -45,7 +45,7 @@ fn exchanges() -> Vec<Exchange> {
     };
     vec![
         Exchange {
-            requested: op(
+            client_frame: request_frame(
                 1,
                 Op::Create {
                     path: "/a".into(),
@@ -55,9 +55,9 @@ fn exchanges() -> Vec<Exchange> {
                     acl: Acl::OPEN,
                 },
             ),
-            request: "00000033 00000001 00000001 00000002 2f61 00000002 6869 00000001 0000001f
+            client_hex: "00000033 00000001 00000001 00000002 2f61 00000002 6869 00000001 0000001f
                 00000005 776f726c64 00000006 616e796f6e65 00000000",
-            sent: vec![reply(
+            server_frames: vec![reply_frame(
                 1,
                 2,
                 Reply::Created {
@@ -65,31 +65,31 @@ fn exchanges() -> Vec<Exchange> {
                     stat: None,
                 },
             )],
-            response: "00000016 00000001 0000000000000002 00000000 00000002 2f61",
+            server_hex: "00000016 00000001 0000000000000002 00000000 00000002 2f61",
         },
         Exchange {
-            requested: op(
+            client_frame: request_frame(
                 2,
                 Op::GetData {
                     path: "/a".into(),
                     watch: true,
                 },
             ),
-            request: "0000000f 00000002 00000004 00000002 2f61 01",
-            sent: vec![reply(
+            client_hex: "0000000f 00000002 00000004 00000002 2f61 01",
+            server_frames: vec![reply_frame(
                 2,
                 2,
                 Reply::Data {
                     data: Some(b"hi".as_slice().into()),
-                    stat: made,
+                    stat: created,
                 },
             )],
-            response: "0000005a 00000002 0000000000000002 00000000 00000002 6869
+            server_hex: "0000005a 00000002 0000000000000002 00000000 00000002 6869
                 0000000000000002 0000000000000002 000001a29272345f 000001a29272345f
                 00000000 00000000 00000000 0000000000000000 00000002 00000000 0000000000000002",
         },
         Exchange {
-            requested: op(
+            client_frame: request_frame(
                 3,
                 Op::SetData {
                     path: "/a".into(),
@@ -97,15 +97,16 @@ fn exchanges() -> Vec<Exchange> {
                     version: -1,
                 },
             ),
-            request: "00000018 00000003 00000005 00000002 2f61 00000002 796f ffffffff",
-            sent: vec![ServerFrame::Event {
+            client_hex: "00000018 00000003 00000005 00000002 2f61 00000002 796f ffffffff",
+            server_frames: vec![ServerFrame::Event {
                 zxid: Some(Zxid(3)),
                 event,
             }],
-            response: "0000001e ffffffff 0000000000000003 00000000 00000003 00000003 00000002 2f61",
+            server_hex: "0000001e ffffffff 0000000000000003 00000000
+                         00000003 00000003 00000002 2f61",
         },
         Exchange {
-            requested: op(
+            client_frame: request_frame(
                 6,
                 Op::Multi {
                     ops: vec![
@@ -120,56 +121,59 @@ fn exchanges() -> Vec<Exchange> {
                     ],
                 },
             ),
-            request: "00000037 00000006 0000000e 0000000d 00 ffffffff 00000002 2f61 00000001
+            client_hex: "00000037 00000006 0000000e 0000000d 00 ffffffff 00000002 2f61 00000001
                 00000002 00 ffffffff 00000002 2f62 ffffffff ffffffff 01 ffffffff",
-            sent: vec![reply(
+            server_frames: vec![reply_frame(
                 6,
                 4,
                 Reply::MultiFailed {
                     errors: vec![ErrorCode::Ok, ErrorCode::NoNode],
                 },
             )],
-            response: "00000033 00000006 0000000000000004 00000000 ffffffff 00 00000000 00000000
+            server_hex: "00000033 00000006 0000000000000004 00000000 ffffffff 00 00000000 00000000
                 ffffffff 00 ffffff9b ffffff9b ffffffff 01 ffffffff",
         },
         Exchange {
-            requested: ClientFrame::Ping,
-            request: "00000008 fffffffe 0000000b",
-            sent: vec![ServerFrame::Pong { zxid: Zxid(5) }],
-            response: "00000010 fffffffe 0000000000000005 00000000",
+            client_frame: ClientFrame::Ping,
+            client_hex: "00000008 fffffffe 0000000b",
+            server_frames: vec![ServerFrame::Pong { zxid: Zxid(5) }],
+            server_hex: "00000010 fffffffe 0000000000000005 00000000",
         },
         Exchange {
-            requested: op(
+            client_frame: request_frame(
                 -4,
                 Op::AddAuth {
                     scheme: "digest".into(),
                     auth: "u:p".into(),
                 },
             ),
-            request: "0000001d fffffffc 00000064 00000000 00000006 646967657374 00000003 753a70",
-            sent: vec![reply(-4, 0, Reply::AuthAdded)],
-            response: "00000010 fffffffc 0000000000000000 00000000",
+            client_hex: "0000001d fffffffc 00000064 00000000 00000006 646967657374 00000003 753a70",
+            server_frames: vec![reply_frame(-4, 0, Reply::AuthAdded)],
+            server_hex: "00000010 fffffffc 0000000000000000 00000000",
         },
         Exchange {
-            requested: op(10, Op::CloseSession),
-            request: "00000008 0000000a fffffff5",
-            sent: vec![reply(10, 6, Reply::Closed)],
-            response: "00000010 0000000a 0000000000000006 00000000",
+            client_frame: request_frame(10, Op::CloseSession),
+            client_hex: "00000008 0000000a fffffff5",
+            server_frames: vec![reply_frame(10, 6, Reply::Closed)],
+            server_hex: "00000010 0000000a 0000000000000006 00000000",
         },
     ]
 }
 
 #[test]
 fn the_server_side_matches_recorded_frames() {
-    let mut server = open(Limits::default());
+    let mut server = open_connection(Limits::default());
     for exchange in exchanges() {
-        server.receive(&bytes(exchange.request));
-        assert_eq!(events(&mut server), [Event::Frame(exchange.requested)]);
+        server.receive(&from_hex(exchange.client_hex));
+        assert_eq!(
+            drain_events(&mut server),
+            [Event::Frame(exchange.client_frame)]
+        );
         exchange
-            .sent
+            .server_frames
             .into_iter()
             .for_each(|frame| server.send(frame));
-        assert_eq!(take(&mut server), bytes(exchange.response));
+        assert_eq!(drain_output(&mut server), from_hex(exchange.server_hex));
     }
 }
 
@@ -184,17 +188,17 @@ fn the_client_side_matches_recorded_frames() {
         read_only: false,
     };
     assert_eq!(client.send(&ClientFrame::Connect(connect)), Ok(()));
-    assert_eq!(client.take_output(), bytes(CONNECT));
-    client.receive(&bytes(
+    assert_eq!(client.take_output(), from_hex(CONNECT));
+    client.receive(&from_hex(
         "00000025 00000000 00000fa0 010000038cfb0000 00000010 e73f21c7e8f01ab09dcec91d714fec32 00",
     ));
-    let connected = ServerFrame::Connected(session());
+    let connected = ServerFrame::Connected(connect_reply());
     assert_eq!(client.poll_frame(), Ok(Some(connected)));
     for exchange in exchanges() {
-        assert_eq!(client.send(&exchange.requested), Ok(()));
-        assert_eq!(client.take_output(), bytes(exchange.request));
-        client.receive(&bytes(exchange.response));
-        for frame in exchange.sent {
+        assert_eq!(client.send(&exchange.client_frame), Ok(()));
+        assert_eq!(client.take_output(), from_hex(exchange.client_hex));
+        client.receive(&from_hex(exchange.server_hex));
+        for frame in exchange.server_frames {
             assert_eq!(client.poll_frame(), Ok(Some(frame)));
         }
         assert_eq!(client.poll_frame(), Ok(None));
@@ -205,13 +209,13 @@ fn the_client_side_matches_recorded_frames() {
 /// it.
 #[test]
 fn the_read_only_flag_is_omitted_if_the_request_omits_it() {
-    let connect = &bytes(CONNECT)[4..48];
+    let connect = &from_hex(CONNECT)[4..48];
     let mut server = ServerConnection::new(Limits::default());
     server.receive(&44_i32.to_be_bytes());
     server.receive(connect);
-    assert_eq!(events(&mut server).len(), 2);
-    server.send(ServerFrame::Connected(session()));
-    let response =
+    assert_eq!(drain_events(&mut server).len(), 2);
+    server.send(ServerFrame::Connected(connect_reply()));
+    let server_hex =
         "00000024 00000000 00000fa0 010000038cfb0000 00000010 e73f21c7e8f01ab09dcec91d714fec32";
-    assert_eq!(take(&mut server), bytes(response));
+    assert_eq!(drain_output(&mut server), from_hex(server_hex));
 }

@@ -1,6 +1,6 @@
 //! Round-trip property tests: random frames, split at any byte, decode to what was encoded.
 
-use super::{events, open, take};
+use super::{drain_events, drain_output, open_connection};
 use crate::{ClientConnection, Event, Limits, ServerConnection};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -101,7 +101,7 @@ fn create() -> impl Strategy<Value = Op> {
 }
 
 /// Generates an operation that is valid in a multi.
-fn part() -> impl Strategy<Value = Op> {
+fn multi_op() -> impl Strategy<Value = Op> {
     let version = any::<i32>();
     prop_oneof![
         create(),
@@ -115,7 +115,7 @@ fn part() -> impl Strategy<Value = Op> {
     ]
 }
 
-fn read_part() -> impl Strategy<Value = Op> {
+fn multi_read_op() -> impl Strategy<Value = Op> {
     (text(), any::<bool>(), any::<bool>()).prop_map(|(path, watch, is_list)| match is_list {
         true => Op::GetChildren {
             path,
@@ -136,12 +136,12 @@ fn op() -> impl Strategy<Value = Op> {
             WatcherType::PersistentRecursive,
         ])
     };
-    let words = || prop_oneof![Just(None), text().prop_map(Some)];
+    let optional_text = || prop_oneof![Just(None), text().prop_map(Some)];
     prop_oneof![
-        part(),
-        read_part(),
-        vec(part(), 0..4).prop_map(|ops| Op::Multi { ops }),
-        vec(read_part(), 0..4).prop_map(|ops| Op::MultiRead { ops }),
+        multi_op(),
+        multi_read_op(),
+        vec(multi_op(), 0..4).prop_map(|ops| Op::Multi { ops }),
+        vec(multi_read_op(), 0..4).prop_map(|ops| Op::MultiRead { ops }),
         Just(Op::CloseSession),
         Just(Op::WhoAmI),
         (text(), any::<bool>()).prop_map(|(path, watch)| Op::Exists { path, watch }),
@@ -173,14 +173,20 @@ fn op() -> impl Strategy<Value = Op> {
         text().prop_map(|prefix| Op::GetEphemerals { prefix }),
         text().prop_map(|path| Op::GetAllChildrenNumber { path }),
         text().prop_map(|path| Op::DeleteContainer { path }),
-        (words(), words(), words(), any::<i64>()).prop_map(
-            |(joining, leaving, new_members, from_config)| Op::Reconfig {
-                joining,
-                leaving,
-                new_members,
-                from_config
-            }
-        ),
+        (
+            optional_text(),
+            optional_text(),
+            optional_text(),
+            any::<i64>()
+        )
+            .prop_map(
+                |(joining, leaving, new_members, from_config)| Op::Reconfig {
+                    joining,
+                    leaving,
+                    new_members,
+                    from_config
+                }
+            ),
     ]
 }
 
@@ -211,11 +217,11 @@ fn reply(op: &Op) -> BoxedStrategy<Reply> {
     match op {
         Op::Create { with_stat, .. } => {
             let with_stat = *with_stat;
-            let made = move |(path, stat)| Reply::Created {
+            let created = move |(path, stat)| Reply::Created {
                 path,
                 stat: with_stat.then_some(stat),
             };
-            (text(), stat()).prop_map(made).boxed()
+            (text(), stat()).prop_map(created).boxed()
         }
         Op::Delete { .. } | Op::DeleteContainer { .. } => Just(Reply::Deleted).boxed(),
         Op::SetData { .. } => stat().prop_map(|stat| Reply::Set { stat }).boxed(),
@@ -288,6 +294,7 @@ fn exchange() -> impl Strategy<Value = (ClientFrame, ServerFrame)> {
     })
 }
 
+/// Returns the server frame that responds to `requested`. Pings and `SetWatches` ignore `result`.
 fn response(requested: &ClientFrame, zxid: Zxid, result: OpResult) -> ServerFrame {
     match requested {
         ClientFrame::Ping => ServerFrame::Pong { zxid },
@@ -322,11 +329,11 @@ fn event() -> impl Strategy<Value = ServerFrame> {
 /// Returns both ends of a connection, after the handshake.
 fn connected() -> (ClientConnection, ServerConnection) {
     let mut client = ClientConnection::new(ServerId(1));
-    client.receive(&super::bytes(
+    client.receive(&super::from_hex(
         "00000025 00000000 00000fa0 010000038cfb0000 00000010 e73f21c7e8f01ab09dcec91d714fec32 00",
     ));
-    client.poll_frame().expect("it is readable");
-    (client, open(Limits::default()))
+    client.poll_frame().expect("the frame is valid");
+    (client, open_connection(Limits::default()))
 }
 
 proptest! {
@@ -342,7 +349,7 @@ proptest! {
         let mut received = Vec::new();
         for bytes in client.take_output().chunks(piece) {
             server.receive(bytes);
-            received.extend(events(&mut server));
+            received.extend(drain_events(&mut server));
         }
         prop_assert_eq!(received.len(), exchanges.len());
         let mut expected = Vec::new();
@@ -353,9 +360,9 @@ proptest! {
             expected.extend([event, sent]);
         }
         let mut got = Vec::new();
-        for bytes in take(&mut server).chunks(piece) {
+        for bytes in drain_output(&mut server).chunks(piece) {
             client.receive(bytes);
-            while let Some(frame) = client.poll_frame().expect("it is readable") {
+            while let Some(frame) = client.poll_frame().expect("the frame is valid") {
                 got.push(frame);
             }
         }
@@ -382,9 +389,9 @@ proptest! {
         let mut server = ServerConnection::new(Limits::default());
         client.send(&connect).expect("the frame can be encoded");
         server.receive(&client.take_output());
-        prop_assert_eq!(events(&mut server), [Event::Opened, Event::Frame(connect)]);
+        prop_assert_eq!(drain_events(&mut server), [Event::Opened, Event::Frame(connect)]);
         server.send(connected.clone());
-        client.receive(&take(&mut server));
+        client.receive(&drain_output(&mut server));
         prop_assert_eq!(client.poll_frame(), Ok(Some(connected)));
     }
 
@@ -401,7 +408,7 @@ proptest! {
             frame.extend(opcode.to_be_bytes());
             frame.extend(body);
             server.receive(&frame);
-            for event in events(&mut server) {
+            for event in drain_events(&mut server) {
                 if let Event::Frame(requested) = event {
                     server.send(response(&requested, Zxid(1), Err(ErrorCode::NoNode)));
                 }
@@ -411,6 +418,6 @@ proptest! {
             client.receive(&frame);
             while let Ok(Some(_)) = client.poll_frame() {}
         }
-        take(&mut server);
+        drain_output(&mut server);
     }
 }

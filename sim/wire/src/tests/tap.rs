@@ -1,6 +1,6 @@
 //! Tests that a tap decodes both directions and matches replies to their requests.
 
-use super::{CONNECT, bytes, session, take};
+use super::{CONNECT, connect_reply, drain_output, from_hex};
 use crate::{ClientConnection, Event, Heard, Limits, ServerConnection, Tap};
 use zabsim_types::{
     ClientFrame, ErrorCode, Op, Reply, ServerFrame, ServerId, SyncMode, WatchEvent, WatchKind, Xid,
@@ -10,20 +10,20 @@ use zabsim_types::{
 /// Returns a tap and both ends of a connection, after the handshake.
 fn connected() -> (Tap, ClientConnection, ServerConnection) {
     let mut tap = Tap::new(ServerId(1));
-    let received = tap.client_says(&bytes(CONNECT));
+    let received = tap.client_says(&from_hex(CONNECT));
     assert!(matches!(
         received[..],
         [Heard::Asked(0, ClientFrame::Connect(_))]
     ));
     let mut server = ServerConnection::new(Limits::default());
-    server.receive(&bytes(CONNECT));
+    server.receive(&from_hex(CONNECT));
     while server.poll_event().is_some() {}
-    server.send(ServerFrame::Connected(session()));
-    let response = take(&mut server);
+    server.send(ServerFrame::Connected(connect_reply()));
+    let response = drain_output(&mut server);
     // The frame may arrive in pieces.
     let (begin, rest) = response.split_at(9);
     assert_eq!(tap.server_says(begin), []);
-    let connected = ServerFrame::Connected(session());
+    let connected = ServerFrame::Connected(connect_reply());
     assert_eq!(tap.server_says(rest), [Heard::Answered(Some(0), connected)]);
     (tap, ClientConnection::new(ServerId(1)), server)
 }
@@ -37,11 +37,11 @@ fn replies_are_matched_to_requests() {
     };
     // All `auth` requests use the same xid, and are answered in order.
     let (scheme, auth) = ("digest".into(), "a:b".into());
-    let prove = Op::AddAuth { scheme, auth };
+    let add_auth = Op::AddAuth { scheme, auth };
     let requested = [
-        (Xid(-4), prove.clone()),
+        (Xid(-4), add_auth.clone()),
         (Xid(1), exists("/a")),
-        (Xid(-4), prove),
+        (Xid(-4), add_auth),
     ];
     for (number, (xid, op)) in (1..).zip(&requested) {
         let frame = ClientFrame::Request {
@@ -70,7 +70,7 @@ fn replies_are_matched_to_requests() {
         (Some(3), reply(Xid(-4), Ok(Reply::AuthAdded))),
     ] {
         server.send(frame.clone());
-        let sent = take(&mut server);
+        let sent = drain_output(&mut server);
         assert_eq!(tap.server_says(&sent), [Heard::Answered(number, frame)]);
     }
 }
@@ -79,7 +79,7 @@ fn replies_are_matched_to_requests() {
 fn an_invalid_frame_is_reported_and_decoding_continues() {
     let (mut tap, mut client, _) = connected();
     // An unknown opcode.
-    let received = tap.client_says(&bytes("00000008 00000001 000003e7"));
+    let received = tap.client_says(&from_hex("00000008 00000001 000003e7"));
     assert!(matches!(&received[..], [Heard::Unreadable(why)] if why.contains("unknown operation")));
     let op = Op::Sync {
         path: "/".into(),
@@ -90,7 +90,7 @@ fn an_invalid_frame_is_reported_and_decoding_continues() {
     let sent = client.take_output();
     assert_eq!(tap.client_says(&sent), [Heard::Asked(2, frame)]);
     // A reply that matches no request.
-    let received = tap.server_says(&bytes("00000010 00000063 0000000000000001 00000000"));
+    let received = tap.server_says(&from_hex("00000010 00000063 0000000000000001 00000000"));
     assert!(
         matches!(&received[..], [Heard::Unreadable(why)] if why.contains("waits for its answer"))
     );
@@ -103,8 +103,8 @@ fn four_letter_words_and_other_protocols_are_not_decoded() {
     assert_eq!(tap.server_says(b"imok"), []);
     // The start of a TLS handshake.
     let mut tap = Tap::new(ServerId(1));
-    let received = tap.client_says(&bytes("16030100 f4010000 f00303"));
+    let received = tap.client_says(&from_hex("16030100 f4010000 f00303"));
     assert!(matches!(&received[..], [Heard::Unreadable(why)] if why.contains("TLS")));
     // The error is reported only once.
-    assert_eq!(tap.client_says(&bytes("16030100")), []);
+    assert_eq!(tap.client_says(&from_hex("16030100")), []);
 }
