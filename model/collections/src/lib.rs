@@ -1,10 +1,10 @@
 //! Maps and sorts that compile quickly. This crate is internal to zabsim and has no stable API.
 //!
 //! The compiler instantiates the standard B-tree for each pair of key and value types, and the
-//! standard sort for each comparison function. Several hundred such instances once made up half of
-//! the code that it had to optimize. Use [`Lookup`] for a map whose order does not matter,
-//! [`CompactSort`] for a sort outside the hot paths, and [`CompactCollect`] to fill a B-tree
-//! without a sort.
+//! standard sort for each comparison function. Without this crate, several hundred such instances
+//! would make up half of the code to optimize. Use [`Lookup`] for a map whose order does not
+//! matter, [`CompactSort`] for a sort outside the hot paths, and [`CompactCollect`] to fill a
+//! B-tree without a sort.
 
 mod collect;
 mod lookup;

@@ -67,16 +67,16 @@ impl<K: Ord, V> Lookup<K, V> {
     /// Iterates over the entries sorted by key. Each call sorts, so use a `BTreeMap` if you do this
     /// often.
     pub fn in_order(&self) -> IntoIter<(&K, &V)> {
-        sorted(self.0.iter().collect())
+        sorted_by_key(self.0.iter().collect())
     }
 
     /// Consumes the map and yields its entries sorted by key.
     pub fn into_order(self) -> IntoIter<(K, V)> {
-        sorted(self.0.into_iter().collect())
+        sorted_by_key(self.0.into_iter().collect())
     }
 }
 
-fn sorted<K: Ord, V>(mut pairs: Vec<(K, V)>) -> IntoIter<(K, V)> {
+fn sorted_by_key<K: Ord, V>(mut pairs: Vec<(K, V)>) -> IntoIter<(K, V)> {
     pairs.compact_sort_by(|(left, _), (right, _)| left.cmp(right));
     pairs.into_iter()
 }

@@ -24,7 +24,7 @@ pub trait CompactSort<T> {
 
 impl<T> CompactSort<T> for [T] {
     fn compact_sort_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
-        let swaps = swaps(self.len(), &mut |left, right| {
+        let swaps = sorting_swaps(self.len(), &mut |left, right| {
             compare(&self[left], &self[right])
         });
         for (index, with) in swaps.into_iter().enumerate() {
@@ -33,9 +33,9 @@ impl<T> CompactSort<T> for [T] {
     }
 }
 
-/// Returns, for each index in ascending order, the index to swap it with to sort `len` items.
-/// Returns an empty vector if they are already sorted.
-fn swaps(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
+/// Returns the swaps that sort `len` items. The caller swaps item `i` with item `swaps[i]`, for
+/// each `i` in ascending order. The result is empty if the items are already sorted.
+fn sorting_swaps(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
     if (1..len).all(|index| compare(index - 1, index).is_le()) {
         return Vec::new();
     }
