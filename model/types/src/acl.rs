@@ -165,9 +165,9 @@ impl fmt::Debug for Acl {
         if self.is_open() {
             return write!(f, "open");
         }
-        let lines = self.entries().iter();
+        let acl_entries = self.entries().iter();
         f.debug_list()
-            .entries(lines.map(|entry| format!("{}:{}", entry.id, entry.perms.0)))
+            .entries(acl_entries.map(|entry| format!("{}:{}", entry.id, entry.perms.0)))
             .finish()
     }
 }
@@ -178,8 +178,8 @@ mod tests {
 
     #[test]
     fn the_open_acl_has_one_representation() {
-        let spelled = Acl::one(Perms::ALL, "world", "anyone");
-        assert!(spelled.is_open() && spelled == Acl::OPEN);
+        let explicit = Acl::one(Perms::ALL, "world", "anyone");
+        assert!(explicit.is_open() && explicit == Acl::OPEN);
         assert_eq!(Acl::OPEN.entries().len(), 1);
         let read_only = Acl::one(Perms::READ, "world", "anyone");
         assert!(!read_only.is_open() && read_only != Acl::OPEN);

@@ -7,9 +7,9 @@ use crate::cause::Cause;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The version of the campaign files that this build writes. It reads all versions from 1, in which
-/// newer measurements are absent. Since version 3, fingerprints are made from the codes and fields
-/// of violations.
+/// The version of the campaign files that this build writes. It also reads all earlier versions,
+/// which lack the newer measurements. Since version 3, fingerprints are made from the codes and
+/// fields of violations.
 pub const CAMPAIGN_SCHEMA: u32 = 3;
 
 /// The number of seeds kept for each failure. The runs with the fewest events are kept.
@@ -66,8 +66,8 @@ pub struct Summary {
     /// The distribution over runs of completed operations per second of virtual time.
     #[serde(default)]
     pub ops_per_second: Spread,
-    /// The distribution of leaderless periods in milliseconds, from the start or the previous
-    /// leader's end until a leader was established.
+    /// The distribution of leaderless periods in milliseconds. A period starts with the run or the
+    /// loss of a leader, and ends when a leader is established.
     #[serde(default)]
     pub election_ms: Spread,
     /// For each kind of fault, the milliseconds from the fault until a write invoked after it was
@@ -100,8 +100,8 @@ impl Spread {
         self.0.values().sum()
     }
 
-    /// The smallest bucket that at least `percent` percent of the values do not exceed, so 50 gives
-    /// the median. `None` if the histogram is empty.
+    /// The bucket that contains the given percentile, by the nearest-rank method. 50 gives the
+    /// median. `None` if the histogram is empty.
     pub fn percentile(&self, percent: u64) -> Option<u64> {
         let wanted = (self.count() * percent).div_ceil(100).max(1);
         let mut so_far = 0;

@@ -88,7 +88,7 @@ impl Cause {
     pub fn parse(text: &str) -> Option<Cause> {
         let inside = text.strip_prefix('[')?.strip_suffix(']')?;
         let (code, mut rest) = inside.split_at(inside.find(' ').unwrap_or(inside.len()));
-        let mut cause = Cause::new(name(code)?);
+        let mut cause = Cause::new(valid_name(code)?);
         let mut is_context = false;
         while !rest.is_empty() {
             if let Some(context) = rest.strip_prefix(" |") {
@@ -104,7 +104,7 @@ impl Cause {
                 text.replace(escape, c.encode_utf8(&mut [0; 4]))
             };
             let value = ESCAPES.iter().fold(value.to_owned(), unescape);
-            values.insert(name(key)?.to_owned(), value);
+            values.insert(valid_name(key)?.to_owned(), value);
             rest = after;
         }
         Some(cause)
@@ -123,7 +123,8 @@ pub(crate) fn digest<'a>(parts: impl IntoIterator<Item = &'a str>) -> String {
 /// Characters that values cannot contain literally. `%` comes last so that it is unescaped last.
 const ESCAPES: [(char, &str); 3] = [('"', "%22"), ('[', "%5B"), ('%', "%25")];
 
-fn name(text: &str) -> Option<&str> {
+/// Returns `text` if it is a valid code or field name, which must be in kebab case.
+fn valid_name(text: &str) -> Option<&str> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     (!text.is_empty() && text.bytes().all(is_allowed)).then_some(text)
 }

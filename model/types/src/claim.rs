@@ -1,10 +1,10 @@
 //! Claims, which record that a party assumes it holds a resource. `zabsim serve`, scenarios, tests
 //! and programs all use them.
 //!
-//! - A [`ClaimEvent`] names the resource, such as `office`, and the holder, and starts or ends the
+//! - A [`ClaimEvent`] names the resource, such as `leader`, and the holder, and starts or ends the
 //!   claim. A simulated client is named like `client 3`. Other holders choose their names.
-//! - A claim comes from a call (`client.claim("office")`), a scenario (`claim` in `[[hold]]`,
-//!   `claims` in `[[op]]`), a control command (`zabsim control claim office one`) or a program's
+//! - A claim comes from a call (`client.claim("leader")`), a scenario (`claim` in `[[hold]]`,
+//!   `claims` in `[[op]]`), a control command (`zabsim control claim leader app-1`) or a program's
 //!   output.
 //! - It ends on release, when its lease expires, or when its session's close is committed
 //!   ([`ClaimEnd`]). A crash also ends it. Repeating an active claim renews it.

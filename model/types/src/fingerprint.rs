@@ -132,8 +132,8 @@ pub(crate) fn phase_at(timeline: &[TimelineEntry], at_ms: u64) -> EnsemblePhase 
             _ => {}
         }
     }
-    let foremost = leading.values().max().copied();
-    foremost.unwrap_or(EnsemblePhase::Election)
+    let most_advanced = leading.values().max().copied();
+    most_advanced.unwrap_or(EnsemblePhase::Election)
 }
 
 #[cfg(test)]

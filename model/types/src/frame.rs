@@ -45,7 +45,8 @@ pub enum ClientFrame {
 /// A request to open a new session or reattach an existing one.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ConnectRequest {
-    /// The highest zxid that the client has seen. A server that lags it refuses the connection.
+    /// The highest zxid that the client has seen. A server whose last zxid is lower refuses the
+    /// connection.
     pub last_zxid_seen: Zxid,
     /// The requested session timeout, in milliseconds.
     pub timeout_ms: u32,

@@ -30,7 +30,7 @@ pub struct ProgramId(pub u32);
 #[serde(transparent)]
 pub struct CallId(pub u64);
 
-/// The data of a closed gate's node.
+/// The data that the gate recipe stores in its node while the gate is closed.
 pub const GATE_CLOSED: &str = "closed";
 
 /// One event of a history. Its position in the history defines the real-time order.
@@ -164,9 +164,9 @@ pub enum SessionChange {
     },
     /// The reply to `SetWatches` arrived, so the client's watches are registered again.
     WatchesSet {
-        /// The relative zxid that was sent.
+        /// The last zxid that the client had seen, as sent in `SetWatches`.
         relative: Zxid,
-        /// Last transaction applied at the server when it re-registered them.
+        /// Last transaction applied at the server when it re-registered the watches.
         zxid: Zxid,
         /// The client's connection number.
         conn: u32,

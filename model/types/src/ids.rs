@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_until_another_has_its_unit_once() {
+    fn an_interval_prints_its_unit_once() {
         let (from, to) = (Time(371_000), Time(377_999));
         assert_eq!(from.until(to), "0.371 to 0.377 s");
         assert_eq!(from.until(Time(371_999)), "0.371 s");

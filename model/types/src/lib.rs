@@ -55,7 +55,7 @@ pub use watch::{AddWatchMode, WatcherType};
 #[doc(hidden)]
 pub use {recording as picture, text as spell};
 
-/// Whether this build has debug assertions. Some crates disable their own to avoid the cost of the
-/// standard library's checks, and test this constant instead.
+/// Whether this build has debug assertions. Some crates are compiled without debug assertions to
+/// avoid the cost of the standard library's checks, and test this constant instead.
 #[doc(hidden)]
 pub const DEBUG_ASSERTIONS: bool = cfg!(debug_assertions);

@@ -267,7 +267,7 @@ pub enum Op {
 /// An operation without its arguments: for tables, triggers and counters.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[allow(missing_docs)] // each variant is named after that of `Op`
+#[allow(missing_docs)] // The variants are documented in `Op`.
 pub enum OpKind {
     Create,
     Delete,
@@ -367,8 +367,8 @@ impl OpKind {
     }
 }
 
-/// The reply to a successful operation. A failed multi also has one, because its header carries no
-/// error.
+/// The reply to a successful operation. A failed multi also returns a `Reply`, because its header
+/// carries no error.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", tag = "reply")]
 pub enum Reply {

@@ -55,10 +55,10 @@ pub fn validate(path: &str) -> Result<(), PathError> {
     if is_plain(path) {
         return Ok(());
     }
-    look_closely(path)
+    validate_slow_path(path)
 }
 
-fn look_closely(path: &str) -> Result<(), PathError> {
+fn validate_slow_path(path: &str) -> Result<(), PathError> {
     if path.is_empty() {
         return Err(PathError::Empty);
     }
@@ -78,7 +78,7 @@ fn look_closely(path: &str) -> Result<(), PathError> {
             _ => {}
         }
     }
-    match path.chars().find(|c| forbidden(*c)) {
+    match path.chars().find(|c| is_forbidden(*c)) {
         Some(c) => Err(PathError::BadCharacter(c)),
         None => Ok(()),
     }
@@ -90,17 +90,18 @@ fn is_plain(path: &str) -> bool {
     // Avoid early exits, so that the compiler can vectorize the loops.
     let bytes = path.as_bytes();
     let is_printable = |all, byte: &u8| all & matches!(byte, b' '..=b'~');
-    let begins_badly = |(before, byte): (&u8, &u8)| *before == b'/' && matches!(byte, b'/' | b'.');
+    let is_empty_or_dotted =
+        |(before, byte): (&u8, &u8)| *before == b'/' && matches!(byte, b'/' | b'.');
     bytes.first() == Some(&b'/')
         && bytes.last() != Some(&b'/')
         && bytes.iter().fold(true, is_printable)
         && !bytes
             .iter()
             .zip(&bytes[1..])
-            .fold(false, |any, pair| any | begins_badly(pair))
+            .fold(false, |any, pair| any | is_empty_or_dotted(pair))
 }
 
-fn forbidden(c: char) -> bool {
+fn is_forbidden(c: char) -> bool {
     matches!(c, '\u{0}'..='\u{1f}' | '\u{7f}'..='\u{9f}' | '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..)
 }
 
@@ -117,7 +118,7 @@ pub fn parent_of(path: &str) -> Option<&str> {
 mod tests {
     use super::*;
 
-    /// The fast path accepts only valid paths.
+    /// Tries every path of up to five characters from a small alphabet.
     #[test]
     fn the_fast_path_accepts_only_valid_paths() {
         let letters = ['/', '.', 'a', ' ', '\u{0}', '\u{7f}', 'é'];
@@ -130,7 +131,10 @@ mod tests {
         }
         let mut plain = 0;
         for path in &paths {
-            assert!(!is_plain(path) || look_closely(path).is_ok(), "{path:?}");
+            assert!(
+                !is_plain(path) || validate_slow_path(path).is_ok(),
+                "{path:?}"
+            );
             plain += u64::from(is_plain(path));
         }
         assert!(plain > 100 && is_plain("/a/b.c") && !is_plain("/"));

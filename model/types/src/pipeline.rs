@@ -10,7 +10,7 @@
 //! ```
 //! use zabsim_types::pipeline::{Aggregate, Element};
 //!
-//! let element = Element::parse(b"5 at 4200 ms").expect("it is one");
+//! let element = Element::parse(b"5 at 4200 ms").expect("the text is valid");
 //! assert_eq!(element.window(2_000), 2);
 //! assert_eq!(Aggregate::default().with(&element).to_string(), "5 of 1");
 //! ```

@@ -19,7 +19,8 @@ pub struct Presentation {
     pub waiting: Vec<WaitingClient>,
     /// Whether the run reached the deadline that follows its last fault.
     pub timed_out: bool,
-    /// Whether the first unmet expectation only says that the verdict was unexpected.
+    /// Whether the verdict differs from the one that the scenario expects. If so, reports omit the
+    /// first entry of `RunReport::unmet`, which repeats the verdict.
     pub unexpected: bool,
     /// The operations in the diagram of an application history, in order of invocation.
     pub operations: Vec<ShownOperation>,

@@ -1,8 +1,8 @@
 //! The steps that recipes record in a history for their checks.
 //!
-//! Each row defines a step's tag in the trace hash, which must never change, its fields, and its
-//! description, which the object's path follows. The macro accepts only one line of documentation
-//! per field.
+//! Each row defines a step's tag, fields and description. The tag is part of the trace hash, so it
+//! must never change. Callers append the object's path to the description. The macro accepts only
+//! one line of documentation per field.
 
 use crate::Zxid;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ macro_rules! steps {
         }
 
         impl RecipeStep {
-            pub(crate) fn words(self) -> String {
+            pub(crate) fn description(self) -> String {
                 match self {
                     $(RecipeStep::$step $({ $($field),+ })? => {
                         $($(_ = $field;)+)?
@@ -68,8 +68,8 @@ steps! {
         /// Whether the resource accepted the write.
         accepted: bool,
     } => {
-        let came = if accepted { "accepted" } else { "rejected" };
-        format!("wrote with token {token} ({came}) under the lock")
+        let outcome = if accepted { "accepted" } else { "rejected" };
+        format!("wrote with token {token} ({outcome}) under the lock")
     };
     /// The client enters the election.
     5 ElectionEntered => "enters the election".into();
@@ -105,7 +105,7 @@ steps! {
     11 ItemTaken {
         /// The zxid that created the element.
         item: Zxid,
-        /// The zxid of the state in which the client saw the element as first.
+        /// The zxid of the state in which the client saw the element at the head of the queue.
         seen: Zxid,
     } => format!("dequeued element {item} from");
     /// The client has processed an element and is about to remove it from the queue.

@@ -1,8 +1,8 @@
 //! The detailed recording of a run, which is the source of HTML reports, exports and event tables.
 //!
-//! Each list is in time order, and refers to other lists by 0-based index. The central list is that
-//! of the *steps*, in each of which a process handles one input. A step's cause is the earlier step
-//! that sent the message, issued the disk operation or set the timer. Following the causes from a
+//! Each list is in time order, and refers to other lists by 0-based index. The central list holds
+//! the *steps*. In each step, a process handles one input. A step's cause is the earlier step that
+//! sent the message, issued the disk operation or set the timer. Following the causes from a
 //! failure leads to its origin.
 
 use crate::run::Violation;

@@ -14,8 +14,8 @@ use crate::run::{CheckReport, RunReport, Verdict};
 const SEPARATOR: &str = "; cause: ";
 
 impl CheckReport {
-    /// Splits the detail into its text and the cause, which only the check of a run's violation
-    /// has.
+    /// Splits the detail into its text and the cause. The cause is `None` unless this check
+    /// reported the run's violation.
     pub fn text_and_cause(&self) -> (&str, Option<Cause>) {
         let split = self.detail.rfind('[').and_then(|at| {
             let (text, cause) = self.detail.split_at(at);

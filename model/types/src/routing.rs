@@ -4,7 +4,7 @@
 //! ```
 //! use zabsim_types::routing::Routing;
 //!
-//! let table = Routing::parse(b"nodes 1 2 5; shards 1 2 5 1").expect("it is one");
+//! let table = Routing::parse(b"nodes 1 2 5; shards 1 2 5 1").expect("the text is valid");
 //! assert_eq!(table.nodes, [1, 2, 5]);
 //! assert_eq!(table.shards[3], 1);
 //! assert_eq!(table.to_string(), "nodes 1 2 5; shards 1 2 5 1");

@@ -274,7 +274,7 @@ pub enum Topic {
     Phase,
     /// A check is violated.
     Violation,
-    /// A fault fires, or fails to.
+    /// A fault is injected, or cannot be injected.
     Fault,
     /// The script reaches a named point.
     Mark,
@@ -320,13 +320,14 @@ pub struct CheckReport {
     pub ok: bool,
     /// The number of items that the check examined. A pass with 0 proves nothing.
     pub examined: u64,
-    /// What it found, or what it counts. For the check of the run's violation, the cause follows:
-    /// see [`CheckReport::text_and_cause`].
+    /// Describes the violation or, if the check passed, the items that `examined` counts. If this
+    /// check reported the run's violation, the cause is appended: see
+    /// [`CheckReport::text_and_cause`].
     pub detail: String,
 }
 
-/// Whether any of these checks, given as name and number examined, verified who held a lock or
-/// leadership. False if the run had no claims and used no built-in recipe.
+/// Whether any check verified who held a lock or leadership. Each item is a check's name and its
+/// [`CheckReport::examined`] count. False if the run had no claims and used no built-in recipe.
 pub fn judges_holders<'a>(checks: impl IntoIterator<Item = (&'a str, u64)>) -> bool {
     const EXCLUSION_CHECKS: [&str; 4] = [
         "mutual-exclusion",

@@ -74,7 +74,7 @@ pub const UNITS: [(&str, u64); 5] = [
 ];
 
 /// Formats an operation in scenario syntax, as in `{ set = "/a", data = "x" }`. Binary data
-/// (`data_hex`) and `delete_container` get a similar form, although scenarios have none.
+/// (`data_hex`) and `delete_container` use a similar syntax, which scenarios do not accept.
 pub fn op(op: &Op) -> String {
     let flag = |on: bool, key: &str| on.then(|| format!("{key} = true"));
     let data = |data: &Data| {
@@ -84,7 +84,7 @@ pub fn op(op: &Op) -> String {
         })
     };
     let version = |version: i32| (version != -1).then(|| format!("version = {version}"));
-    let word = |op: &str, path: &ZPath| Some(format!("{op} = {}", quoted(path)));
+    let string_entry = |op: &str, path: &ZPath| Some(format!("{op} = {}", quoted(path)));
     let keys = match op {
         Op::Create {
             path,
@@ -97,103 +97,118 @@ pub fn op(op: &Op) -> String {
                 .ttl_ms()
                 .map(|ms| format!("ttl = \"{}\"", duration(ms.max(0) as u64 * 1_000)));
             vec![
-                word("create", path),
+                string_entry("create", path),
                 data(d),
-                mode_word(*mode).map(|word| format!("mode = \"{word}\"")),
+                mode_name(*mode).map(|word| format!("mode = \"{word}\"")),
                 ttl,
                 flag(*with_stat, "with_stat"),
                 (!acl.is_open()).then(|| self::acl(acl)),
             ]
         }
-        Op::Delete { path, version: v } => vec![word("delete", path), version(*v)],
+        Op::Delete { path, version: v } => vec![string_entry("delete", path), version(*v)],
         Op::SetData {
             path,
             data: d,
             version: v,
-        } => vec![word("set", path), data(d), version(*v)],
-        Op::GetData { path, watch } => vec![word("get", path), flag(*watch, "watch")],
-        Op::Exists { path, watch } => vec![word("exists", path), flag(*watch, "watch")],
+        } => vec![string_entry("set", path), data(d), version(*v)],
+        Op::GetData { path, watch } => vec![string_entry("get", path), flag(*watch, "watch")],
+        Op::Exists { path, watch } => vec![string_entry("exists", path), flag(*watch, "watch")],
         Op::GetChildren {
             path,
             watch,
             with_stat,
         } => {
             vec![
-                word("children", path),
+                string_entry("children", path),
                 flag(*watch, "watch"),
                 flag(*with_stat, "with_stat"),
             ]
         }
         Op::Sync { path, mode } => {
             vec![
-                word("sync", path),
+                string_entry("sync", path),
                 (*mode == SyncMode::Quorum).then(|| "mode = \"quorum\"".into()),
             ]
         }
-        Op::Check { path, version: v } => vec![word("check", path), version(*v)],
-        Op::Multi { ops } => vec![list("multi", ops)],
-        Op::MultiRead { ops } => vec![list("multi_read", ops)],
+        Op::Check { path, version: v } => vec![string_entry("check", path), version(*v)],
+        Op::Multi { ops } => vec![format_op_list("multi", ops)],
+        Op::MultiRead { ops } => vec![format_op_list("multi_read", ops)],
         Op::CloseSession => vec![flag(true, "close_session")],
-        Op::GetAcl { path } => vec![word("get_acl", path)],
+        Op::GetAcl { path } => vec![string_entry("get_acl", path)],
         Op::SetAcl {
             path,
             acl,
             version: v,
-        } => vec![word("set_acl", path), Some(self::acl(acl)), version(*v)],
-        Op::AddAuth { scheme, auth } => vec![word("add_auth", scheme), word("auth", auth)],
+        } => vec![
+            string_entry("set_acl", path),
+            Some(self::acl(acl)),
+            version(*v),
+        ],
+        Op::AddAuth { scheme, auth } => {
+            vec![string_entry("add_auth", scheme), string_entry("auth", auth)]
+        }
         Op::WhoAmI => vec![flag(true, "who_am_i")],
         Op::AddWatch { path, mode } => vec![
-            word("add_watch", path),
+            string_entry("add_watch", path),
             (*mode != AddWatchMode::Persistent)
-                .then(|| format!("mode = \"{}\"", word_of(&WATCH_MODES, *mode))),
+                .then(|| format!("mode = \"{}\"", name_of(&WATCH_MODES, *mode))),
         ],
-        Op::RemoveWatches { path, kind } => vec![word("remove_watches", path), watches(*kind)],
-        Op::CheckWatches { path, kind } => vec![word("check_watches", path), watches(*kind)],
-        Op::GetEphemerals { prefix } => vec![word("ephemerals", prefix)],
-        Op::GetAllChildrenNumber { path } => vec![word("all_children_number", path)],
+        Op::RemoveWatches { path, kind } => vec![
+            string_entry("remove_watches", path),
+            format_watch_kind(*kind),
+        ],
+        Op::CheckWatches { path, kind } => vec![
+            string_entry("check_watches", path),
+            format_watch_kind(*kind),
+        ],
+        Op::GetEphemerals { prefix } => vec![string_entry("ephemerals", prefix)],
+        Op::GetAllChildrenNumber { path } => vec![string_entry("all_children_number", path)],
         Op::Reconfig {
             joining,
             leaving,
             new_members,
             from_config,
         } => {
-            let text =
-                |key: &str, text: &Option<Arc<str>>| text.as_ref().and_then(|t| word(key, t));
+            let text = |key: &str, text: &Option<Arc<str>>| {
+                text.as_ref().and_then(|t| string_entry(key, t))
+            };
             let keys = [
                 text("joining", joining),
                 text("leaving", leaving),
                 text("new_members", new_members),
                 (*from_config != -1).then(|| format!("from_config = {from_config}")),
             ];
-            vec![Some(format!("reconfig = {}", table(keys)))]
+            vec![Some(format!("reconfig = {}", inline_table(keys)))]
         }
-        Op::DeleteContainer { path } => vec![word("delete_container", path)],
+        Op::DeleteContainer { path } => vec![string_entry("delete_container", path)],
     };
-    table(keys)
+    inline_table(keys)
 }
 
-fn table(keys: impl IntoIterator<Item = Option<String>>) -> String {
+/// Joins the `key = value` entries that are present into a TOML inline table.
+fn inline_table(keys: impl IntoIterator<Item = Option<String>>) -> String {
     let keys: Vec<String> = keys.into_iter().flatten().collect();
     format!("{{ {} }}", keys.join(", "))
 }
 
-fn list(key: &str, ops: &[Op]) -> Option<String> {
+fn format_op_list(key: &str, ops: &[Op]) -> Option<String> {
     let ops: Vec<String> = ops.iter().map(op).collect();
     Some(format!("{key} = [{}]", ops.join(", ")))
 }
 
 /// The name of a create mode, ignoring its TTL. `None` for the default or an invalid mode.
-fn mode_word(mode: CreateMode) -> Option<&'static str> {
+fn mode_name(mode: CreateMode) -> Option<&'static str> {
     let same = |other: CreateMode| std::mem::discriminant(&other) == std::mem::discriminant(&mode);
     let (word, mode) = MODES.iter().find(|(_, other)| same(*other))?;
     (*mode != CreateMode::Persistent).then_some(*word)
 }
 
-fn watches(kind: WatcherType) -> Option<String> {
-    (kind != WatcherType::Any).then(|| format!("kind = \"{}\"", word_of(&WATCHES, kind)))
+/// Formats the `kind` entry of a watch request. Returns `None` for the default, `Any`.
+fn format_watch_kind(kind: WatcherType) -> Option<String> {
+    (kind != WatcherType::Any).then(|| format!("kind = \"{}\"", name_of(&WATCHES, kind)))
 }
 
-fn word_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static str {
+fn name_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static str {
     let found = words.iter().find(|(_, of)| *of == value);
     found.expect("every value has a name").0
 }
@@ -201,12 +216,12 @@ fn word_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static str 
 /// Formats an ACL in scenario syntax, as in `acl = ["world:anyone:cdrwa"]`.
 pub fn acl(acl: &Acl) -> String {
     let entries = acl.entries().iter().map(|entry| {
-        let letters: String = PERMISSIONS
+        let permissions: String = PERMISSIONS
             .iter()
             .filter(|(_, perm)| entry.perms.allows(*perm))
             .map(|(letter, _)| *letter)
             .collect();
-        quoted(&format!("{}:{letters}", entry.id))
+        quoted(&format!("{}:{permissions}", entry.id))
     });
     let entries: Vec<String> = entries.collect();
     format!("acl = [{}]", entries.join(", "))
@@ -262,9 +277,9 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Truncates text to `letters` characters, adding an ellipsis if it was longer.
-pub fn short(text: String, letters: usize) -> String {
-    match text.char_indices().nth(letters) {
+/// Truncates text to `chars_max` characters, adding an ellipsis if it was longer.
+pub fn short(text: String, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
     }
@@ -281,12 +296,12 @@ pub fn data(data: &Data) -> String {
     }
 }
 
-fn names(names: &[Arc<str>]) -> String {
+fn format_names(names: &[Arc<str>]) -> String {
     let names: Vec<String> = names.iter().map(|name| quoted(name)).collect();
     format!("[{}]", names.join(", "))
 }
 
-/// Summarizes a reply. Of a `Stat`, only the version is shown.
+/// Summarizes a reply. Shows only the version from a `Stat`.
 pub fn reply(reply: &Reply) -> String {
     match reply {
         Reply::Created { path, .. } => format!("created {}", quoted(path)),
@@ -294,9 +309,9 @@ pub fn reply(reply: &Reply) -> String {
         Reply::Set { stat } => format!("set, version {}", stat.version),
         Reply::Exists { stat } => format!("a node with version {}", stat.version),
         Reply::Data { data: d, stat } => format!("{}, version {}", data(d), stat.version),
-        Reply::Children { names: all, .. } => names(all),
+        Reply::Children { names: all, .. } => format_names(all),
         Reply::ChildrenNumber { number } => format!("{number} nodes"),
-        Reply::Ephemerals { paths } => names(paths),
+        Reply::Ephemerals { paths } => format_names(paths),
         Reply::Synced { .. } => "synced".to_owned(),
         Reply::Acl { acl: list, .. } => acl(list),
         Reply::AclSet { stat } => format!("set, ACL version {}", stat.aversion),
@@ -326,7 +341,7 @@ pub fn reply(reply: &Reply) -> String {
     }
 }
 
-/// Describes a claim, to follow the holder's name.
+/// Describes a claim, as in `holds "l"`. The caller prepends the holder's name.
 pub fn claim(claim: &ClaimEvent) -> String {
     let what = quoted(&claim.what);
     match (claim.held, claim.lasts_us) {
@@ -336,9 +351,9 @@ pub fn claim(claim: &ClaimEvent) -> String {
     }
 }
 
-/// Describes a recipe step, to be followed by its object's path.
+/// Describes a recipe step, as in `requests the lock`. The caller appends the object's path.
 pub fn step(step: &RecipeStep) -> String {
-    step.words()
+    step.description()
 }
 
 /// Summarizes a reply or an error.
@@ -352,10 +367,15 @@ pub fn result(result: Result<&Reply, &ErrorCode>) -> String {
 /// A field in which two results differ: its name, the actual value and the expected value.
 pub type Difference = (String, String, String);
 
-/// The differences between the actual result, `given`, and the expected one, `due`.
-pub fn differences(given: Result<&Reply, ErrorCode>, due: &OpResult) -> Vec<Difference> {
+/// Lists the fields in which two results differ. The list is empty if the results are equal.
+pub fn differences(actual: Result<&Reply, ErrorCode>, expected: &OpResult) -> Vec<Difference> {
     let mut all = Vec::new();
-    compare(given, due.as_ref().map_err(|error| *error), "", &mut all);
+    collect_differences(
+        actual,
+        expected.as_ref().map_err(|error| *error),
+        "",
+        &mut all,
+    );
     all
 }
 
@@ -370,74 +390,87 @@ pub fn contrast(differences: &[Difference]) -> (String, String) {
         join(
             differences
                 .iter()
-                .map(|(what, given, _)| one((what, given)))
+                .map(|(what, actual, _)| one((what, actual)))
                 .collect(),
         ),
         join(
             differences
                 .iter()
-                .map(|(what, _, due)| one((what, due)))
+                .map(|(what, _, expected)| one((what, expected)))
                 .collect(),
         ),
     )
 }
 
-fn compare(
-    given: Result<&Reply, ErrorCode>,
-    due: Result<&Reply, ErrorCode>,
-    part: &str,
+/// Appends the differing fields to `all`, with `prefix` before each field's name. If no single
+/// field explains the difference, appends the two whole results.
+fn collect_differences(
+    actual: Result<&Reply, ErrorCode>,
+    expected: Result<&Reply, ErrorCode>,
+    prefix: &str,
     all: &mut Vec<Difference>,
 ) {
     let before = all.len();
-    let mut differ = |what: &str, given: String, due: String| {
-        if given != due {
-            all.push((format!("{part}{what}"), given, due));
+    let mut differ = |what: &str, actual: String, expected: String| {
+        if actual != expected {
+            all.push((format!("{prefix}{what}"), actual, expected));
         }
     };
-    match (given, due) {
-        _ if given == due => return,
-        (Ok(Reply::Multi { results: given }), Ok(Reply::Multi { results: due }))
-            if given.len() == due.len() =>
+    match (actual, expected) {
+        _ if actual == expected => return,
+        (Ok(Reply::Multi { results: actual }), Ok(Reply::Multi { results: expected }))
+            if actual.len() == expected.len() =>
         {
-            for (at, (given, due)) in given.iter().zip(due).enumerate() {
-                compare(Ok(given), Ok(due), &format!("part {}: ", at + 1), all);
+            for (at, (actual, expected)) in actual.iter().zip(expected).enumerate() {
+                collect_differences(Ok(actual), Ok(expected), &format!("part {}: ", at + 1), all);
             }
         }
-        (Ok(Reply::MultiRead { results: given }), Ok(Reply::MultiRead { results: due }))
-            if given.len() == due.len() =>
+        (Ok(Reply::MultiRead { results: actual }), Ok(Reply::MultiRead { results: expected }))
+            if actual.len() == expected.len() =>
         {
-            for (at, (given, due)) in given.iter().zip(due).enumerate() {
-                let given = given.as_ref().map_err(|error| *error);
-                let due = due.as_ref().map_err(|error| *error);
-                compare(given, due, &format!("part {}: ", at + 1), all);
+            for (at, (actual, expected)) in actual.iter().zip(expected).enumerate() {
+                let actual = actual.as_ref().map_err(|error| *error);
+                let expected = expected.as_ref().map_err(|error| *error);
+                collect_differences(actual, expected, &format!("part {}: ", at + 1), all);
             }
         }
-        (Ok(given), Ok(due)) => {
-            match (given, due) {
-                (Reply::Created { path: given, .. }, Reply::Created { path: due, .. }) => {
-                    differ("path", quoted(given), quoted(due));
+        (Ok(actual), Ok(expected)) => {
+            match (actual, expected) {
+                (Reply::Created { path: actual, .. }, Reply::Created { path: expected, .. }) => {
+                    differ("path", quoted(actual), quoted(expected));
                 }
-                (Reply::Data { data: given, .. }, Reply::Data { data: due, .. }) => {
-                    differ("data", data(given), data(due));
+                (Reply::Data { data: actual, .. }, Reply::Data { data: expected, .. }) => {
+                    differ("data", data(actual), data(expected));
                 }
-                (Reply::Children { names: given, .. }, Reply::Children { names: due, .. }) => {
+                (
+                    Reply::Children { names: actual, .. },
+                    Reply::Children {
+                        names: expected, ..
+                    },
+                ) => {
                     let without = |some: &[Arc<str>], others: &[Arc<str>]| {
                         let left = some.iter().filter(|name| !others.contains(name));
                         left.cloned().collect::<Vec<_>>()
                     };
-                    let (more, fewer) = (without(given, due), without(due, given));
+                    let (more, fewer) = (without(actual, expected), without(expected, actual));
                     if !more.is_empty() || !fewer.is_empty() {
-                        differ("children besides the others", names(&more), names(&fewer));
+                        differ(
+                            "children besides the others",
+                            format_names(&more),
+                            format_names(&fewer),
+                        );
                     }
                 }
-                (Reply::Acl { acl: given, .. }, Reply::Acl { acl: due, .. }) => {
-                    differ("list", acl(given), acl(due));
+                (Reply::Acl { acl: actual, .. }, Reply::Acl { acl: expected, .. }) => {
+                    differ("list", acl(actual), acl(expected));
                 }
                 _ => {}
             }
-            if let (Some(given), Some(due)) = (given.stat(), due.stat()) {
-                for ((name, given), (_, due)) in fields(given).into_iter().zip(fields(due)) {
-                    differ(name, given, due);
+            if let (Some(actual), Some(expected)) = (actual.stat(), expected.stat()) {
+                for ((name, actual), (_, expected)) in
+                    stat_fields(actual).into_iter().zip(stat_fields(expected))
+                {
+                    differ(name, actual, expected);
                 }
             }
         }
@@ -448,11 +481,11 @@ fn compare(
             Ok(answer) => reply(answer),
             Err(error) => error.name().to_owned(),
         };
-        all.push((format!("{part}answer"), text(given), text(due)));
+        all.push((format!("{prefix}answer"), text(actual), text(expected)));
     }
 }
 
-fn fields(stat: &Stat) -> [(&'static str, String); 11] {
+fn stat_fields(stat: &Stat) -> [(&'static str, String); 11] {
     [
         ("czxid", stat.czxid.to_string()),
         ("mzxid", stat.mzxid.to_string()),
@@ -474,15 +507,15 @@ mod tests {
     use crate::Zxid;
 
     #[test]
-    fn a_client_has_one_name() {
-        for (written, told) in [
+    fn client_names_are_shortened_outside_quotes() {
+        for (written, shortened) in [
             (
                 "client 1 and client 12 hold \"office\": client 1 since 0.4s",
                 "c1 and c12 hold \"office\": c1 since 0.4s",
             ),
             ("a client holds \"client 1\"", "a client holds \"client 1\""),
         ] {
-            assert_eq!(by_name(written), told);
+            assert_eq!(by_name(written), shortened);
         }
     }
 
@@ -506,7 +539,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_named() {
+    fn only_differing_fields_are_listed() {
         let stat = Stat {
             version: 4,
             mzxid: Zxid::new(1, 9),

@@ -10,19 +10,19 @@ pub(crate) fn shape(check: &str, message: &str) -> String {
         "liveness" => words.find([':', ';']),
         _ => words.find(';'),
     };
-    compared(words[..end.unwrap_or(words.len())].trim_end())
+    mismatch_shape(words[..end.unwrap_or(words.len())].trim_end())
 }
 
-/// Reduces a mismatch with the model to the kinds of the two results. The differing fields depend
-/// on the last write.
-fn compared(words: &str) -> String {
+/// Reduces a mismatch with the model to the kinds of the two results. It drops the differing
+/// fields, because they depend on the last write.
+fn mismatch_shape(words: &str) -> String {
     let (model, found) = ("the model says ", ", but it was ");
     let parts = words
         .split_once(model)
         .and_then(|(head, rest)| Some((head, rest.split_once(found)?)));
     match parts {
         Some((head, (expected, observed))) => {
-            let (expected, observed) = (sort_of(expected), sort_of(observed));
+            let (expected, observed) = (result_kind(expected), result_kind(observed));
             format!("{head}{model}{expected}{found}{observed}")
         }
         None => words.to_string(),
@@ -30,7 +30,7 @@ fn compared(words: &str) -> String {
 }
 
 /// The kind of a result: an error's name, children, or a node.
-fn sort_of(answer: &str) -> &str {
+fn result_kind(answer: &str) -> &str {
     let first = answer.split([' ', ',']).next().unwrap_or(answer);
     match first {
         "children" => first,
@@ -46,21 +46,21 @@ pub(crate) fn generalized(message: &str) -> String {
     let mut rest = message;
     while let Some(c) = rest.chars().next() {
         let taken = match c {
-            '"' => quoted(rest, &mut word),
-            '(' | '[' | '{' | '⟨' => bracketed(rest, c, &mut word),
+            '"' => replace_quoted(rest, &mut word),
+            '(' | '[' | '{' | '⟨' => replace_bracketed(rest, c, &mut word),
             '/' if word.chars().all(|c| !c.is_alphanumeric()) => {
                 word.push_str("/…");
                 rest.find(|c: char| c.is_whitespace() || ",;:'\")]}".contains(c))
                     .unwrap_or(rest.len())
             }
             c if c.is_whitespace() => {
-                finish(&mut words, &mut word);
+                push_word(&mut words, &mut word);
                 c.len_utf8()
             }
             c if c.is_alphanumeric() => {
                 let end = rest.find(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
                 let name = rest[..end.unwrap_or(rest.len())].trim_end_matches(['.', '-']);
-                word.push_str(&common_name(name));
+                word.push_str(&generalize_name(name));
                 name.len()
             }
             c => {
@@ -70,13 +70,13 @@ pub(crate) fn generalized(message: &str) -> String {
         };
         rest = &rest[taken..];
     }
-    finish(&mut words, &mut word);
+    push_word(&mut words, &mut word);
     words.join(" ")
 }
 
 /// Appends a finished word. Collapses repeated placeholders, as in a list of servers, and merges a
 /// number and its unit into a time.
-fn finish(words: &mut Vec<String>, word: &mut String) {
+fn push_word(words: &mut Vec<String>, word: &mut String) {
     if word.is_empty() {
         return;
     }
@@ -84,7 +84,9 @@ fn finish(words: &mut Vec<String>, word: &mut String) {
     let unit = ["us", "µs", "ms", "s", "min", "h"].contains(&bare(word).as_str());
     match words.last_mut() {
         Some(number) if unit && number == NUMBER => *number = word.replacen(&bare(word), TIME, 1),
-        Some(last) if is_common(&bare(word)) && bare(last) == bare(word) => last.clone_from(word),
+        Some(last) if is_placeholder(&bare(word)) && bare(last) == bare(word) => {
+            last.clone_from(word)
+        }
         _ => words.push(word.clone()),
     }
     word.clear();
@@ -96,12 +98,12 @@ const ZXID: &str = "ZXID";
 const SERVER: &str = "SERVER";
 const CLIENT: &str = "CLIENT";
 
-fn is_common(word: &str) -> bool {
+fn is_placeholder(word: &str) -> bool {
     [NUMBER, TIME, ZXID, SERVER, CLIENT, "/…", "\"…\""].contains(&word)
 }
 
 /// Replaces quoted text with a placeholder, and returns its length in bytes.
-fn quoted(rest: &str, word: &mut String) -> usize {
+fn replace_quoted(rest: &str, word: &mut String) -> usize {
     word.push_str("\"…\"");
     rest[1..].find('"').map_or(rest.len(), |end| end + 2)
 }
@@ -109,7 +111,7 @@ fn quoted(rest: &str, word: &mut String) -> usize {
 /// Replaces bracketed text, including nested brackets, and returns its length in bytes. Keeps a
 /// single word, as in `Err(BadVersion)`, and a source location, which is all that distinguishes
 /// panics.
-fn bracketed(rest: &str, open: char, word: &mut String) -> usize {
+fn replace_bracketed(rest: &str, open: char, word: &mut String) -> usize {
     let close = match open {
         '(' => ')',
         '[' => ']',
@@ -145,7 +147,7 @@ fn is_word(bracketed: &str) -> bool {
 
 /// Replaces a server, client, number or time with a placeholder, and removes the digits from other
 /// names.
-fn common_name(name: &str) -> String {
+fn generalize_name(name: &str) -> String {
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     let number = |text: &str| text.starts_with(|c: char| c.is_ascii_digit());
     if name.strip_prefix('s').is_some_and(digits) {
@@ -178,8 +180,8 @@ fn common_name(name: &str) -> String {
     common
 }
 
-/// Whether `name` looks like a digest: at least eight hexadecimal digits, which no ordinary word
-/// is.
+/// Whether `name` looks like a digest: at least eight hexadecimal digits. No ordinary word matches
+/// that.
 fn is_hexadecimal(name: &str) -> bool {
     let digit = |b: u8| b.is_ascii_digit() || (b'a'..=b'f').contains(&b);
     name.len() >= 8 && name.bytes().all(digit)
@@ -243,13 +245,14 @@ mod tests {
         assert_ne!(one, other);
         let (one, other) = ("is Err(NoNode), not Ok(…)", "is Err(BadVersion), not Ok(…)");
         assert_ne!(shape("a-check", one), shape("a-check", other));
-        let compared = |answers| shape("a-check", &format!("call 7: the model says {answers}"));
-        let gone = compared("NoNode, but it was \"x\", version 0");
+        let mismatch_shape =
+            |answers| shape("a-check", &format!("call 7: the model says {answers}"));
+        let gone = mismatch_shape("NoNode, but it was \"x\", version 0");
         assert_eq!(gone, "call #: the model says NoNode, but it was a node");
-        let children = compared("children [\"a\"], but it was children []");
+        let children = mismatch_shape("children [\"a\"], but it was children []");
         assert_ne!(
             children,
-            compared("\"x\", version 1, but it was \"y\", version 0")
+            mismatch_shape("\"x\", version 1, but it was \"y\", version 0")
         );
         let here = shape("panic", "index 3 of 3 (sim/zab/src/log.rs:71)");
         let there = shape("panic", "index 4 of 4 (sim/zab/src/log.rs:90)");
@@ -260,8 +263,8 @@ mod tests {
     #[test]
     fn the_shape_of_a_stuck_run_omits_per_server_details() {
         let stuck = |rest: &str| {
-            let said = "no leader is established, 33.0 s after the world healed, although a quorum of the voters is up";
-            shape("liveness", &format!("{said} {rest}"))
+            let prefix = "no leader is established, 33.0 s after the world healed, although a quorum of the voters is up";
+            shape("liveness", &format!("{prefix} {rest}"))
         };
         let one = stuck("(3 of 3: s1 s2 s3); s1 waits for votes; s2 waits for votes");
         let other = stuck("(2 of 3: s1 s2); s3 is down");
@@ -270,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_that_end_in_the_middle_are_shapes_too() {
+    fn truncated_messages_do_not_panic() {
         for message in [
             "", "\"open", "(open", "⟨1,", "/", "s", "[(]", "é 5", "a – b",
         ] {

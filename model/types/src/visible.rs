@@ -3,7 +3,7 @@
 
 /// Replaces invisible and control characters with symbols. Line breaks are kept.
 pub fn visible(text: &str) -> String {
-    text.chars().map(sign).collect()
+    text.chars().map(visible_char).collect()
 }
 
 /// Like [`visible`], and also neutralizes CI log commands.
@@ -27,7 +27,7 @@ pub fn visible_json(json: &str) -> String {
     let mut text = String::with_capacity(json.len() + 1);
     let mut rest = json;
     loop {
-        // Nearly all of it is plain ASCII.
+        // Copy printable ASCII in bulk, because it makes up nearly all of the input.
         let plain = rest.bytes().position(|byte| !matches!(byte, b' '..=b'~'));
         let (plain, others) = rest.split_at(plain.unwrap_or(rest.len()));
         text.push_str(plain);
@@ -35,8 +35,8 @@ pub fn visible_json(json: &str) -> String {
             // CI runners obey commands such as `##[error]` anywhere in a line.
             return text.replace("##", "#\\u0023");
         };
-        // Outside strings, a tab is the only such character that JSON can contain.
-        match sign(letter) == letter || letter == '\t' {
+        // Keep tabs. They occur only outside JSON strings, where an escape is invalid.
+        match visible_char(letter) == letter || letter == '\t' {
             true => text.push(letter),
             false => text.push_str(&format!("\\u{:04x}", u32::from(letter))),
         }
@@ -44,7 +44,8 @@ pub fn visible_json(json: &str) -> String {
     }
 }
 
-fn sign(c: char) -> char {
+/// The symbol that replaces `c`, or `c` itself if it is safe to display.
+fn visible_char(c: char) -> char {
     match c {
         '\n' => c,
         // Unicode has a control picture for each C0 control, in the same order.

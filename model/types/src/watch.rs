@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 pub enum AddWatchMode {
     /// Watches one node's data and children, until the connection ends (wire value 0).
     Persistent,
-    /// Watches a node and all of its descendants (wire value 1). It reports no child events,
-    /// because each child has its own.
+    /// Watches a node and all of its descendants (wire value 1). It reports no
+    /// `NodeChildrenChanged` events, because it reports each child's creation and deletion
+    /// directly.
     PersistentRecursive,
 }
 

@@ -10,7 +10,7 @@
 //! use zabsim_types::workflow::Workflow;
 //!
 //! let text = "at 5,20-59/20: extract; transform after extract; load after extract transform";
-//! let etl = Workflow::parse(text.as_bytes()).expect("it is one");
+//! let etl = Workflow::parse(text.as_bytes()).expect("the text is valid");
 //! assert_eq!(etl.to_string(), text);
 //! assert_eq!(etl.dates_due(70_000).collect::<Vec<_>>(), [5, 20, 40, 65]);
 //! assert_eq!(etl.tasks[2].after, ["extract", "transform"]);
@@ -42,7 +42,7 @@ pub struct Schedule {
     seconds: u64,
 }
 
-const SECONDS: u64 = 60;
+const SECONDS_PER_MINUTE: u64 = 60;
 
 impl Schedule {
     /// Parses a cron field. Returns `None` if it is invalid or selects no second.
@@ -55,19 +55,19 @@ impl Schedule {
             };
             let (first, last) = match range.split_once('-') {
                 Some((first, last)) => (first.parse().ok()?, last.parse().ok()?),
-                None if range == "*" => (0, SECONDS - 1),
+                None if range == "*" => (0, SECONDS_PER_MINUTE - 1),
                 None => {
                     // A single number with a step extends to the end of the minute.
                     let first = range.parse().ok()?;
                     let last = if part.contains('/') {
-                        SECONDS - 1
+                        SECONDS_PER_MINUTE - 1
                     } else {
                         first
                     };
                     (first, last)
                 }
             };
-            if first > last || last >= SECONDS || step == 0 {
+            if first > last || last >= SECONDS_PER_MINUTE || step == 0 {
                 return None;
             }
             let part = (first..=last).step_by(step);
@@ -79,7 +79,7 @@ impl Schedule {
 
     /// Whether a run is due at `second`, counted from the start of the simulation.
     pub fn has(&self, second: u64) -> bool {
-        self.seconds >> (second % SECONDS) & 1 == 1
+        self.seconds >> (second % SECONDS_PER_MINUTE) & 1 == 1
     }
 }
 
@@ -116,8 +116,8 @@ impl Workflow {
         })
     }
 
-    /// The due times, in seconds, of all runs up to the workflow's end, or up to `now_ms` if it has
-    /// none.
+    /// The due times, in seconds, of all runs up to the workflow's end, or up to `now_ms` if the
+    /// workflow has no end.
     pub fn dates_due(&self, now_ms: u64) -> impl Iterator<Item = u64> {
         let last = self.until_ms.unwrap_or(now_ms) / 1_000;
         (0..=last).filter(|second| self.schedule.has(*second))
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_schedule_is_a_field_of_a_cron_table() {
+    fn schedules_use_cron_syntax() {
         let seconds = |text| {
             let schedule = Schedule::parse(text)?;
             Some((0..120).filter(|second| schedule.has(*second)).collect())

@@ -8,10 +8,10 @@ use std::collections::VecDeque;
 const LINES_MAX: usize = 32;
 
 /// Lines that are at most this old when the program ends are the most likely to contain its error.
-const WINDOW_US: u64 = 1_000_000;
+const RECENT_WINDOW_US: u64 = 1_000_000;
 
 /// How long a program may take to shut down after it has printed its error.
-const SHUTDOWN_US: u64 = 10_000_000;
+const SHUTDOWN_WINDOW_US: u64 = 10_000_000;
 
 /// Maximum number of characters that are kept of a line.
 const CHARS_MAX: usize = 300;
@@ -37,15 +37,15 @@ impl LastOutput {
         self.stderr.push(at, line);
     }
 
-    /// The normalized error of a program that ended at `end`. It is empty if the program printed
-    /// nothing that could be one.
+    /// The normalized error of a program that ended at `end`. It is empty if the program printed no
+    /// candidate line.
     ///
     /// The error consists of the last line that names an error and the last line of the same
-    /// stream. Recent lines take precedence, and then stderr. If no line names an error, the error
-    /// is the last line.
+    /// stream. Recent lines are preferred to older ones, and within each age range stderr is
+    /// preferred to stdout. If no line names an error, the error is the last line.
     pub fn error(&self, end: Time) -> String {
         let streams = [&self.stderr, &self.stdout];
-        let named = |window_us| {
+        let find_error = |window_us| {
             streams.iter().find_map(|stream| {
                 let lines = stream.recent(end, window_us);
                 let at = lines.iter().rposition(|line| names_error(line))?;
@@ -55,22 +55,24 @@ impl LastOutput {
                 })
             })
         };
-        named(WINDOW_US)
-            .or_else(|| named(SHUTDOWN_US))
+        find_error(RECENT_WINDOW_US)
+            .or_else(|| find_error(SHUTDOWN_WINDOW_US))
             .or_else(|| {
                 streams
                     .iter()
-                    .find_map(|stream| stream.recent(end, WINDOW_US).pop())
+                    .find_map(|stream| stream.recent(end, RECENT_WINDOW_US).pop())
             })
             .or_else(|| self.stderr.lines.back().map(Line::normalized))
             .unwrap_or_default()
     }
 }
 
+/// The last lines of stdout or stderr.
 #[derive(Clone, Debug, Default)]
 struct Stream {
     lines: VecDeque<Line>,
-    /// The innermost frame so far of a Python traceback, which precedes its error message.
+    /// The innermost frame of the Python traceback that is being read. Python prints the traceback
+    /// before the error message.
     traceback: Option<String>,
 }
 

@@ -174,8 +174,8 @@ pub enum TimelineEvent {
         /// The request and its result.
         summary: String,
     },
-    /// Anything that reports only display, such as a program's output. The entry's topic classifies
-    /// it. Event types from later versions are read as this one.
+    /// A display-only entry, such as a program's output. The entry's topic classifies it. Event
+    /// types from later versions are read as this one.
     #[serde(other)]
     Other,
 }
@@ -220,12 +220,14 @@ pub enum HoldEnd {
     EndOfRun,
 }
 
-/// Separates the text from the event. JSON escapes this character, so the last one is the real one.
+/// Separates the text from the event. The event's JSON escapes this character, so its last
+/// occurrence is always the separator.
 const SEPARATOR: char = '\u{1f}';
 
 impl TimelineEvent {
     /// The stored text of an event that released programs recognize by comparing
-    /// [`TimelineEntry::what`] with a public constant. Such an entry cannot have a suffix.
+    /// [`TimelineEntry::what`] with a public constant. A suffix would break that comparison.
+    /// Returns `None` for all other events.
     fn released_text(&self) -> Option<String> {
         match self {
             TimelineEvent::Elected => Some(ELECTED.into()),
@@ -241,7 +243,7 @@ impl TimelineEvent {
 impl TimelineEntry {
     /// Creates an entry for an event.
     pub fn new(at: Time, who: String, topic: Topic, event: &TimelineEvent) -> TimelineEntry {
-        let what = joined(topic, event.to_string(), event);
+        let what = encode_text_and_event(topic, event.to_string(), event);
         TimelineEntry {
             at,
             who,
@@ -250,9 +252,9 @@ impl TimelineEntry {
         }
     }
 
-    /// Creates an entry that reports only display. Its event is [`TimelineEvent::Other`].
+    /// Creates a display-only entry. Its event is [`TimelineEvent::Other`].
     pub fn note(at: Time, who: String, topic: Topic, text: String) -> TimelineEntry {
-        let what = joined(topic, text, &TimelineEvent::Other);
+        let what = encode_text_and_event(topic, text, &TimelineEvent::Other);
         TimelineEntry {
             at,
             who,
@@ -283,6 +285,7 @@ impl TimelineEntry {
         }
     }
 
+    /// Splits `what` into the text and the event. The event is `None` if there is no suffix.
     fn split(&self) -> (&str, Option<TimelineEvent>) {
         let parts = self
             .what
@@ -293,12 +296,14 @@ impl TimelineEntry {
     }
 }
 
-/// A program's output needs no suffix, and must never be mistaken for one.
+/// Whether the entry holds a program's output. Output has no event suffix and is never parsed for
+/// one, so a program cannot forge an event.
 fn is_output(topic: Topic) -> bool {
     matches!(topic, Topic::Output | Topic::ErrorOutput)
 }
 
-fn joined(topic: Topic, text: String, event: &TimelineEvent) -> String {
+/// Builds the value of [`TimelineEntry::what`].
+fn encode_text_and_event(topic: Topic, text: String, event: &TimelineEvent) -> String {
     if is_output(topic) {
         return text;
     }
@@ -340,7 +345,7 @@ impl From<StoredEntry> for TimelineEntry {
             who: stored.who,
             topic: stored.topic,
             what: match stored.event {
-                Some(event) => joined(stored.topic, stored.what, &event),
+                Some(event) => encode_text_and_event(stored.topic, stored.what, &event),
                 None => stored.what,
             },
         }

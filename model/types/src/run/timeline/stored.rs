@@ -7,6 +7,7 @@ use super::{HoldEnd, HoldKind, LAST_READS, TimelineEvent};
 use crate::run::{ELECTED, STARTS_AGAIN, Topic};
 use crate::{ProcessId, ServerId, SessionId, Time};
 
+/// Parses a stored entry's text. Unrecognized text yields [`TimelineEvent::Other`].
 pub(super) fn event(topic: Topic, text: &str) -> TimelineEvent {
     parse(topic, text).unwrap_or(TimelineEvent::Other)
 }
@@ -25,7 +26,7 @@ fn parse(topic: Topic, text: &str) -> Option<TimelineEvent> {
         Topic::Violation => Violated {
             check: text.strip_suffix(" is violated")?.into(),
         },
-        Topic::Fault => fault(text)?,
+        Topic::Fault => parse_fault(text)?,
         Topic::FaultOver => FaultEnded {
             label: text.strip_suffix(" is over")?.into(),
             action: None,
@@ -33,7 +34,7 @@ fn parse(topic: Topic, text: &str) -> Option<TimelineEvent> {
         Topic::Leader => LeaderEstablished {
             epoch: text.strip_prefix("leads epoch ")?.parse().ok()?,
         },
-        Topic::Role => role(text)?,
+        Topic::Role => parse_role_change(text)?,
         Topic::Process if text == STARTS_AGAIN => Restarted,
         Topic::Process => {
             let failures = ["has failed", "was ended", "cannot", "computes", "waits"];
@@ -43,7 +44,7 @@ fn parse(topic: Topic, text: &str) -> Option<TimelineEvent> {
             }
         }
         Topic::Death => {
-            let (text, in_flight) = in_flight(text);
+            let (text, in_flight) = split_in_flight(text);
             let disk = text
                 .strip_prefix("dies")?
                 .strip_prefix("; ")
@@ -51,12 +52,12 @@ fn parse(topic: Topic, text: &str) -> Option<TimelineEvent> {
             Crashed { disk, in_flight }
         }
         Topic::Expiry => SessionExpired {
-            session: session(text.strip_prefix("loses its session to expiry; ")?)?,
+            session: parse_session_id(text.strip_prefix("loses its session to expiry; ")?)?,
         },
-        Topic::Session => opened(text).or_else(|| expired(text))?,
-        Topic::Connection => connection(text)?,
-        Topic::Turn => held(text)?,
-        Topic::RecipeLoss => loss(text)?,
+        Topic::Session => parse_session_opened(text).or_else(|| parse_session_expiry(text))?,
+        Topic::Connection => parse_connection_change(text)?,
+        Topic::Turn => parse_hold(text)?,
+        Topic::RecipeLoss => parse_recipe_loss(text)?,
         Topic::Operation => {
             let paths = text
                 .split([' ', ';', ','])
@@ -71,13 +72,13 @@ fn parse(topic: Topic, text: &str) -> Option<TimelineEvent> {
     })
 }
 
-fn fault(text: &str) -> Option<TimelineEvent> {
+fn parse_fault(text: &str) -> Option<TimelineEvent> {
     if text.contains(" never found a target: ") || text.contains(" did not come about: ") {
         return None;
     }
     let (label, action) = text.split_once(": ")?;
     let (action, due_us) = match action.split_once(" (it had waited for a target since ") {
-        Some((action, due)) => (action, Some(time(due.strip_suffix(')')?)?)),
+        Some((action, due)) => (action, Some(parse_time(due.strip_suffix(')')?)?)),
         None => (action, None),
     };
     Some(TimelineEvent::FaultInjected {
@@ -87,7 +88,7 @@ fn fault(text: &str) -> Option<TimelineEvent> {
     })
 }
 
-fn role(text: &str) -> Option<TimelineEvent> {
+fn parse_role_change(text: &str) -> Option<TimelineEvent> {
     use TimelineEvent::*;
     Some(match text.split_once(": ").or(text.split_once(' '))? {
         _ if text == ELECTED => Elected,
@@ -99,22 +100,22 @@ fn role(text: &str) -> Option<TimelineEvent> {
             reason: reason.into(),
         },
         ("follows", leader) => Following {
-            leader: server(leader)?.0,
+            leader: parse_server(leader)?.0,
         },
         ("observes", leader) => Observing {
-            leader: server(leader)?.0,
+            leader: parse_server(leader)?.0,
         },
         _ => return None,
     })
 }
 
-fn opened(text: &str) -> Option<TimelineEvent> {
+fn parse_session_opened(text: &str) -> Option<TimelineEvent> {
     let (which, rest) = text.strip_prefix("opens ")?.split_once(" session, at ")?;
     let (rest, client) = match rest.split_once("; as c") {
         Some((rest, client)) => (rest, Some(ProcessId(client.parse().ok()?))),
         None => (rest, None),
     };
-    let (server, read_only) = server(rest)?;
+    let (server, read_only) = parse_server(rest)?;
     Some(TimelineEvent::SessionOpened {
         server,
         read_only,
@@ -123,24 +124,24 @@ fn opened(text: &str) -> Option<TimelineEvent> {
     })
 }
 
-fn expired(text: &str) -> Option<TimelineEvent> {
+fn parse_session_expiry(text: &str) -> Option<TimelineEvent> {
     let (which, rest) = text.strip_prefix("expires the ")?.split_once(" of ")?;
     let (owner, id) = rest.split_once("; ")?;
     Some(TimelineEvent::LeaderExpiredSession {
-        session: session(id)?,
+        session: parse_session_id(id)?,
         owner: Some(owner.into()),
         superseded: which == "former session",
     })
 }
 
-fn connection(text: &str) -> Option<TimelineEvent> {
+fn parse_connection_change(text: &str) -> Option<TimelineEvent> {
     if let Some(rest) = text.strip_prefix("loses its connection") {
-        let (rest, in_flight) = in_flight(rest);
+        let (rest, in_flight) = split_in_flight(rest);
         let checked = rest.strip_suffix(", as does whoever sends a check outside of a multi");
         let server = checked
             .unwrap_or(rest)
             .strip_prefix(" to ")
-            .and_then(server);
+            .and_then(parse_server);
         return Some(TimelineEvent::ConnectionLost {
             server: server.map(|(server, _)| server),
             in_flight,
@@ -150,11 +151,11 @@ fn connection(text: &str) -> Option<TimelineEvent> {
     let (to, after_us) = match text.strip_prefix("is connected again, to ") {
         Some(rest) => {
             let (to, after) = rest.split_once("; after ")?;
-            (to, Some(duration_us(after)?))
+            (to, Some(parse_duration_us(after)?))
         }
         None => (text.strip_prefix("goes on at ")?, None),
     };
-    let (server, read_only) = server(to)?;
+    let (server, read_only) = parse_server(to)?;
     Some(TimelineEvent::Reconnected {
         server,
         read_only,
@@ -163,7 +164,7 @@ fn connection(text: &str) -> Option<TimelineEvent> {
 }
 
 /// Splits `holds /lock` into the kind and the rest.
-fn holding(text: &str) -> Option<(HoldKind, &str)> {
+fn split_hold_kind(text: &str) -> Option<(HoldKind, &str)> {
     let kinds = [
         (HoldKind::Lock, "holds "),
         (HoldKind::Leadership, "leads at "),
@@ -175,8 +176,8 @@ fn holding(text: &str) -> Option<(HoldKind, &str)> {
         .find_map(|(kind, verb)| Some((kind, text.strip_prefix(verb)?)))
 }
 
-fn held(text: &str) -> Option<TimelineEvent> {
-    let (kind, rest) = holding(text)?;
+fn parse_hold(text: &str) -> Option<TimelineEvent> {
+    let (kind, rest) = split_hold_kind(text)?;
     let ends = [
         (" to the end", HoldEnd::EndOfRun),
         (" as a lease", HoldEnd::Lease),
@@ -190,10 +191,10 @@ fn held(text: &str) -> Option<TimelineEvent> {
         let (object, how) = rest.rsplit_once("; ")?;
         let end = match how.strip_suffix(", and it does not know") {
             Some(expiry) => HoldEnd::SessionExpired {
-                at_us: time(expiry.rsplit_once(' ')?.1)?,
+                at_us: parse_time(expiry.rsplit_once(' ')?.1)?,
             },
             None => HoldEnd::Released {
-                after_us: duration_us(how.strip_prefix("for ")?)?,
+                after_us: parse_duration_us(how.strip_prefix("for ")?)?,
             },
         };
         Some((object, end))
@@ -205,9 +206,9 @@ fn held(text: &str) -> Option<TimelineEvent> {
     Some(TimelineEvent::Held { kind, object, end })
 }
 
-fn loss(text: &str) -> Option<TimelineEvent> {
+fn parse_recipe_loss(text: &str) -> Option<TimelineEvent> {
     if let Some(rest) = text.strip_prefix("can no longer be sure that it ") {
-        let (kind, object) = holding(rest.strip_suffix(", and stops")?)?;
+        let (kind, object) = split_hold_kind(rest.strip_suffix(", and stops")?)?;
         return Some(TimelineEvent::HoldLost {
             kind,
             object: object.into(),
@@ -227,7 +228,7 @@ fn loss(text: &str) -> Option<TimelineEvent> {
 }
 
 /// Splits off a trailing `; 3 requests unanswered`.
-fn in_flight(text: &str) -> (&str, u32) {
+fn split_in_flight(text: &str) -> (&str, u32) {
     let split = text.strip_suffix(" unanswered").and_then(|rest| {
         let (before, count) = rest.rsplit_once("; ")?;
         Some((before, count.split_once(' ')?.0.parse().ok()?))
@@ -236,23 +237,23 @@ fn in_flight(text: &str) -> (&str, u32) {
 }
 
 /// A server, and whether it is in read-only mode.
-fn server(text: &str) -> Option<(ServerId, bool)> {
+fn parse_server(text: &str) -> Option<(ServerId, bool)> {
     let read_only = text.strip_suffix(", which only reads");
     let id = read_only.unwrap_or(text).strip_prefix('s')?.parse().ok()?;
     Some((ServerId(id), read_only.is_some()))
 }
 
-fn session(text: &str) -> Option<SessionId> {
+fn parse_session_id(text: &str) -> Option<SessionId> {
     let id = u64::from_str_radix(text.strip_prefix("0x")?, 16).ok()?;
     Some(SessionId(id.cast_signed()))
 }
 
-fn time(text: &str) -> Option<Time> {
-    duration_us(text).map(Time)
+fn parse_time(text: &str) -> Option<Time> {
+    parse_duration_us(text).map(Time)
 }
 
 /// Reads `7 µs`, `3 ms`, `1.5 s` or `1.500s`.
-fn duration_us(text: &str) -> Option<u64> {
+fn parse_duration_us(text: &str) -> Option<u64> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.')?);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let whole: u64 = whole.parse().ok()?;

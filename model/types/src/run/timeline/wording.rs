@@ -6,15 +6,15 @@ use crate::text::quoted;
 use std::fmt;
 
 impl TimelineEvent {
-    /// What the subject does, without the details that differ among subjects that do the same.
-    /// `is_plural` selects the form for several subjects.
+    /// Describes the event without per-subject details, so that reports can merge the entries of
+    /// several subjects. `is_plural` selects the form for several subjects.
     pub fn headline(&self, is_plural: bool) -> String {
         use TimelineEvent::*;
         let (s, es, is, its, it) = match is_plural {
             true => ("", "", "are", "their", "they"),
             false => ("s", "es", "is", "its", "it"),
         };
-        let many = if is_plural { "s" } else { "" };
+        let plural_suffix = if is_plural { "s" } else { "" };
         let mode = |read_only: &bool| if *read_only { " (read-only)" } else { "" };
         match self {
             FaultsEnded => "fault injection ends; all clients must now finish".into(),
@@ -50,26 +50,26 @@ impl TimelineEvent {
                     if *first { "" } else { "new " },
                 );
                 format!(
-                    "open{s} {a}{new}session{many} on {server}{}",
+                    "open{s} {a}{new}session{plural_suffix} on {server}{}",
                     mode(read_only)
                 )
             }
-            SessionExpired { .. } => format!("learn{s} that {its} session{many} expired"),
+            SessionExpired { .. } => format!("learn{s} that {its} session{plural_suffix} expired"),
             ConnectionLost {
                 server, lone_check, ..
             } => {
                 let to = server.map_or(String::new(), |server| format!(" to {server}"));
                 let why = if *lone_check { LONE_CHECK } else { "" };
-                format!("lose{s} {its} connection{many}{to}{why}")
+                format!("lose{s} {its} connection{plural_suffix}{to}{why}")
             }
             Reconnected {
                 server, read_only, ..
             } => {
                 format!("reconnect{s} to {server}{}", mode(read_only))
             }
-            Held { kind, object, .. } => holding(*kind, object, is_plural),
+            Held { kind, object, .. } => describe_hold(*kind, object, is_plural),
             HoldLost { kind, object } => {
-                let holding = holding(*kind, object, is_plural);
+                let holding = describe_hold(*kind, object, is_plural);
                 format!("stop{s} because {it} can no longer be sure that {it} {holding}")
             }
             WriteFenced { object } => {
@@ -88,8 +88,8 @@ impl TimelineEvent {
             } => "previous ",
             _ => "",
         };
-        let many = if is_plural { "s" } else { "" };
-        format!("expires the {previous}session{many} of {owners}")
+        let plural_suffix = if is_plural { "s" } else { "" };
+        format!("expires the {previous}session{plural_suffix} of {owners}")
     }
 
     /// The details that follow the headline, including their leading punctuation.
@@ -115,9 +115,9 @@ impl TimelineEvent {
             } => format!(" as c{}", client.0),
             Reconnected {
                 after_us: Some(us), ..
-            } => format!(" after {}", duration(*us)),
+            } => format!(" after {}", format_duration(*us)),
             Held { end, .. } => match end {
-                HoldEnd::Released { after_us } => format!(" for {}", duration(*after_us)),
+                HoldEnd::Released { after_us } => format!(" for {}", format_duration(*after_us)),
                 HoldEnd::Lost => " until its connection is lost".into(),
                 HoldEnd::HolderCrashed => " until it crashes".into(),
                 HoldEnd::SessionExpired { at_us } => {
@@ -164,7 +164,7 @@ impl fmt::Display for TimelineEvent {
     }
 }
 
-fn holding(kind: HoldKind, object: &str, is_plural: bool) -> String {
+fn describe_hold(kind: HoldKind, object: &str, is_plural: bool) -> String {
     let (s, is) = if is_plural { ("", "are") } else { ("s", "is") };
     match kind {
         HoldKind::Lock => format!("hold{s} {object}"),
@@ -174,7 +174,7 @@ fn holding(kind: HoldKind, object: &str, is_plural: bool) -> String {
     }
 }
 
-fn duration(us: u64) -> String {
+fn format_duration(us: u64) -> String {
     match us {
         0..1_000 => format!("{us} µs"),
         1_000..1_000_000 => format!("{} ms", us / 1_000),
@@ -182,7 +182,7 @@ fn duration(us: u64) -> String {
     }
 }
 
-/// Whether zabsim chose the label, for a random fault or for one that has none in its scenario.
+/// Whether zabsim generated the label, as it does for random faults and unlabeled scripted faults.
 fn is_generated(label: &str) -> bool {
     let is_number = |rest: &str| rest.bytes().all(|byte| byte.is_ascii_digit());
     let numbered = label.strip_prefix("fault-").or(label.strip_prefix("test-"));
