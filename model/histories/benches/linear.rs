@@ -35,6 +35,7 @@ struct Row {
     at_most: Option<(f64, usize)>,
 }
 
+/// The task that a row measures.
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
     /// Verifies a given linearization.
@@ -159,15 +160,17 @@ fn rows() -> Vec<Row> {
 
 /// A parsed history: the calls with their keys, and each key's number of distinct values. Values
 /// are numbered from 0 per key.
-struct Read {
+struct ParsedHistory {
     calls: Vec<(u32, Call<RegisterAction>)>,
+    /// For each key, the position of each call in a known linearization.
     turns: Vec<Vec<Option<u64>>>,
     values: Vec<u32>,
 }
 
-fn read(generated: &[Generated], keys: u32, values: u32) -> Read {
+/// Renumbers the values of each key from 0, as the history readers do.
+fn intern_values(generated: &[Generated], keys: u32, values: u32) -> ParsedHistory {
     let mut numbers: Vec<Vec<u32>> = vec![vec![u32::MAX; values as usize]; keys as usize];
-    let mut read = Read {
+    let mut read = ParsedHistory {
         calls: Vec::with_capacity(generated.len()),
         turns: vec![Vec::new(); keys as usize],
         values: vec![1; keys as usize],
@@ -205,7 +208,7 @@ fn measure(row: &Row, operations: usize) -> (f64, usize) {
     if row.kind == Kind::Stale {
         make_stale(&mut generated);
     }
-    let read = read(&generated, shape.keys, values);
+    let read = intern_values(&generated, shape.keys, values);
     drop(generated);
     let repeats = if operations < SIZES[2] { 7 } else { 3 };
     let mut best = Duration::MAX;
@@ -215,7 +218,7 @@ fn measure(row: &Row, operations: usize) -> (f64, usize) {
         let before = ALLOCATOR.current_usage();
         let calls = read.calls.clone();
         let start = ProcessTime::now();
-        run(row.kind, black_box(calls), &read);
+        check_history(row.kind, black_box(calls), &read);
         best = best.min(start.elapsed());
         bytes = ALLOCATOR.peak_usage() - before;
     }
@@ -225,7 +228,7 @@ fn measure(row: &Row, operations: usize) -> (f64, usize) {
     )
 }
 
-fn run(kind: Kind, calls: Vec<(u32, Call<RegisterAction>)>, read: &Read) {
+fn check_history(kind: Kind, calls: Vec<(u32, Call<RegisterAction>)>, read: &ParsedHistory) {
     let mut keyed: Vec<Vec<Call<RegisterAction>>> = vec![Vec::new(); read.values.len()];
     for (key, call) in calls {
         keyed[key as usize].push(call);

@@ -3,7 +3,7 @@
 //!
 //! A history does not record the initial balances, so they are inferred from the first read and the
 //! transfers before it. Transfers that overlap that read leave several candidates, and the history
-//! is linearizable if it is with any of them.
+//! is linearizable if at least one candidate has a linearization.
 
 use super::calls::{Fate, invalid_call};
 use super::entry::{brief, name};
@@ -11,7 +11,7 @@ use super::error::Fault;
 use super::interner::Interner;
 use super::json::integer;
 use super::keys::{CallInput, Group};
-use super::parts::{Bound, Part, change, part, translate_each};
+use super::parts::{Bound, Part, part, translate_each, update_action};
 use crate::linear::Position;
 use crate::linear::models::{Bank, BankAction};
 use serde_json::Value;
@@ -21,17 +21,18 @@ use zabsim_collections::{CompactCollect, CompactSort};
 /// The maximum number of candidates for the initial balances.
 const CANDIDATES_MAX: usize = 4_096;
 
+/// Translates the bank of each key. If `initial` is `None`, the initial balances are inferred.
 pub(super) fn banks(
     groups: BTreeMap<String, Group<'_>>,
     initial: Option<&Value>,
 ) -> Result<Bound, Fault> {
-    let banks = (groups.into_iter()).map(|(key, group)| bank(key, &group, initial));
+    let banks = (groups.into_iter()).map(|(key, group)| translate_bank(key, &group, initial));
     banks.collect::<Result<_, _>>().map(Bound::Banks)
 }
 
 /// The balances in a map, or in a list indexed by account. Nil balances are omitted. `None` if the
 /// value has another shape.
-fn balances(value: &Value, accounts: &mut Interner) -> Option<Vec<(u32, i64)>> {
+fn parse_balances(value: &Value, accounts: &mut Interner) -> Option<Vec<(u32, i64)>> {
     let all: Vec<(String, &Value)> = match value {
         Value::Object(map) => map
             .iter()
@@ -49,12 +50,17 @@ fn balances(value: &Value, accounts: &mut Interner) -> Option<Vec<(u32, i64)>> {
         .collect()
 }
 
-fn bank(key: String, group: &Group<'_>, initial: Option<&Value>) -> Result<Vec<Part<Bank>>, Fault> {
-    let mut accounts = Interner::none();
+/// Translates one bank into one part for each candidate for its initial balances.
+fn translate_bank(
+    key: String,
+    group: &Group<'_>,
+    initial: Option<&Value>,
+) -> Result<Vec<Part<Bank>>, Fault> {
+    let mut accounts = Interner::empty();
     let actions = translate_each(group, |call| {
         Ok(match call.f.as_str() {
             "read" if call.fate != Fate::Ok || call.result.is_null() => None,
-            "read" => match balances(call.result, &mut accounts) {
+            "read" => match parse_balances(call.result, &mut accounts) {
                 Some(seen) => Some((BankAction::Read(seen.into()), true)),
                 None => {
                     return invalid_call(
@@ -76,13 +82,13 @@ fn bank(key: String, group: &Group<'_>, initial: Option<&Value>) -> Result<Vec<P
                     );
                 };
                 let (from, to) = (accounts.of_text(&name(from)), accounts.of_text(&name(to)));
-                change(&call, BankAction::Transfer { from, to, amount })
+                update_action(&call, BankAction::Transfer { from, to, amount })
             }
         })
     })?;
     let first = match initial {
         Some(initial) => {
-            let Some(reported) = balances(initial, &mut accounts) else {
+            let Some(reported) = parse_balances(initial, &mut accounts) else {
                 let what = format!(
                     "invalid initial value `{}` for a bank\nhint: pass a map of balances, such as {{0 100, 1 100}}",
                     brief(initial)
@@ -95,7 +101,7 @@ fn bank(key: String, group: &Group<'_>, initial: Option<&Value>) -> Result<Vec<P
             }
             vec![first]
         }
-        None => first_balances(&actions, accounts.count())?,
+        None => initial_balance_candidates(&actions, accounts.count())?,
     };
     let parts = first.into_iter();
     Ok(parts
@@ -106,7 +112,10 @@ fn bank(key: String, group: &Group<'_>, initial: Option<&Value>) -> Result<Vec<P
 type IndexedCall<'a> = super::parts::IndexedCall<'a, BankAction>;
 
 /// All initial balances that are consistent with the first read.
-fn first_balances(actions: &[IndexedCall<'_>], accounts: usize) -> Result<Vec<Vec<i64>>, Fault> {
+fn initial_balance_candidates(
+    actions: &[IndexedCall<'_>],
+    accounts: usize,
+) -> Result<Vec<Vec<i64>>, Fault> {
     let reads = actions
         .iter()
         .filter_map(|(_, call, (action, _))| match action {
@@ -130,7 +139,7 @@ fn first_balances(actions: &[IndexedCall<'_>], accounts: usize) -> Result<Vec<Ve
         let what = "lists accounts that the first read omitted, so the initial balances must be passed with --initial";
         return invalid_call(call, what, call.result);
     }
-    let back = |held: &Vec<i64>, action: &BankAction| {
+    let undo_transfer = |held: &Vec<i64>, action: &BankAction| {
         let mut held = held.clone();
         if let BankAction::Transfer { from, to, amount } = action {
             held[*from as usize] = held[*from as usize].wrapping_add(*amount);
@@ -144,7 +153,10 @@ fn first_balances(actions: &[IndexedCall<'_>], accounts: usize) -> Result<Vec<Ve
         .iter()
         .filter(|(_, call, _)| before(first.ret, call))
     {
-        let done: BTreeSet<Vec<i64>> = all.iter().map(|held| back(held, action)).compact_collect();
+        let done: BTreeSet<Vec<i64>> = all
+            .iter()
+            .map(|held| undo_transfer(held, action))
+            .compact_collect();
         match *known && call.ret < first.call {
             true => all = done,
             false => all.extend(done),

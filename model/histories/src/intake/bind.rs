@@ -5,7 +5,7 @@ use super::error::Fault;
 use super::interner::Interner;
 use super::json::integer;
 use super::keys::{self, CallInput, Group};
-use super::parts::{ModelAction, change, part, translate_each, with_interval};
+use super::parts::{ModelAction, part, translate_each, update_action, with_interval};
 use super::{bank, etcd, locks, queues, transactions};
 use crate::linear::History;
 use crate::linear::models::{
@@ -37,7 +37,7 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         return Err(Fault::new(0, what));
     }
     for call in &calls.calls {
-        if !object.knows(&call.f) {
+        if !object.supports(&call.f) {
             return Err(Fault::new(
                 call.line,
                 format!(
@@ -61,7 +61,7 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         Object::Register | Object::Cas => {
             registers(calls, object, initial.unwrap_or(&Value::Null)).map(Bound::Registers)
         }
-        Object::Kv => stores(groups()?),
+        Object::Kv => translate_stores(groups()?),
         Object::Counter => {
             let counter =
                 |(key, group)| Ok(part(key, Counter, translate_each(&group, counter_action)?));
@@ -71,14 +71,14 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         Object::Set => {
             let by_element = !keys::has_keys(calls, object);
             let sets: Result<Vec<_>, Fault> = (groups()?.into_iter())
-                .map(|(key, group)| sets(key, &group, by_element))
+                .map(|(key, group)| translate_set(key, &group, by_element))
                 .collect();
             Ok(Bound::Sets(sets?.into_iter().flatten().collect()))
         }
         Object::Queue => queues::queues(groups()?),
         Object::UnorderedQueue => queues::bags(groups()?),
-        Object::Mutex => mutexes(groups()?, true),
-        Object::OwnerlessMutex => mutexes(groups()?, false),
+        Object::Mutex => translate_mutexes(groups()?, true),
+        Object::OwnerlessMutex => translate_mutexes(groups()?, false),
         Object::MultiRegister => transactions::registers(groups()?, initial),
         Object::Bank => bank::banks(groups()?, initial),
         Object::Etcd => {
@@ -88,7 +88,8 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
     }
 }
 
-fn number(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fault> {
+/// Converts `value` to an integer, or returns an error that states the requirement `what`.
+fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fault> {
     match integer(value) {
         Some(number) => Ok(number),
         None => invalid_call(call, what, value),
@@ -97,11 +98,11 @@ fn number(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fault> {
 
 /// Translates register histories in one sequential pass, because they tend to be the longest.
 fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<Register>>, Fault> {
-    let always_held = !initial.is_null();
+    let has_initial_value = !initial.is_null();
     let begin = || (Interner::new(initial), Vec::new(), Vec::new());
     let by_key = keys::fold_by_key(calls, object, begin, |register, place, call| {
         let (names, places, actions) = register;
-        if let Some(action) = register_action(call, names, always_held)? {
+        if let Some(action) = register_action(call, names, has_initial_value)? {
             places.push(place);
             actions.push(with_interval(&call, action));
         }
@@ -119,20 +120,24 @@ fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<
     Ok(parts.collect())
 }
 
+/// Translates one call. Returns `None` if the call neither changed nor observed the register.
 fn register_action(
     call: CallInput<'_>,
     names: &mut Interner,
-    always_held: bool,
+    has_initial_value: bool,
 ) -> Result<Option<ModelAction<RegisterAction>>, Fault> {
     let argument = call.argument;
     match call.f.as_str() {
         "read" => {
             // If the register has an initial value, a nil result means that the read returned no
             // data.
-            let is_ok = call.fate == Fate::Ok && !(always_held && call.result.is_null());
+            let is_ok = call.fate == Fate::Ok && !(has_initial_value && call.result.is_null());
             Ok(is_ok.then(|| (RegisterAction::Read(names.of(call.result)), true)))
         }
-        "write" => Ok(change(&call, RegisterAction::Write(names.of(argument)))),
+        "write" => Ok(update_action(
+            &call,
+            RegisterAction::Write(names.of(argument)),
+        )),
         _ => {
             // A failed operation may have an error message in place of its argument.
             if call.fate == Fate::Refused && !call.is_cas_mismatch() {
@@ -146,12 +151,13 @@ fn register_action(
                 return Ok(Some((RegisterAction::Refuse(names.of(from)), true)));
             }
             let (from, to) = (names.of(from), names.of(to));
-            Ok(change(&call, RegisterAction::Swap(from, to)))
+            Ok(update_action(&call, RegisterAction::Swap(from, to)))
         }
     }
 }
 
-fn stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
+/// Translates a key-value history into one part for each key.
+fn translate_stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
     let mut parts = Vec::new();
     let appends = (groups.values().flatten()).any(|(_, call)| call.f == "append");
     for (key, group) in groups {
@@ -173,8 +179,8 @@ fn stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
             Ok(match call.f.as_str() {
                 "get" if call.fate == Fate::Ok => Some((TextAction::Get(name(call.result)), true)),
                 "get" => None,
-                "put" => change(&call, TextAction::Put(name(call.argument))),
-                _ => change(&call, TextAction::Append(name(call.argument))),
+                "put" => update_action(&call, TextAction::Put(name(call.argument))),
+                _ => update_action(&call, TextAction::Append(name(call.argument))),
             })
         })?;
         let text = Text::new(strings, actions.iter().map(|(_, _, (action, _))| action));
@@ -201,44 +207,49 @@ fn stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
     Ok(Bound::Registers(parts.collect()))
 }
 
+/// Translates one call. Returns `None` if the call neither changed nor observed the counter.
 fn counter_action(call: CallInput<'_>) -> Result<Option<ModelAction<CounterAction>>, Fault> {
     let by = || match call.argument.is_null() {
         true => Ok(1),
-        false => number(&call, call.argument, "must have an integer argument"),
+        false => require_integer(&call, call.argument, "must have an integer argument"),
     };
     Ok(match call.f.as_str() {
         // A nil result carries no information: the counter may not have existed yet.
         "read" if call.result.is_null() => None,
         "read" if call.fate == Fate::Ok => {
-            let value = number(&call, call.result, "must return an integer")?;
+            let value = require_integer(&call, call.result, "must return an integer")?;
             Some((CounterAction::Read(value), true))
         }
         "read" => None,
-        "dec" => change(&call, CounterAction::Add(by()?.wrapping_neg())),
-        _ => change(&call, CounterAction::Add(by()?)),
+        "dec" => update_action(&call, CounterAction::Add(by()?.wrapping_neg())),
+        _ => update_action(&call, CounterAction::Add(by()?)),
     })
 }
 
-/// Translates the set of one key. If there are no reads of the whole set, each element is a
-/// separate part.
-fn sets(key: String, group: &Group<'_>, by_element: bool) -> Result<Vec<Part<Set>>, Fault> {
-    let mut elements = Interner::none();
+/// Translates the set of one key. If `by_element` is set and there are no reads of the whole set,
+/// each element is a separate part.
+fn translate_set(
+    key: String,
+    group: &Group<'_>,
+    by_element: bool,
+) -> Result<Vec<Part<Set>>, Fault> {
+    let mut elements = Interner::empty();
     let mut reads: Vec<Vec<u32>> = Vec::new();
     let actions = translate_each(group, |call| {
         let observed = (call.fate == Fate::Ok)
             .then(|| call.result.as_bool())
             .flatten();
         Ok(match call.f.as_str() {
-            "add" => change(&call, SetAction::Add(elements.of(call.argument), observed)),
-            "remove" => change(
+            "add" => update_action(&call, SetAction::Add(elements.of(call.argument), observed)),
+            "remove" => update_action(
                 &call,
                 SetAction::Remove(elements.of(call.argument), observed),
             ),
             _ if call.fate != Fate::Ok || call.result.is_null() => None,
             "contains" => match call.result.as_bool() {
-                Some(there) => {
+                Some(is_present) => {
                     let element = elements.of(call.argument);
-                    Some((SetAction::Contains(element, there), true))
+                    Some((SetAction::Contains(element, is_present), true))
                 }
                 None => return invalid_call(&call, "must return true or false", call.result),
             },
@@ -271,8 +282,10 @@ fn sets(key: String, group: &Group<'_>, by_element: bool) -> Result<Vec<Part<Set
     for (place, call, (action, known)) in actions {
         let (element, action) = match action {
             SetAction::Add(element, new) => (element, SetAction::Add(0, new)),
-            SetAction::Remove(element, there) => (element, SetAction::Remove(0, there)),
-            SetAction::Contains(element, there) => (element, SetAction::Contains(0, there)),
+            SetAction::Remove(element, is_present) => (element, SetAction::Remove(0, is_present)),
+            SetAction::Contains(element, is_present) => {
+                (element, SetAction::Contains(0, is_present))
+            }
             SetAction::Read(_) => unreachable!("there are no reads"),
         };
         by_element
@@ -288,7 +301,7 @@ fn sets(key: String, group: &Group<'_>, by_element: bool) -> Result<Vec<Part<Set
 
 /// Translates lock histories. Without `has_owner`, all processes count as one client, as in
 /// Knossos's mutex.
-fn mutexes(groups: BTreeMap<String, Group<'_>>, has_owner: bool) -> Result<Bound, Fault> {
+fn translate_mutexes(groups: BTreeMap<String, Group<'_>>, has_owner: bool) -> Result<Bound, Fault> {
     let fenced = locks::is_fenced(groups.values());
     let (mut plain, mut with_tokens) = (Vec::new(), Vec::new());
     for (key, group) in groups {
@@ -308,9 +321,9 @@ fn mutexes(groups: BTreeMap<String, Group<'_>>, has_owner: bool) -> Result<Bound
                 Ok(match call.f.as_str() {
                     "acquire" => {
                         let token = call.token().unwrap_or(0);
-                        change(&call, FencedAction::Acquire(client, token))
+                        update_action(&call, FencedAction::Acquire(client, token))
                     }
-                    _ => change(&call, FencedAction::Release(client)),
+                    _ => update_action(&call, FencedAction::Release(client)),
                 })
             })?;
             with_tokens.push(part(key, Fenced, actions));
@@ -319,8 +332,8 @@ fn mutexes(groups: BTreeMap<String, Group<'_>>, has_owner: bool) -> Result<Bound
         let actions = translate_each(&group, |call| {
             let client = clients[&call.process];
             Ok(match call.f.as_str() {
-                "acquire" => change(&call, MutexAction::Acquire(client)),
-                _ => change(&call, MutexAction::Release(client)),
+                "acquire" => update_action(&call, MutexAction::Acquire(client)),
+                _ => update_action(&call, MutexAction::Release(client)),
             })
         })?;
         let clients = clients.into_values().max().unwrap_or(0);

@@ -68,7 +68,8 @@ pub struct Calls {
     pub calls: Vec<RawCall>,
     /// The number of entries that are not client operations, such as those of the nemesis.
     pub notes: u64,
-    /// The line and process of the first entry from neither a client nor Jepsen's nemesis.
+    /// The line and process of the first entry whose process is neither a client nor Jepsen's
+    /// nemesis.
     pub first_stranger: Option<(u64, String)>,
     /// The number of client processes.
     pub processes: usize,
@@ -80,10 +81,12 @@ pub struct Calls {
     pub(super) is_unpaired: bool,
     /// For each process, the index of its in-flight call.
     open: Lookup<i64, Option<usize>>,
+    /// The last positive `index` field in the current file, if any.
     last_index: Option<i64>,
+    /// The number of client entries so far, which is also the position of the latest one.
     entries: Position,
     /// The start and end times of calls that were recorded as a single entry.
-    wholes: Vec<(i128, Option<i128>)>,
+    single_entry_times: Vec<(i128, Option<i128>)>,
     file: Option<Arc<str>>,
 }
 
@@ -119,7 +122,7 @@ impl Calls {
     }
 
     /// The index of the in-flight call of `process`.
-    pub(super) fn open_of(&self, process: i64) -> Option<usize> {
+    pub(super) fn in_flight_call(&self, process: i64) -> Option<usize> {
         *self.open.get(&process)?
     }
 
@@ -148,8 +151,8 @@ impl Calls {
             }
             self.last_index = Some(index);
         }
-        // Timestamps may decrease, because threads read the clock before they write. Line order
-        // decides.
+        // Timestamps may decrease, because threads read the clock before they write. The order of
+        // the lines therefore defines the order of events.
         if let Some(time) = entry.time {
             let (first, last) = self.span.unwrap_or((time, time));
             self.span = Some((first.min(time), last.max(time)));
@@ -228,7 +231,7 @@ impl Calls {
     }
 
     fn push_single_entry_call(&mut self, process: i64, entry: &mut Entry, whole: Whole) {
-        self.wholes.push((whole.call, whole.end));
+        self.single_entry_times.push((whole.call, whole.end));
         self.calls.push(RawCall {
             line: entry.line,
             process,
@@ -249,19 +252,19 @@ impl Calls {
     /// # Errors
     /// The history mixes single-entry and two-entry calls, or a spreadsheet has rounded the times.
     pub fn finish(&mut self) -> Result<(), Fault> {
-        let wholes = std::mem::take(&mut self.wholes);
-        if wholes.is_empty() {
+        let single_entry_times = std::mem::take(&mut self.single_entry_times);
+        if single_entry_times.is_empty() {
             return Ok(());
         }
-        if wholes.len() != self.calls.len() {
+        if single_entry_times.len() != self.calls.len() {
             let what = "the history mixes entries that have start and end times with invoke and completion entries\nhint: use one form throughout";
             return Err(Fault::new(0, what));
         }
         let callers = self.calls.iter().map(|call| (call.process, call.line));
-        rounded_times::check(callers, &wholes)?;
+        rounded_times::check(callers, &single_entry_times)?;
         // If one call ends exactly when another starts, they count as concurrent.
-        let mut ends: Vec<(i128, bool, usize)> = Vec::with_capacity(2 * wholes.len());
-        for (at, (call, end)) in wholes.iter().enumerate() {
+        let mut ends: Vec<(i128, bool, usize)> = Vec::with_capacity(2 * single_entry_times.len());
+        for (at, (call, end)) in single_entry_times.iter().enumerate() {
             ends.push((*call, false, at));
             let end = end.filter(|_| self.calls[at].fate != Fate::Unknown);
             ends.extend(end.map(|end| (end, true, at)));
@@ -275,13 +278,13 @@ impl Calls {
         }
         self.calls.compact_sort_by_key(|call| call.call);
         const UNIT: i128 = 1_000_000_000;
-        let moments = || {
-            wholes
+        let times = || {
+            single_entry_times
                 .iter()
                 .flat_map(|(call, end)| [Some(*call), *end])
                 .flatten()
         };
-        let span = moments().min().zip(moments().max());
+        let span = times().min().zip(times().max());
         self.span = span.map(|(first, last)| ((first / UNIT) as i64, (last / UNIT) as i64));
         Ok(())
     }
@@ -293,26 +296,26 @@ impl RawCall {
         let mut text = self.f.clone();
         let mut result_text = (self.result != self.argument).then(|| brief(&self.result));
         // For a store the key is an argument. For other models it names the object.
-        let is_of_store = matches!(self.f.as_str(), "get" | "put" | "append");
+        let is_store_operation = matches!(self.f.as_str(), "get" | "put" | "append");
         if self.f == fields::ETCD {
-            let (asked, answered) = etcd::words(&self.argument, &self.result);
-            (text, result_text) = (asked, Some(answered));
-        } else if let Some(steps) = steps::words(
+            let (request, response) = etcd::describe(&self.argument, &self.result);
+            (text, result_text) = (request, Some(response));
+        } else if let Some(steps) = steps::describe(
             &self.argument,
             (self.fate == Fate::Ok).then_some(&self.result),
         ) {
             (text, result_text) = (format!("{} {steps}", self.f), None);
-        } else if let Some(moved) = self.transfer() {
+        } else if let Some(moved) = self.describe_transfer() {
             text = moved;
         } else {
-            let key = self.key.iter().filter(|_| is_of_store);
+            let key = self.key.iter().filter(|_| is_store_operation);
             for value in key.chain(Some(&self.argument).filter(|value| !value.is_null())) {
                 text.push(' ');
                 text.push_str(&brief(value));
             }
             if self.result.is_null() {
-                let asks = matches!(self.f.as_str(), "read" | "get" | "dequeue");
-                result_text = asks.then(|| "nil".to_owned());
+                let returns_value = matches!(self.f.as_str(), "read" | "get" | "dequeue");
+                result_text = returns_value.then(|| "nil".to_owned());
             }
         }
         let result_text = match self.fate {
@@ -325,7 +328,7 @@ impl RawCall {
             text.push_str(&result_text);
         }
         match &self.key {
-            Some(key) if !is_of_store => {
+            Some(key) if !is_store_operation => {
                 let key = key.as_str().map_or_else(|| brief(key), str::to_owned);
                 format!("key {key}: {text}")
             }
@@ -334,7 +337,7 @@ impl RawCall {
     }
 
     /// Describes a bank transfer, as in `transfer 5 from 0 to 1`. `None` for other operations.
-    fn transfer(&self) -> Option<String> {
+    fn describe_transfer(&self) -> Option<String> {
         let [amount, from, to] = ["amount", "from", "to"].map(|field| self.argument.get(field));
         let (amount, from, to) = (amount?, name(from?), name(to?));
         (self.f == "transfer").then(|| format!("transfer {amount} from {from} to {to}"))
@@ -362,6 +365,7 @@ impl std::fmt::Display for RawCall {
     }
 }
 
+/// Returns an error about `call`. `what` states the requirement that the value `found` violates.
 pub(super) fn invalid_call<T>(call: &RawCall, what: &str, found: &Value) -> Result<T, Fault> {
     let found = brief(found);
     Err(Fault::new(

@@ -22,7 +22,7 @@ pub(super) fn unquoted(text: &str) -> Value {
     if text.is_empty() {
         return Value::Null;
     }
-    if let Some(value) = foreign_literal(text).or_else(|| structured(text)) {
+    if let Some(value) = foreign_literal(text).or_else(|| parse_structured(text)) {
         return value;
     }
     // The EDN reader accepts more, such as comments and `5M`, and would drop parts of the text.
@@ -46,7 +46,7 @@ pub(super) fn is_null_marker(text: &str) -> bool {
 
 /// The value of a quoted cell, in a row where quotes mark strings.
 pub(super) fn quoted(text: &str) -> Value {
-    structured(text).unwrap_or_else(|| text.into())
+    parse_structured(text).unwrap_or_else(|| text.into())
 }
 
 /// The value of a cell in a row where all text is quoted, so that quotes do not mark strings.
@@ -61,12 +61,14 @@ pub(super) fn always_quoted(text: &str, null_marker: Option<&str>) -> Value {
 }
 
 /// Parses a list, set, map or string literal. `None` if `text` is not exactly one of these.
-fn structured(text: &str) -> Option<Value> {
-    let is_one = text.starts_with(['[', '(', '{', '"']) && text.ends_with([']', ')', '}', '"'])
+fn parse_structured(text: &str) -> Option<Value> {
+    let is_delimited = text.starts_with(['[', '(', '{', '"'])
+        && text.ends_with([']', ')', '}', '"'])
         || text.starts_with("#{") && text.ends_with('}');
-    is_one.then(|| parse(text, true).or_else(|| parse(text, false)))?
+    is_delimited.then(|| parse(text, true).or_else(|| parse(text, false)))?
 }
 
+/// Parses `text` as JSON or EDN. Returns `None` unless all of it forms one value.
 fn parse(text: &str, is_json: bool) -> Option<Value> {
     let mut source = Source::new(text.as_bytes()).ok()?;
     let mut reader = Reader::for_cell(&mut source, is_json);

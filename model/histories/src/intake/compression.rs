@@ -40,17 +40,17 @@ const BINARY_FORMATS: [(&[u8], &str); 8] = [
 ];
 
 /// The offset of the magic number in a tar archive.
-const TAR: std::ops::Range<usize> = 257..262;
+const TAR_MAGIC_RANGE: std::ops::Range<usize> = 257..262;
 
 /// Fails if `start` is the beginning of a known binary format.
 fn check(start: &[u8]) -> io::Result<()> {
     // Text may also start with "BZh", so check bzip2's block header as well.
     let is_bzip2 = || start.get(4..10) == Some(b"1AY&SY");
     let other = (BINARY_FORMATS.iter())
-        .find(|(mark, _)| start.starts_with(mark) && (*mark != b"BZh" || is_bzip2()));
+        .find(|(magic, _)| start.starts_with(magic) && (*magic != b"BZh" || is_bzip2()));
     let what = match other {
         Some((_, what)) => *what,
-        None if start.get(TAR) == Some(b"ustar") => {
+        None if start.get(TAR_MAGIC_RANGE) == Some(b"ustar") => {
             "a tar archive\nhint: extract it with `tar -xf FILE`"
         }
         None => return Ok(()),
@@ -64,16 +64,16 @@ pub(super) enum Decompressed<R: Read> {
     Gzip(Box<BufReader<MultiGzDecoder<BufReader<R>>>>),
 }
 
-const CAPACITY: usize = 1 << 16;
+const BUFFER_BYTES: usize = 1 << 16;
 
 impl<R: Read> Decompressed<R> {
     pub fn new(input: R) -> Decompressed<R> {
-        let mut input = BufReader::with_capacity(CAPACITY, input);
+        let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
         // A read error recurs on the next read and is reported there.
         match input.fill_buf().is_ok_and(|start| start.starts_with(&GZIP)) {
             true => {
-                let unpacked = MultiGzDecoder::new(input);
-                Decompressed::Gzip(Box::new(BufReader::with_capacity(CAPACITY, unpacked)))
+                let decoder = MultiGzDecoder::new(input);
+                Decompressed::Gzip(Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder)))
             }
             false => Decompressed::Plain(input),
         }
@@ -118,7 +118,7 @@ mod tests {
     fn binary_formats_are_detected() {
         let mut tar = vec![0; 512];
         tar[..8].copy_from_slice(b"history\0");
-        tar[TAR].copy_from_slice(b"ustar");
+        tar[TAR_MAGIC_RANGE].copy_from_slice(b"ustar");
         for (start, named) in [
             (&b"PK\x03\x04\x14\0"[..], "zip"),
             (b"\xfd7zXZ\0\0\x04", "xz -d"),

@@ -1,8 +1,8 @@
 //! Splits CSV text into records and cells with `csv_core`, the parser of the `csv` crate.
 //!
 //! The `csv` crate's own reader does not report whether a cell was quoted, and it accepts an
-//! unclosed quote. A history needs both: `NULL` differs from `"NULL"`, and an unclosed quote would
-//! silently swallow the operations after it.
+//! unclosed quote. Both matter in a history: `NULL` differs from `"NULL"`, and an unclosed quote
+//! would silently swallow the operations after it.
 
 use super::error::Fault;
 use super::source::{ENTRY_BYTES_MAX, Source, too_long};
@@ -43,8 +43,8 @@ impl Parser {
         self.separator
     }
 
-    /// Parses the record that starts with `first`, line number `line`, including its line ending.
-    /// While a quoted cell is open, further lines are taken from `rest`.
+    /// Parses one record. `first` is its first line, including the line ending, and `line` is that
+    /// line's number. While a quoted cell is open, further lines are taken from `rest`.
     pub fn record(
         &mut self,
         first: &[u8],

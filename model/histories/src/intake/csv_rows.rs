@@ -43,11 +43,12 @@ const OPERATION_COLUMNS: &[&str] = &[
 #[derive(Debug)]
 pub(super) struct Header {
     parser: Parser,
-    /// In lower case, with underscores for spaces.
+    /// The column names in lower case, with underscores for spaces.
     columns: Vec<String>,
     /// Whether the file has no header row and these are the columns of `history.txt`.
     is_implied: bool,
-    /// How the file spells null inside quotes, once the argument of a read has shown it.
+    /// How the file spells null inside quotes, or `None` if that is not known yet. It is learned
+    /// from the argument of a read, which is always null.
     null_marker: Option<String>,
 }
 
@@ -97,14 +98,14 @@ impl Header {
             let has = |names: &[&[&str]]| columns.iter().any(|name| is_one_of(names, name));
             // One column cannot hold both the operation and the entry type. Transactions need no
             // operation, because their value identifies them.
-            let about = columns
+            let type_or_operation = columns
                 .iter()
                 .filter(|name| is_one_of(&[TYPE_COLUMNS, OPERATION, OPERATION_COLUMNS], name));
-            let has_type = has(&[TYPE_COLUMNS]) && (about.count() > 1 || has(&[VALUE]));
+            let has_type = has(&[TYPE_COLUMNS]) && (type_or_operation.count() > 1 || has(&[VALUE]));
             let has_operation = has(&[OPERATION, OPERATION_COLUMNS]) || has(&[VALUE]);
-            let is_one =
+            let is_header =
                 has(&[PROCESS, PROCESS_COLUMNS]) && has_operation && (has_type || has(&[CALL]));
-            is_one.then_some(Header {
+            is_header.then_some(Header {
                 parser,
                 columns,
                 is_implied: false,
@@ -115,7 +116,8 @@ impl Header {
         SEPARATORS.into_iter().filter(present).find_map(of)
     }
 
-    /// The columns of `history.txt`, if `line` is a row of one that a spreadsheet saved as CSV.
+    /// Returns the columns of `history.txt` if `line` comes from a `history.txt` that a spreadsheet
+    /// saved as CSV.
     pub fn implied_by(line: &[u8]) -> Option<Header> {
         let separator = separator_before_keyword(line)?;
         // With tabs and without CSV quoting, it is the original format, whose values are EDN.
@@ -137,7 +139,7 @@ impl Header {
         })
     }
 
-    /// Whether the columns are assumed, so that lines that are not entries may occur between rows.
+    /// Whether the file has no header row. If so, unrelated lines may occur between the rows.
     pub fn is_implied(&self) -> bool {
         self.is_implied
     }
@@ -188,7 +190,7 @@ impl Header {
         let is_other = |(column, _): &(&str, &Cell)| typed.is_none_or(|typed| typed.0 != *column);
         let named_f = row.all(&[OPERATION, OPERATION_COLUMNS]).find(is_other);
         let f = named_f.map(|(_, cell)| operation(word(cell)));
-        let is_whole = row.first(&[CALL]).is_some();
+        let is_single_entry = row.first(&[CALL]).is_some();
         let is_store = matches!(f.as_deref(), Some("get" | "put" | "append"));
         // An operation's name never needs quotes, so a writer that adds them quotes all text.
         let name_cell = named_f.map(|(_, cell)| cell).or(typed.map(|typed| typed.1));
@@ -196,7 +198,7 @@ impl Header {
         if matches!(f.as_deref(), Some("read" | "get" | "dequeue")) {
             let argument = match kind {
                 Some(Kind::Invoke) => row.first(DATA),
-                _ => row.first(&[INPUT]).filter(|_| is_whole),
+                _ => row.first(&[INPUT]).filter(|_| is_single_entry),
             };
             if let Some(cell) = argument.filter(|cell| cell_values::is_null_marker(&cell.text)) {
                 self.null_marker = Some(cell.text.clone());
@@ -218,7 +220,9 @@ impl Header {
                 key => key,
             },
             // Here `return` is a time.
-            "return" if is_whole && !self.has_other_end() => cell_values::unquoted(cell.trimmed()),
+            "return" if is_single_entry && !self.has_other_end() => {
+                cell_values::unquoted(cell.trimmed())
+            }
             name if is_one_of(DATA, name) => data(cell),
             _ => cell_values::unquoted(cell.trimmed()),
         };
@@ -235,7 +239,7 @@ impl Header {
         };
         for (name, cell) in &row.0 {
             let is_f = named_f.is_some_and(|(column, _)| column == *name);
-            if !is_f && (is_whole || is_metadata(name)) {
+            if !is_f && (is_single_entry || is_metadata(name)) {
                 map.insert((*name).to_owned(), value(name, cell));
             }
         }
@@ -249,9 +253,10 @@ impl Header {
         let f = f.unwrap_or_default();
         // Without a recognized type, the first candidate is passed on for the error message.
         let type_cell = typed.map(|typed| typed.1);
-        let type_cell = type_cell.or_else(|| row.first(&[TYPE_COLUMNS]).filter(|_| !is_whole));
+        let type_cell =
+            type_cell.or_else(|| row.first(&[TYPE_COLUMNS]).filter(|_| !is_single_entry));
         map.extend(type_cell.map(|cell| ("type".to_owned(), word(cell).into())));
-        if !is_whole {
+        if !is_single_entry {
             let columns: &[&[&str]] = match kind {
                 Some(Kind::Invoke) => DATA,
                 _ if required_fields::reads(&f) => &[OUTPUT, RETURNED, VALUE, INPUT],
@@ -267,9 +272,9 @@ impl Header {
         for (at, name) in self.columns.iter().enumerate() {
             let is_spelled = cells.get(at).is_some_and(|cell| !cell.text.is_empty());
             let is_value = is_one_of(DATA, name) && (is_spelled || !is_written);
-            if is_value && !is_whole {
+            if is_value && !is_single_entry {
                 map.entry("value").or_insert(Value::Null);
-            } else if is_value || is_whole && is_one_of(&[END], name) {
+            } else if is_value || is_single_entry && is_one_of(&[END], name) {
                 map.entry(name.as_str()).or_insert(Value::Null);
             }
         }
@@ -350,17 +355,17 @@ mod tests {
 
     #[test]
     fn the_header_identifies_columns() {
-        let read = |heading: &str, line: &str| {
-            let mut heading = Header::of(heading.as_bytes()).expect("a header");
+        let read = |header: &str, line: &str| {
+            let mut header = Header::of(header.as_bytes()).expect("a header");
             let mut rest = Source::new(&b""[..]).expect("empty input");
-            let (entry, ..) = heading
+            let (entry, ..) = header
                 .entry(line.as_bytes(), 2, &mut rest)
                 .expect("an entry")
                 .expect("not empty");
             (entry.process, entry.kind, entry.f, entry.value)
         };
         let write = (Value::from(3), Kind::Ok, "write".to_owned(), Value::from(7));
-        for (heading, line) in [
+        for (header, line) in [
             ("process,type,f,value", "3,ok,write,7"),
             ("value;f;type;process", "7;:write;:ok;3"),
             ("Client\tOp\tType\tVal", "3\tWrite\tOK\t7.0"),
@@ -371,7 +376,7 @@ mod tests {
                 "\"3\", \"ok\", \"write\", \"7\"",
             ),
         ] {
-            assert_eq!(read(heading, line), write, "{heading}");
+            assert_eq!(read(header, line), write, "{header}");
         }
         let (_, _, _, cas) = read("f,process,value,type", "cas,1,\"[1, 2]\",invoke");
         assert_eq!(cas, serde_json::json!([1, 2]));

@@ -53,20 +53,21 @@ pub trait Contradiction {
     /// The interval of call `at`, and whether its outcome is known.
     fn call(&self, at: u32) -> Call<()>;
 
-    /// See [`linear::core`].
+    /// Finds a small counterexample. See [`linear::core`].
     fn core(&mut self, effort: Effort) -> Core;
 
-    /// See [`linear::told_by`].
+    /// Replaces `core` with a counterexample made from `calls`. See [`linear::told_by`].
     fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core;
 }
 
-struct Contradicting<S: Spec> {
+/// Implements [`Contradiction`] for a concrete model.
+struct RefutedHistory<S: Spec> {
     spec: S,
     history: History<S::Action>,
     refutation: Refutation,
 }
 
-impl<S: Spec> Contradiction for Contradicting<S> {
+impl<S: Spec> Contradiction for RefutedHistory<S> {
     fn call(&self, at: u32) -> Call<()> {
         self.history.calls()[at as usize].clone().map(drop)
     }
@@ -82,14 +83,14 @@ impl<S: Spec> Contradiction for Contradicting<S> {
 
 /// The maximum effort for an explanation. The verdict is already known then, and the user is
 /// waiting.
-const EXPLAINING_MAX: u64 = 20_000_000;
+const EXPLANATION_EFFORT_MAX: u64 = 20_000_000;
 
 /// Checks a history. At least three quarters of `effort` go to the verdict, and the rest is
 /// reserved for explaining a violation.
 pub fn decide(calls: &Calls, bound: Bound, effort: Effort) -> Decision {
     match bound {
         // A store without appends is also checked as registers.
-        Bound::Registers(parts) => decide_parts(parts, effort, registers_of(calls)),
+        Bound::Registers(parts) => decide_parts(parts, effort, register_model(calls)),
         Bound::Texts(parts) => decide_parts(parts, effort, Object::Kv),
         Bound::Sets(parts) => decide_parts(parts, effort, Object::Set),
         Bound::Counter(parts) => decide_parts(parts, effort, Object::Counter),
@@ -115,18 +116,19 @@ pub fn decide_lock(bound: BoundLock, effort: Effort) -> Decision {
     }
 }
 
-/// A bank is linearizable if it is with any candidate for its initial balances.
+/// Checks each bank. A bank is linearizable if at least one candidate for its initial balances has
+/// a linearization.
 fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
     let count = banks.len();
     let effort = Effort(effort.0 / banks.iter().map(Vec::len).sum::<usize>().max(1) as u64);
-    let deciding = Effort(effort.0 - explaining(effort).0);
-    for mut ways in banks {
+    let verdict_effort = Effort(effort.0 - explanation_effort(effort).0);
+    for mut candidates in banks {
         // Report the candidate that explains the longest prefix. An undecided one takes precedence,
         // because it may be linearizable.
         let mut nearest = None;
-        for (at, way) in ways.iter().enumerate() {
-            let mut bank = [(way.spec.clone(), way.history.clone())];
-            let explained = match check_parts(&mut bank, deciding) {
+        for (at, candidate) in candidates.iter().enumerate() {
+            let mut bank = [(candidate.spec.clone(), candidate.history.clone())];
+            let explained = match check_parts(&mut bank, verdict_effort) {
                 None | Some((_, Outcome::Legal(_))) => {
                     nearest = None;
                     break;
@@ -140,25 +142,25 @@ fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
             nearest = nearest.max(Some((explained, at)));
         }
         if let Some((_, at)) = nearest {
-            return decide_parts(vec![ways.swap_remove(at)], effort, Object::Bank);
+            return decide_parts(vec![candidates.swap_remove(at)], effort, Object::Bank);
         }
     }
     Decision::Legal { parts: count }
 }
 
 /// The share of `effort` that is reserved for an explanation.
-fn explaining(effort: Effort) -> Effort {
-    Effort((effort.0 / 4).min(EXPLAINING_MAX))
+fn explanation_effort(effort: Effort) -> Effort {
+    Effort((effort.0 / 4).min(EXPLANATION_EFFORT_MAX))
 }
 
 /// The model that a history checked as registers came from, judging by its operation names.
-fn registers_of(calls: &Calls) -> Object {
-    let told = calls.calls.iter().find_map(|call| match call.f.as_str() {
+fn register_model(calls: &Calls) -> Object {
+    let inferred = calls.calls.iter().find_map(|call| match call.f.as_str() {
         "get" | "put" => Some(Object::Kv),
         "cas" => Some(Object::Cas),
         _ => None,
     });
-    told.unwrap_or(Object::Register)
+    inferred.unwrap_or(Object::Register)
 }
 
 fn decide_parts<S: Spec + 'static>(
@@ -173,9 +175,9 @@ fn decide_parts<S: Spec + 'static>(
         labels.push((part.name, part.places));
         objects.push((part.spec, part.history));
     }
-    let explaining = explaining(effort);
-    let deciding = Effort(effort.0 - explaining.0);
-    let Some((at, outcome)) = check_parts(&mut objects, deciding) else {
+    let explanation_effort = explanation_effort(effort);
+    let verdict_effort = Effort(effort.0 - explanation_effort.0);
+    let Some((at, outcome)) = check_parts(&mut objects, verdict_effort) else {
         return Decision::Legal { parts: count };
     };
     let (name, places) = labels.swap_remove(at);
@@ -192,8 +194,8 @@ fn decide_parts<S: Spec + 'static>(
             object,
             name,
             places,
-            effort: explaining,
-            contradiction: Box::new(Contradicting {
+            effort: explanation_effort,
+            contradiction: Box::new(RefutedHistory {
                 spec,
                 history,
                 refutation,
@@ -215,7 +217,11 @@ pub fn is_legal(bound: Bound, effort: Effort) -> bool {
         Bound::Drained(parts) => all(parts, effort),
         Bound::Banks(banks) => {
             let mut banks = banks.into_iter();
-            banks.all(|ways| ways.into_iter().any(|way| all(vec![way], effort)))
+            banks.all(|candidates| {
+                candidates
+                    .into_iter()
+                    .any(|candidate| all(vec![candidate], effort))
+            })
         }
         _ => false,
     }

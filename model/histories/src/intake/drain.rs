@@ -14,7 +14,7 @@ type ExpandedCall<'a, A> = (u32, CallInput<'a>, Vec<ModelAction<A>>);
 
 /// Translates the queue of one key. `others` holds the translated calls other than drains, and
 /// `enqueued` is an upper bound on the number of elements.
-pub(super) fn all_drained<'a>(
+pub(super) fn translate_with_drains<'a>(
     key: String,
     group: &Group<'a>,
     others: Vec<IndexedCall<'a, QueueAction>>,
@@ -52,8 +52,8 @@ pub(super) fn all_drained<'a>(
             }
             // The drain may have removed any number of elements.
             ("drain", Fate::Unknown) => {
-                let some = DrainAction::Queue(QueueAction::Dequeue(ANY));
-                vec![(some, false); enqueued]
+                let dequeue_any = DrainAction::Queue(QueueAction::Dequeue(ANY));
+                vec![(dequeue_any, false); enqueued]
             }
             _ => continue,
         };
@@ -73,17 +73,17 @@ pub(super) fn expanded_part<S: Spec>(
         name,
         spec,
         places: (all.iter())
-            .flat_map(|(place, _, acts)| vec![*place; acts.len()])
+            .flat_map(|(place, _, actions)| vec![*place; actions.len()])
             .collect(),
-        history: history(all)?,
+        history: renumbered_history(all)?,
     })
 }
 
 /// Renumbers the events so that all actions of one call get distinct positions.
-fn history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, Fault> {
+fn renumbered_history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, Fault> {
     let ends = |call: &RawCall| [call.call, call.ret];
     let mut widths: Vec<(Position, usize)> = (all.iter())
-        .flat_map(|(_, call, acts)| ends(call).map(|end| (end, acts.len())))
+        .flat_map(|(_, call, actions)| ends(call).map(|end| (end, actions.len())))
         .collect();
     widths.compact_sort();
     let mut starts = Vec::with_capacity(widths.len());
@@ -96,18 +96,22 @@ fn history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, Fault> {
         let what = "the drained elements exceed the limit of 4,294,967,294 events";
         return Err(Fault::new(0, what));
     }
-    let moved = |end: Position, at: usize| match starts.binary_search_by_key(&end, |start| start.0)
-    {
-        Ok(found) => (starts[found].1 + at) as Position,
-        Err(_) => NEVER,
-    };
-    let acts = all.into_iter().flat_map(|(_, call, acts)| {
-        let acts = acts.into_iter().enumerate();
-        acts.map(move |(at, told)| (call, at, told))
+    let new_position =
+        |end: Position, at: usize| match starts.binary_search_by_key(&end, |start| start.0) {
+            Ok(found) => (starts[found].1 + at) as Position,
+            Err(_) => NEVER,
+        };
+    let actions = all.into_iter().flat_map(|(_, call, actions)| {
+        let actions = actions.into_iter().enumerate();
+        actions.map(move |(at, model_action)| (call, at, model_action))
     });
-    let calls = acts.map(|(call, at, (action, known))| Call {
-        call: moved(call.call, at),
-        ret: if known { moved(call.ret, at) } else { NEVER },
+    let calls = actions.map(|(call, at, (action, known))| Call {
+        call: new_position(call.call, at),
+        ret: if known {
+            new_position(call.ret, at)
+        } else {
+            NEVER
+        },
         known,
         action,
     });

@@ -19,7 +19,7 @@ const DEPTH_MAX: u32 = 64;
 pub struct Reader<'s, 'a> {
     source: &'s mut Source<'a>,
     /// The byte offset at which the current value started.
-    began: u64,
+    value_start: u64,
     /// Whether the input is JSON, where a colon follows each key and `null` replaces `nil`.
     json: bool,
     /// Whether the text is a CSV cell, which may use the literals of other languages.
@@ -55,8 +55,8 @@ fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | b',' | 0x0c)
 }
 
-const NO_END: &str = "the file ends before the `}`";
-const NO_VALUE: &str = "a map has a key without a value";
+const UNCLOSED_MAP: &str = "the file ends before the `}`";
+const KEY_WITHOUT_VALUE: &str = "a map has a key without a value";
 
 /// Converts a map key to a string.
 fn name_of(key: Value) -> String {
@@ -72,10 +72,10 @@ const ESCAPE: u8 = 0x1b;
 impl<'s, 'a> Reader<'s, 'a> {
     /// Creates a reader at the current position of `source`.
     pub fn new(source: &'s mut Source<'a>, json: bool) -> Reader<'s, 'a> {
-        let began = source.read();
+        let value_start = source.read();
         Reader {
             source,
-            began,
+            value_start,
             json,
             is_cell: false,
         }
@@ -122,10 +122,10 @@ impl<'s, 'a> Reader<'s, 'a> {
                 Some(b'/' | b'`') => self.source.skip_while(|byte| byte != b'\n')?,
                 other => match self
                     .source
-                    .letter()?
+                    .peek_non_ascii()?
                     .filter(|letter| typography::is_blank(*letter))
                 {
-                    Some(blank) => self.source.take_letter(blank),
+                    Some(blank) => self.source.consume_char(blank),
                     None => return Ok(other),
                 },
             }
@@ -134,16 +134,16 @@ impl<'s, 'a> Reader<'s, 'a> {
 
     /// Parses the next value. `None` at the end of the input.
     pub fn value(&mut self) -> Result<Option<Value>, Fault> {
-        self.began = self.source.read();
+        self.value_start = self.source.read();
         if self.skip()?.is_none() {
             return Ok(None);
         }
-        let mut plain = FastParser::new(self.source.ahead()?, self.json);
-        let Some(value) = plain.value() else {
-            return self.any(0).map(Some);
+        let mut fast = FastParser::new(self.source.lookahead()?, self.json);
+        let Some(value) = fast.value() else {
+            return self.parse_value(0).map(Some);
         };
-        let length = plain.taken();
-        self.source.take_of_line(length);
+        let length = fast.taken();
+        self.source.consume_within_line(length);
         Ok(Some(value))
     }
 
@@ -151,14 +151,15 @@ impl<'s, 'a> Reader<'s, 'a> {
         Err(Fault::new(self.source.line(), what))
     }
 
+    /// Fails if the current value exceeds [`ENTRY_BYTES_MAX`].
     fn check_size(&self) -> Result<(), Fault> {
-        match self.source.read() - self.began > ENTRY_BYTES_MAX as u64 {
+        match self.source.read() - self.value_start > ENTRY_BYTES_MAX as u64 {
             true => Err(too_long(self.source.line())),
             false => Ok(()),
         }
     }
 
-    fn any(&mut self, depth: u32) -> Result<Value, Fault> {
+    fn parse_value(&mut self, depth: u32) -> Result<Value, Fault> {
         if depth > DEPTH_MAX {
             return self.fault(format!(
                 "values are nested more than {DEPTH_MAX} levels deep"
@@ -170,16 +171,16 @@ impl<'s, 'a> Reader<'s, 'a> {
         match first {
             b'{' => {
                 self.source.take()?;
-                self.map(depth)
+                self.parse_map(depth)
             }
             b'[' | b'(' => {
                 self.source.take()?;
                 let end = if first == b'[' { b']' } else { b')' };
-                self.items(end, depth).map(Value::Array)
+                self.parse_items(end, depth).map(Value::Array)
             }
             b'"' => {
                 self.source.take()?;
-                self.text(false).map(Value::String)
+                self.parse_string(false).map(Value::String)
             }
             b'\\' => {
                 self.source.take()?;
@@ -187,7 +188,7 @@ impl<'s, 'a> Reader<'s, 'a> {
             }
             b'#' => {
                 self.source.take()?;
-                self.dispatch(depth)
+                self.parse_dispatch(depth)
             }
             b':' => {
                 self.source.take()?;
@@ -195,37 +196,37 @@ impl<'s, 'a> Reader<'s, 'a> {
             }
             b'}' | b']' | b')' => self.fault(format!("unmatched `{}`", char::from(first))),
             _ => {
-                let letter = self.source.letter()?;
+                let letter = self.source.peek_non_ascii()?;
                 if let Some(quote) = letter.filter(|letter| typography::is_quote(*letter)) {
-                    self.source.take_letter(quote);
-                    return self.text(true).map(Value::String);
+                    self.source.consume_char(quote);
+                    return self.parse_string(true).map(Value::String);
                 }
                 let token = self.token()?;
-                self.atom(token)
+                self.parse_atom(token)
             }
         }
     }
 
     /// Parses what follows `#`: a set, a discarded form, or a tagged value such as `#inst "…"`,
     /// whose tag is ignored.
-    fn dispatch(&mut self, depth: u32) -> Result<Value, Fault> {
+    fn parse_dispatch(&mut self, depth: u32) -> Result<Value, Fault> {
         match self.source.peek()? {
             Some(b'{') => {
                 self.source.take()?;
-                let mut items = self.items(b'}', depth)?;
+                let mut items = self.parse_items(b'}', depth)?;
                 // Sort the elements so that equal sets compare equal.
                 items.sort_by_cached_key(|item| (item.as_i64(), item.to_string()));
                 Ok(Value::Array(items))
             }
             Some(b'_') => {
                 self.source.take()?;
-                self.any(depth + 1)?;
-                self.any(depth + 1)
+                self.parse_value(depth + 1)?;
+                self.parse_value(depth + 1)
             }
             // A Clojure regular expression.
             Some(b'"') => {
                 self.source.take()?;
-                self.text(false).map(Value::String)
+                self.parse_string(false).map(Value::String)
             }
             // JSON cannot represent `##Inf`, `##-Inf` and `##NaN`, so they become strings.
             Some(b'#') => {
@@ -235,33 +236,33 @@ impl<'s, 'a> Reader<'s, 'a> {
             }
             _ => {
                 self.token()?;
-                self.any(depth + 1)
+                self.parse_value(depth + 1)
             }
         }
     }
 
     /// Parses the rest of a vector whose opening bracket has been consumed.
     pub(super) fn rest_of_vector(&mut self) -> Result<Value, Fault> {
-        self.began = self.source.read();
-        self.items(b']', 0).map(Value::Array)
+        self.value_start = self.source.read();
+        self.parse_items(b']', 0).map(Value::Array)
     }
 
     /// Parses the rest of a map whose opening brace has been consumed. Returns `None` if one of
     /// `names` holds the history, after consuming the history's opening bracket.
     pub(super) fn map_or_history(&mut self, names: &[&str]) -> Result<Option<Value>, Fault> {
-        self.began = self.source.read();
+        self.value_start = self.source.read();
         let mut map = Map::new();
         loop {
             self.check_size()?;
             match self.skip()? {
-                None => return self.fault(NO_END),
+                None => return self.fault(UNCLOSED_MAP),
                 Some(b'}') => {
                     self.source.take()?;
                     return Ok(Some(Value::Object(map)));
                 }
                 Some(_) => {}
             }
-            let key = name_of(self.any(1)?);
+            let key = name_of(self.parse_value(1)?);
             let name = key.trim_start_matches(':');
             let next = self.skip()?;
             if names.iter().any(|known| name.eq_ignore_ascii_case(known))
@@ -271,20 +272,21 @@ impl<'s, 'a> Reader<'s, 'a> {
                 return Ok(None);
             }
             match next {
-                None => return self.fault(NO_END),
-                Some(b'}') => return self.fault(NO_VALUE),
-                Some(_) => map.insert(key, self.any(1)?),
+                None => return self.fault(UNCLOSED_MAP),
+                Some(b'}') => return self.fault(KEY_WITHOUT_VALUE),
+                Some(_) => map.insert(key, self.parse_value(1)?),
             };
         }
     }
 
     /// Skips the remainder of the map that wraps the history.
     pub(super) fn rest_of_map(&mut self) -> Result<(), Fault> {
-        self.began = self.source.read();
-        self.items(b'}', 0).map(drop)
+        self.value_start = self.source.read();
+        self.parse_items(b'}', 0).map(drop)
     }
 
-    fn items(&mut self, end: u8, depth: u32) -> Result<Vec<Value>, Fault> {
+    /// Parses values up to and including the closing bracket `end`.
+    fn parse_items(&mut self, end: u8, depth: u32) -> Result<Vec<Value>, Fault> {
         let mut items = Vec::new();
         loop {
             self.check_size()?;
@@ -296,15 +298,15 @@ impl<'s, 'a> Reader<'s, 'a> {
                     self.source.take()?;
                     return Ok(items);
                 }
-                Some(_) => items.push(self.any(depth + 1)?),
+                Some(_) => items.push(self.parse_value(depth + 1)?),
             }
         }
     }
 
-    fn map(&mut self, depth: u32) -> Result<Value, Fault> {
-        let items = self.items(b'}', depth)?;
+    fn parse_map(&mut self, depth: u32) -> Result<Value, Fault> {
+        let items = self.parse_items(b'}', depth)?;
         if items.len() % 2 == 1 {
-            return self.fault(NO_VALUE);
+            return self.fault(KEY_WITHOUT_VALUE);
         }
         let mut map = Map::new();
         let mut items = items.into_iter();
@@ -315,17 +317,17 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Parses a string after its opening quote. A curly quote closes it only if `is_curly`.
-    fn text(&mut self, is_curly: bool) -> Result<String, Fault> {
+    fn parse_string(&mut self, is_curly: bool) -> Result<String, Fault> {
         let mut bytes = Vec::new();
         loop {
             self.check_size()?;
             if is_curly
                 && let Some(quote) = self
                     .source
-                    .letter()?
+                    .peek_non_ascii()?
                     .filter(|letter| typography::is_quote(*letter))
             {
-                self.source.take_letter(quote);
+                self.source.consume_char(quote);
                 break;
             }
             match self.source.take()? {
@@ -338,7 +340,7 @@ impl<'s, 'a> Reader<'s, 'a> {
                     Some(b'b') => bytes.push(8),
                     Some(b'f') => bytes.push(12),
                     Some(b'u') => {
-                        let letter = self.letter()?;
+                        let letter = self.parse_unicode_escape()?;
                         bytes.extend(letter.to_string().as_bytes());
                     }
                     Some(other) => bytes.push(other),
@@ -351,14 +353,14 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Parses the digits of a `\u` escape, and a second escape if they form a surrogate pair.
-    fn letter(&mut self) -> Result<char, Fault> {
-        let mut units = vec![self.unit()?];
+    fn parse_unicode_escape(&mut self) -> Result<char, Fault> {
+        let mut units = vec![self.parse_utf16_unit()?];
         if (0xd800..0xdc00).contains(&units[0]) && self.source.peek()? == Some(b'\\') {
             self.source.take()?;
             if self.source.take()? != Some(b'u') {
                 return self.fault("unpaired surrogate in a `\\u` escape");
             }
-            units.push(self.unit()?);
+            units.push(self.parse_utf16_unit()?);
         }
         match char::decode_utf16(units).next() {
             Some(Ok(letter)) => Ok(letter),
@@ -366,7 +368,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         }
     }
 
-    fn unit(&mut self) -> Result<u16, Fault> {
+    fn parse_utf16_unit(&mut self) -> Result<u16, Fault> {
         let mut digits = String::new();
         for _ in 0..4 {
             digits.extend(self.source.take()?.map(char::from));
@@ -391,7 +393,7 @@ impl<'s, 'a> Reader<'s, 'a> {
             let letter = if byte.is_ascii() {
                 None
             } else {
-                self.source.letter()?
+                self.source.peek_non_ascii()?
             };
             match letter {
                 Some(letter) if typography::is_blank(letter) || typography::is_quote(letter) => {
@@ -399,7 +401,7 @@ impl<'s, 'a> Reader<'s, 'a> {
                 }
                 // Treat a typographic minus as the sign of a number.
                 Some(letter) if bytes.is_empty() && typography::is_minus(letter) => {
-                    self.source.take_letter(letter);
+                    self.source.consume_char(letter);
                     bytes.push(b'-');
                     continue;
                 }
@@ -415,7 +417,8 @@ impl<'s, 'a> Reader<'s, 'a> {
         String::from_utf8(bytes).or_else(|_| self.fault(NO_TEXT))
     }
 
-    fn atom(&self, token: String) -> Result<Value, Fault> {
+    /// Converts an unquoted token to null, a Boolean, a number or a string.
+    fn parse_atom(&self, token: String) -> Result<Value, Fault> {
         if self.is_cell {
             let unquoted = || Some(token.strip_prefix('\'')?.strip_suffix('\'')?.into());
             if let Some(value) = foreign_literal(&token).or_else(unquoted) {
@@ -485,7 +488,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn all(text: &str, json: bool) -> Result<Vec<Value>, Fault> {
+    fn parse_all(text: &str, json: bool) -> Result<Vec<Value>, Fault> {
         let mut source = Source::new(text.as_bytes()).expect("bytes in memory");
         let mut reader = Reader::new(&mut source, json);
         let mut values = Vec::new();
@@ -496,11 +499,11 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_a_history_has_in_it_is_read() {
+    fn the_edn_forms_of_histories_are_parsed() {
         let text = r#"{:process 3, :type :ok, :f :cas, :value [1 nil], :time 12N, :error "a \"b\" \u00e9"} ; a note
             #jepsen.history.Op{:process :nemesis, :f :start #_ignored, :value #{1 2}, :time -1.5, :final? true}
             (a b/c) \x"#;
-        let values = all(text, false).expect("the input is valid");
+        let values = parse_all(text, false).expect("the input is valid");
         assert_eq!(
             values,
             [
@@ -516,7 +519,7 @@ mod tests {
     fn clojure_output_and_ansi_colors_are_parsed() {
         let text = "{:process :nemesis, :value #object[java.net.Socket 0x3f2a \"a\"], :error #\"a.b\", :part 1/2}\n\
             \u{1b}[32m{:value nil\u{1b}[0m}\u{1b}[0m 7\u{1b}[m";
-        let values = all(text, false).expect("the input is valid");
+        let values = parse_all(text, false).expect("the input is valid");
         assert_eq!(
             values,
             [
@@ -528,40 +531,40 @@ mod tests {
     }
 
     #[test]
-    fn values_that_differ_stay_different_and_equal_ones_equal() {
+    fn big_integers_stay_distinct_and_set_order_is_ignored() {
         let text = "18446744073709551614 18446744073709551615 -9223372036854775808 \
             123456789012345678901234567890 123456789012345678901234567891N -123456789012345678901";
-        let mut values = all(text, false).expect("they are numbers");
+        let mut values = parse_all(text, false).expect("the numbers parse");
         assert_eq!(values[0], json!(18_446_744_073_709_551_614_u64));
         assert_eq!(values[2], json!(i64::MIN));
         values.dedup();
         assert_eq!(values.len(), 6, "{values:?}");
-        let sets = all("#{1 2 10} #{10 2 1}", false).expect("they are sets");
+        let sets = parse_all("#{1 2 10} #{10 2 1}", false).expect("the sets parse");
         assert_eq!(sets[0], sets[1]);
     }
 
     #[test]
     fn json_is_read_too() {
         let text = "[{\"process\":1,\"value\" : null, \"f\":\"\\ud83d\\ude00\"},\n{}]";
-        let values = all(text, true).expect("the input is valid");
+        let values = parse_all(text, true).expect("the input is valid");
         assert_eq!(
             values,
             [json!([{"process": 1, "value": null, "f": "😀"}, {}])]
         );
-        assert!(all("[nope]", true).is_err());
-        assert!(all(r#""\ud83d""#, true).is_err());
+        assert!(parse_all("[nope]", true).is_err());
+        assert!(parse_all(r#""\ud83d""#, true).is_err());
     }
 
     /// Typographic characters are normalized between values and preserved inside strings.
     #[test]
-    fn curly_quotes_and_their_blanks_are_read_as_typed() {
+    fn typographic_quotes_and_spaces_are_normalized() {
         let edn = "{:f\u{a0}:write,\u{2009}:value\u{a0}\u{201c}a\u{a0}b\u{201d}\u{200b}, :key \"\u{201c}c\u{201d}\", :by \u{2013}3}\u{a0}";
         let json = "{\u{201c}f\u{201d}\u{a0}: \u{201c}write\u{201d}, \"value\":\u{a0}\u{201e}a\u{a0}b\u{201c}, \
             \u{201c}key\u{201d}: \"\u{201c}c\u{201d}\", \u{201c}by\u{201d}: \u{2212}3}";
         let value =
             json!({"f": "write", "value": "a\u{a0}b", "key": "\u{201c}c\u{201d}", "by": -3});
-        assert_eq!(all(edn, false), Ok(vec![value.clone()]));
-        assert_eq!(all(json, true), Ok(vec![value]));
+        assert_eq!(parse_all(edn, false), Ok(vec![value.clone()]));
+        assert_eq!(parse_all(json, true), Ok(vec![value]));
     }
 
     #[test]
@@ -575,13 +578,13 @@ mod tests {
             ("#", 1, "expected a name or a number"),
         ];
         for (text, line, what) in cases {
-            let fault = all(text, false).expect_err(text);
+            let fault = parse_all(text, false).expect_err(text);
             assert_eq!(fault.line, line, "{text}");
             assert!(fault.what.contains(what), "{text}: {fault}");
         }
         let deep = "[".repeat(1_000);
         assert!(
-            all(&deep, false)
+            parse_all(&deep, false)
                 .expect_err("too deep")
                 .what
                 .contains("deep")

@@ -20,7 +20,7 @@ pub const EXAMPLE: &str = "\
 {:process 1, :type :ok, :f :read, :value 1}";
 
 /// The keys under which a wrapper map may hold the history, as in `{"history": […]}`.
-const HISTORY: &[&str] = &["history", "operations", "ops", "events", "entries"];
+const HISTORY_KEYS: &[&str] = &["history", "operations", "ops", "events", "entries"];
 
 /// A streaming reader of history entries.
 pub struct Entries<'s, 'a> {
@@ -35,11 +35,11 @@ pub struct Entries<'s, 'a> {
     /// Whether the format has an end marker.
     marks_end: bool,
     /// Whether a line-based file has yielded an entry yet.
-    found: bool,
+    has_entry: bool,
     /// The CSV header, if there is one.
-    heading: Option<Header>,
-    needs: RequiredFields,
-    usual: FastEntryParser,
+    header: Option<Header>,
+    required_fields: RequiredFields,
+    fast_parser: FastEntryParser,
 }
 
 /// The maximum number of unrelated log lines before the first entry.
@@ -57,12 +57,12 @@ impl<'s, 'a> Entries<'s, 'a> {
             in_map: false,
             first: None,
             marks_end: false,
-            found: false,
-            heading: None,
-            needs: RequiredFields::default(),
-            usual: FastEntryParser::default(),
+            has_entry: false,
+            header: None,
+            required_fields: RequiredFields::default(),
+            fast_parser: FastEntryParser::default(),
         };
-        let mut has_heading = false;
+        let mut has_comment = false;
         loop {
             // Check this first, because the EDN reader would skip a leading separator as
             // whitespace.
@@ -70,7 +70,7 @@ impl<'s, 'a> Entries<'s, 'a> {
                 break;
             }
             let Some(next) = Reader::new(entries.source, false).skip()? else {
-                return Err(match has_heading {
+                return Err(match has_comment {
                     true => Fault::new(entries.source.line(), "the file contains only comments"),
                     false => Fault::new(0, "the file is empty"),
                 });
@@ -81,7 +81,7 @@ impl<'s, 'a> Entries<'s, 'a> {
                 break;
             }
             entries.source.take_raw_line()?;
-            has_heading = true;
+            has_comment = true;
         }
         if entries.source.has_maps()? {
             entries.begin_maps()?;
@@ -101,7 +101,9 @@ impl<'s, 'a> Entries<'s, 'a> {
         match first {
             Some(b'{') => {
                 reader.take()?;
-                self.first = reader.map_or_history(HISTORY)?.map(|entry| (entry, line));
+                self.first = reader
+                    .map_or_history(HISTORY_KEYS)?
+                    .map(|entry| (entry, line));
                 self.in_map = self.first.is_none();
                 self.in_vector = self.in_map;
             }
@@ -140,12 +142,12 @@ impl<'s, 'a> Entries<'s, 'a> {
     /// Reads the next entry. `None` at the end of the history.
     pub fn read_next(&mut self) -> Result<Option<Entry>, Fault> {
         let is_maps = matches!(self.format, Format::Edn | Format::Json) && self.first.is_none();
-        if is_maps && self.source.takes_line_end_before(b'{') {
+        if is_maps && self.source.consume_line_end_before(b'{') {
             return self.next_map(self.source.line());
         }
         let entry = self.next_entry()?;
         if entry.is_none() {
-            self.needs.check()?;
+            self.required_fields.check()?;
         }
         Ok(entry)
     }
@@ -184,13 +186,14 @@ impl<'s, 'a> Entries<'s, 'a> {
         }
     }
 
+    /// Parses the next map as an entry, trying the fast parser first.
     fn next_map(&mut self, line: u64) -> Result<Option<Entry>, Fault> {
         let json = self.format != Format::Edn;
-        let mut plain = FastParser::new(self.source.ahead()?, json);
-        if let Some(entry) = self.usual.entry(&mut plain, line) {
-            let length = plain.taken();
-            self.source.take_of_line(length);
-            self.needs.push(&entry, &PresentFields::ALL);
+        let mut cursor = FastParser::new(self.source.lookahead()?, json);
+        if let Some(entry) = self.fast_parser.entry(&mut cursor, line) {
+            let length = cursor.taken();
+            self.source.consume_within_line(length);
+            self.required_fields.push(&entry, &PresentFields::ALL);
             return Ok(Some(entry));
         }
         match Reader::new(self.source, json).value()? {
@@ -199,41 +202,43 @@ impl<'s, 'a> Entries<'s, 'a> {
         }
     }
 
+    /// Converts a parsed value into an entry, and records which required fields it has.
     fn entry(&mut self, value: Value, line: u64) -> Result<Option<Entry>, Fault> {
         let (entry, has) = maps::entry(value, line)?;
-        self.needs.push(&entry, &has);
+        self.required_fields.push(&entry, &has);
         if entry.f == fields::ETCD && entry.whole.is_some() {
             self.format = Format::Etcd;
         }
         Ok(Some(entry))
     }
 
+    /// Reads the next entry of a line-based format, skipping lines that contain none.
     fn next_line(&mut self) -> Result<Option<Entry>, Fault> {
         loop {
             let line = self.source.line();
             // The maps may follow a title.
-            if !self.found && line <= TITLE_LINES_MAX && self.source.has_entry_map()? {
+            if !self.has_entry && line <= TITLE_LINES_MAX && self.source.has_entry_map()? {
                 self.begin_maps()?;
                 return self.next_entry();
             }
             // In a log, a lone carriage return is part of a value.
-            let bytes = match self.found && self.heading.is_none() {
+            let bytes = match self.has_entry && self.header.is_none() {
                 true => self.source.take_raw_line()?,
                 false => self.source.take_csv_line()?,
             };
             let Some(bytes) = bytes else {
                 return Ok(None);
             };
-            if let Some((entry, format)) = self.entry_of(&bytes, line)? {
-                if !std::mem::replace(&mut self.found, true) {
+            if let Some((entry, format)) = self.parse_line(&bytes, line)? {
+                if !std::mem::replace(&mut self.has_entry, true) {
                     self.format = format;
                 }
                 return Ok(Some(entry));
             }
-            if !self.found && self.heading.is_none() && line <= TITLE_LINES_MAX {
-                self.heading = Header::of(&bytes);
+            if !self.has_entry && self.header.is_none() && line <= TITLE_LINES_MAX {
+                self.header = Header::of(&bytes);
             }
-            if !self.found && line > PREAMBLE_LINES_MAX {
+            if !self.has_entry && line > PREAMBLE_LINES_MAX {
                 let what =
                     format!("no history entry found in the first {PREAMBLE_LINES_MAX} lines");
                 return Err(Fault::new(line, what));
@@ -243,24 +248,24 @@ impl<'s, 'a> Entries<'s, 'a> {
 
     /// Parses a line as a CSV row, or as a line of `history.txt` or a log. `None` if it has no
     /// entry.
-    fn entry_of(&mut self, bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, Fault> {
-        if self.heading.is_none() {
-            self.heading = Header::implied_by(bytes);
+    fn parse_line(&mut self, bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, Fault> {
+        if self.header.is_none() {
+            self.header = Header::implied_by(bytes);
         }
-        let heading = self.heading.as_mut();
-        let Some(heading) = heading else {
+        let header = self.header.as_mut();
+        let Some(header) = header else {
             return jepsen_lines::entry(bytes.trim_ascii_end(), line);
         };
-        if !heading.is_row(bytes) {
+        if !header.is_row(bytes) {
             let entry = jepsen_lines::entry(bytes.trim_ascii_end(), line)?;
-            if entry.is_some() || heading.is_implied() {
+            if entry.is_some() || header.is_implied() {
                 return Ok(entry);
             }
         }
-        let Some((entry, has, format)) = heading.entry(bytes, line, self.source)? else {
+        let Some((entry, has, format)) = header.entry(bytes, line, self.source)? else {
             return Ok(None);
         };
-        self.needs.push(&entry, &has);
+        self.required_fields.push(&entry, &has);
         Ok(Some((entry, format)))
     }
 }
@@ -331,29 +336,29 @@ mod tests {
 
     /// Asserts that a table and its JSON equivalent contain these operations.
     #[track_caller]
-    fn assert_calls(table: &str, due: &[&str]) {
-        let due: Vec<String> = due.iter().map(ToString::to_string).collect();
+    fn assert_calls(table: &str, expected: &[&str]) {
+        let expected: Vec<String> = expected.iter().map(ToString::to_string).collect();
         for text in [as_json(table), table.to_owned()] {
-            assert_eq!(describe(&text), Ok(due.clone()), "{text}");
+            assert_eq!(describe(&text), Ok(expected.clone()), "{text}");
         }
     }
 
-    const TWO_LINES: &str = "0,invoke,write,1\n0,ok,write,1\n1,invoke,read,\n1,ok,read,2\n";
+    const WRITE_THEN_READ: &str = "0,invoke,write,1\n0,ok,write,1\n1,invoke,read,\n1,ok,read,2\n";
 
     #[test]
-    fn values_are_found_by_their_usual_names_and_never_lost() {
+    fn known_value_columns_are_read_and_unknown_ones_rejected() {
         for name in ["value", "Values", "arg", "ret", "return", "result"] {
-            let table = format!("process,type,f,{name}\n{TWO_LINES}");
+            let table = format!("process,type,f,{name}\n{WRITE_THEN_READ}");
             assert_calls(&table, &["write 1", "read → 2"]);
         }
-        for (heading, line, lost) in [
+        for (header, line, lost) in [
             ("process,type,f,Wert", 1, "no `write` has a value"),
             ("process,type,f,data", 1, "no `write` has a value"),
         ] {
-            let table = format!("{heading}\n{TWO_LINES}");
+            let table = format!("{header}\n{WRITE_THEN_READ}");
             for (text, line) in [(as_json(&table), line), (table, line + 1)] {
-                let fault = describe(&text).expect_err(heading);
-                let named = heading.rsplit(',').next().expect("a name").to_lowercase();
+                let fault = describe(&text).expect_err(header);
+                let named = header.rsplit(',').next().expect("a name").to_lowercase();
                 assert!(
                     fault.line == line
                         && fault.what.contains(lost)
@@ -379,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn ends_are_found_by_their_usual_names_and_never_lost() {
+    fn known_end_columns_are_read_and_unknown_ones_rejected() {
         let rows = "0,write,1,10,20\n1,read,2,30,40\n";
         for name in ["end", "stop", "Finish", "return"] {
             let table = format!("process,f,value,start,{name}\n{rows}");
@@ -473,19 +478,19 @@ mod tests {
 
     #[test]
     fn a_column_without_a_name_is_left_out() {
-        let due = Ok(vec!["write 1".into(), "read → 2".into()]);
+        let expected = Ok(vec!["write 1".into(), "read → 2".into()]);
         for mark in [",", ";", "\t", "|"] {
-            for (heading, before, behind) in [
+            for (header, before, after) in [
                 (",process,type,f,value", "7,", ""),
                 ("process,type,f,value,", "", ",7"),
                 (",process,type,f,value,", "7,", ",8"),
                 ("\n\n,process,type,f,value", "7,", ""),
             ] {
-                let rows = TWO_LINES
+                let rows = WRITE_THEN_READ
                     .lines()
-                    .map(|row| format!("{before}{row}{behind}\n"));
-                let text = format!("{heading}\n{}", rows.collect::<String>()).replace(',', mark);
-                assert_eq!(describe(&text), due, "{text}");
+                    .map(|row| format!("{before}{row}{after}\n"));
+                let text = format!("{header}\n{}", rows.collect::<String>()).replace(',', mark);
+                assert_eq!(describe(&text), expected, "{text}");
             }
         }
     }

@@ -29,7 +29,7 @@ impl Kind {
     }
 
     /// Parses a name, matching case exactly.
-    pub(super) fn spelled(name: &[u8]) -> Option<Kind> {
+    pub(super) fn from_exact_name(name: &[u8]) -> Option<Kind> {
         let mut all = Kind::ALL.into_iter();
         all.find(|kind| kind.name().as_bytes() == name)
     }
@@ -126,9 +126,9 @@ pub fn name(value: &Value) -> String {
 
 /// Formats a value for a message, truncated to 60 characters.
 pub fn brief(value: &Value) -> String {
-    const LETTERS: usize = 60;
+    const CHARS_MAX: usize = 60;
     let text = value.to_string();
-    match text.char_indices().nth(LETTERS) {
+    match text.char_indices().nth(CHARS_MAX) {
         None => text,
         Some((end, _)) => format!("{}…", &text[..end]),
     }

@@ -15,27 +15,27 @@ use std::rc::Rc;
 
 /// Translates the calls of one etcd store.
 pub(super) fn store(group: &Group<'_>) -> Result<Part<Etcd>, Fault> {
-    let actions = translate_each(group, |call| action(&call))?;
+    let actions = translate_each(group, |call| translate_call(&call))?;
     Ok(part(String::new(), Etcd::default(), actions))
 }
 
-fn action(call: &RawCall) -> Result<Option<ModelAction<EtcdAction>>, Fault> {
+fn translate_call(call: &RawCall) -> Result<Option<ModelAction<EtcdAction>>, Fault> {
     if call.fate == Fate::Refused {
         return Ok(None);
     }
     let known = call.fate == Fate::Ok;
-    let request = request(&call.argument).map_err(|what| Fault::new(call.line, what))?;
-    let answer = known.then(|| Rc::new(answer(&request, &call.result)));
+    let request = parse_request(&call.argument).map_err(|what| Fault::new(call.line, what))?;
+    let answer = known.then(|| Rc::new(parse_response(&request, &call.result)));
     let request = Rc::new(request);
     Ok(Some((EtcdAction { request, answer }, known)))
 }
 
-fn unknown<T>(what: &str, value: &Value, known: &str) -> Result<T, String> {
+fn unknown_type_error<T>(what: &str, value: &Value, known: &str) -> Result<T, String> {
     let found = brief(&value["Type"]);
     Err(format!("invalid {what} `Type` `{found}`; expected {known}"))
 }
 
-fn text(value: &Value) -> Rc<str> {
+fn to_text(value: &Value) -> Rc<str> {
     match value {
         Value::String(text) => text.as_str().into(),
         Value::Null => "".into(),
@@ -43,17 +43,17 @@ fn text(value: &Value) -> Rc<str> {
     }
 }
 
-fn request(input: &Value) -> Result<Request, String> {
+fn parse_request(input: &Value) -> Result<Request, String> {
     let lease = |kind: &str| number(&input[kind]["LeaseID"]);
     Ok(match kind(input).as_str() {
-        "range" => Request::Read(range(&input["Range"])),
+        "range" => Request::Read(parse_range(&input["Range"])),
         "txn" => {
             let txn = &input["Txn"];
             let steps = |name: &str| -> Result<Vec<Step>, String> {
-                list(&txn[name]).iter().map(step).collect()
+                list(&txn[name]).iter().map(parse_step).collect()
             };
             let conditions = list(&txn["Conditions"]).iter().map(|condition| Condition {
-                key: text(&condition["Key"]),
+                key: to_text(&condition["Key"]),
                 // A condition on the version does not constrain the revision.
                 modified: match number(&condition["ExpectedVersion"]) {
                     0 => Some(number(&condition["ExpectedRevision"])),
@@ -72,18 +72,18 @@ fn request(input: &Value) -> Result<Request, String> {
         "defragment" | "compact" => Request::Other,
         _ => {
             let known = "range, txn, leaseGrant, leaseRevoke, defragment or compact";
-            return unknown("request", input, known);
+            return unknown_type_error("request", input, known);
         }
     })
 }
 
-fn range(range: &Value) -> Range {
+fn parse_range(range: &Value) -> Range {
     // Before 2023, a range was a single key or a key prefix.
     let is_older = range["Start"].is_null();
-    let start = text(&range[if is_older { "Key" } else { "Start" }]);
+    let start = to_text(&range[if is_older { "Key" } else { "Start" }]);
     let end = match is_older && range["WithPrefix"] == true {
         true => format!("{start}{}", char::MAX).into(),
-        false => text(&range["End"]),
+        false => to_text(&range["End"]),
     };
     Range {
         start,
@@ -93,22 +93,22 @@ fn range(range: &Value) -> Range {
     }
 }
 
-fn step(step: &Value) -> Result<Step, String> {
+fn parse_step(step: &Value) -> Result<Step, String> {
     // Older files store the arguments next to `Type` instead of in a nested object.
     let of = |name: &str| match &step[name] {
         Value::Null => step,
         arguments => arguments,
     };
     Ok(match kind(step).trim_end_matches("-operation") {
-        "range" => Step::Read(range(of("Range"))),
+        "range" => Step::Read(parse_range(of("Range"))),
         "put" => {
             let put = of("Put");
             let value = put["Value"].to_string().into();
-            Step::Put(text(&put["Key"]), value, number(&put["LeaseID"]))
+            Step::Put(to_text(&put["Key"]), value, number(&put["LeaseID"]))
         }
-        "delete" => Step::Delete(text(&of("Delete")["Key"])),
+        "delete" => Step::Delete(to_text(&of("Delete")["Key"])),
         _ => {
-            return unknown(
+            return unknown_type_error(
                 "step",
                 step,
                 "range-operation, put-operation or delete-operation",
@@ -117,16 +117,16 @@ fn step(step: &Value) -> Result<Step, String> {
     })
 }
 
-fn answer(request: &Request, output: &Value) -> Answer {
+fn parse_response(request: &Request, output: &Value) -> Answer {
     let revision = number(&output["Revision"]);
-    let is_whole = output["PartialResponse"] != true;
+    let is_complete = output["PartialResponse"] != true;
     let (failed, results) = match request {
-        Request::Read(range) if is_whole && !range.is_old => {
-            (None, Some(vec![result(&output["Range"])]))
+        Request::Read(range) if is_complete && !range.is_old => {
+            (None, Some(vec![parse_step_result(&output["Range"])]))
         }
-        Request::Transaction { .. } if is_whole && !output["Txn"].is_null() => {
+        Request::Transaction { .. } if is_complete && !output["Txn"].is_null() => {
             let txn = &output["Txn"];
-            let results = list(&txn["Results"]).iter().map(result);
+            let results = list(&txn["Results"]).iter().map(parse_step_result);
             (txn["Failure"].as_bool(), Some(results.collect()))
         }
         _ => (None, None),
@@ -138,10 +138,10 @@ fn answer(request: &Request, output: &Value) -> Answer {
     }
 }
 
-fn result(result: &Value) -> StepResult {
+fn parse_step_result(result: &Value) -> StepResult {
     let keys = list(&result["KVs"]).iter().map(|held| {
         let value = held["Value"].to_string().into();
-        (text(&held["Key"]), value, number(&held["ModRevision"]))
+        (to_text(&held["Key"]), value, number(&held["ModRevision"]))
     });
     StepResult {
         keys: keys.collect(),

@@ -30,6 +30,7 @@ enum Next {
 /// between values and tries those first.
 #[derive(Default)]
 pub(super) struct FastEntryParser {
+    /// For each field of the previous entry, the bytes before its value and the field's meaning.
     layout: Vec<(Literal, Next)>,
     /// Operation names as written, each with its canonical name.
     operations: Vec<(Literal, String)>,
@@ -39,28 +40,28 @@ impl FastEntryParser {
     /// Parses an entry. `None` unless it has `process`, `type`, `f` and `value` under exactly these
     /// names.
     #[inline]
-    pub fn entry(&mut self, plain: &mut FastParser<'_>, line: u64) -> Option<Entry> {
+    pub fn entry(&mut self, cursor: &mut FastParser<'_>, line: u64) -> Option<Entry> {
         let (mut process, mut kind, mut f, mut value) = (None, None, None, None);
         let (mut key, mut error, mut index, mut time) = (None, None, None, None);
         let unless_nil = |value: Value| (!value.is_null()).then_some(value);
-        if !plain.takes(b'{') {
+        if !cursor.consume_byte(b'{') {
             return None;
         }
         for at in 0.. {
             let next = match self.layout.get(at) {
-                Some((before, next)) if plain.takes_literal(before) => *next,
-                _ => self.learn(plain, at)?,
+                Some((before, next)) if cursor.consume_literal(before) => *next,
+                _ => self.learn_field(cursor, at)?,
             };
             match next {
-                Next::Process => process = Some(plain.integer()?),
-                Next::Type => kind = Some(Kind::spelled(plain.name()?)?),
-                Next::F => f = Some(self.operation(plain)?),
-                Next::Value => value = Some(plain.value()?),
-                Next::Index => index = Some(plain.integer()?),
-                Next::Time => time = Some(plain.integer()?),
-                Next::Key => key = unless_nil(plain.value()?),
-                Next::Error => error = unless_nil(plain.value()?),
-                Next::Other => drop(plain.value()?),
+                Next::Process => process = Some(cursor.integer()?),
+                Next::Type => kind = Some(Kind::from_exact_name(cursor.name()?)?),
+                Next::F => f = Some(self.operation(cursor)?),
+                Next::Value => value = Some(cursor.value()?),
+                Next::Index => index = Some(cursor.integer()?),
+                Next::Time => time = Some(cursor.integer()?),
+                Next::Key => key = unless_nil(cursor.value()?),
+                Next::Error => error = unless_nil(cursor.value()?),
+                Next::Other => drop(cursor.value()?),
                 Next::End => break,
             }
         }
@@ -80,12 +81,12 @@ impl FastEntryParser {
 
     /// Parses up to the next value, and caches those bytes as field `at` of the layout.
     #[inline(never)]
-    fn learn(&mut self, plain: &mut FastParser<'_>, at: usize) -> Option<Next> {
-        let (before, next) = plain.literal(|plain| {
-            if plain.takes(b'}') {
+    fn learn_field(&mut self, cursor: &mut FastParser<'_>, at: usize) -> Option<Next> {
+        let (before, next) = cursor.literal(|cursor| {
+            if cursor.consume_byte(b'}') {
                 return Some(Next::End);
             }
-            let next = match plain.name()? {
+            let next = match cursor.name()? {
                 b"process" => Next::Process,
                 b"type" => Next::Type,
                 b"f" => Next::F,
@@ -98,7 +99,7 @@ impl FastEntryParser {
                 _ => return None,
             };
             // Require whitespace, so that the cached `:f` cannot match `:foo`.
-            plain.takes_blanks().then_some(next)
+            cursor.skip_blanks().then_some(next)
         })?;
         match self.layout.get_mut(at) {
             Some(known) => *known = (before, next),
@@ -107,13 +108,15 @@ impl FastEntryParser {
         Some(next)
     }
 
+    /// Parses an operation name and returns its canonical form.
     #[inline]
-    fn operation(&mut self, plain: &mut FastParser<'_>) -> Option<String> {
+    fn operation(&mut self, cursor: &mut FastParser<'_>) -> Option<String> {
         let mut known = self.operations.iter();
-        if let Some((_, f)) = known.find(|(written, _)| plain.takes_word(written)) {
+        if let Some((_, f)) = known.find(|(written, _)| cursor.consume_word(written)) {
             return Some(f.clone());
         }
-        let (written, f) = plain.literal(|plain| plain.text().filter(|f| !f.starts_with(':')))?;
+        let (written, f) =
+            cursor.literal(|cursor| cursor.text().filter(|f| !f.starts_with(':')))?;
         let f = operation(f);
         if self.operations.len() < OPERATIONS_MAX {
             self.operations.push((written, f.clone()));
@@ -124,9 +127,9 @@ impl FastEntryParser {
 
 /// Whether a field, such as `:node`, has no meaning to any parser.
 fn is_ignored_field(name: &[u8]) -> bool {
-    let is_as_read = |byte: &u8| byte.is_ascii() && !byte.is_ascii_uppercase() && *byte != b':';
+    let is_normalized = |byte: &u8| byte.is_ascii() && !byte.is_ascii_uppercase() && *byte != b':';
     let mut known = fields::ALL.iter().copied().flatten();
-    name.iter().all(is_as_read) && known.all(|known| known.as_bytes() != name)
+    name.iter().all(is_normalized) && known.all(|known| known.as_bytes() != name)
 }
 
 #[cfg(test)]
@@ -152,14 +155,14 @@ mod tests {
         std::iter::from_fn(|| entries.read_next().transpose()).collect()
     }
 
-    /// Parses an entry with `fields` on the fast path and, forced by a tab, with the general
-    /// parser. The first entry of a file always uses the general parser, so the second one sets the
-    /// layout.
-    fn by_both(usual: &str, fields: &str) -> [Result<Vec<Entry>, Fault>; 2] {
+    /// Parses an entry with `fields` twice: on the fast path, and with a tab that forces the
+    /// general parser. The first entry of a file always uses the general parser, so the second one
+    /// sets the layout.
+    fn parse_with_both(template: &str, fields: &str) -> [Result<Vec<Entry>, Fault>; 2] {
         [' ', '\t'].map(|blank| {
-            let indented = usual.replacen('{', "{ ", 1);
+            let indented = template.replacen('{', "{ ", 1);
             read(&format!(
-                "{usual}\n{indented}\n{{{blank}{fields}}}\n{usual}\n"
+                "{template}\n{indented}\n{{{blank}{fields}}}\n{template}\n"
             ))
         })
     }
@@ -170,8 +173,8 @@ mod tests {
             ":type :ok, :f :read, :value7 :process 3",
             ":type :ok, :f :read:value 7, :process 3",
         ] {
-            let [quick, general] = by_both(EDN, fields);
-            assert_eq!(quick, general, "{fields}");
+            let [fast, general] = parse_with_both(EDN, fields);
+            assert_eq!(fast, general, "{fields}");
         }
     }
 
@@ -179,9 +182,9 @@ mod tests {
     fn the_fast_path_reads_jepsen_output_without_tabs() {
         for (text, json) in [(EDN, false), (JSON, true)] {
             let length = |text: &str| {
-                let mut plain = FastParser::new(text.as_bytes(), json);
-                let entry = super::FastEntryParser::default().entry(&mut plain, 1);
-                entry.map(|_| plain.taken())
+                let mut cursor = FastParser::new(text.as_bytes(), json);
+                let entry = super::FastEntryParser::default().entry(&mut cursor, 1);
+                entry.map(|_| cursor.taken())
             };
             assert_eq!(length(text), Some(text.len()));
             assert_eq!(length(&text[..text.len() - 1]), None);
@@ -196,17 +199,17 @@ mod tests {
 
         #[test]
         fn both_readers_agree(
-            usual in select(vec![EDN, JSON]),
+            template in select(vec![EDN, JSON]),
             changes in prop::collection::vec((0..110usize, 0..3usize, select(PIECES.split('|').collect::<Vec<_>>())), 1..3),
         ) {
-            let mut letters: Vec<char> = usual[1..usual.len() - 1].chars().collect();
+            let mut letters: Vec<char> = template[1..template.len() - 1].chars().collect();
             for (at, lost, piece) in changes {
                 let [from, to] = [at, at + lost].map(|at| at.min(letters.len()));
                 letters.splice(from..to, piece.chars());
             }
             let fields = String::from_iter(letters);
-            let [quick, general] = by_both(usual, &fields);
-            prop_assert_eq!(quick, general, "{}", fields);
+            let [fast, general] = parse_with_both(template, &fields);
+            prop_assert_eq!(fast, general, "{}", fields);
         }
     }
 }

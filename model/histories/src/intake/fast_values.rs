@@ -54,12 +54,13 @@ impl Literal {
 
     /// The rest of `slice` after this literal. `None` if it does not match.
     #[inline]
-    fn rest_of<'a>(&self, slice: &'a [u8]) -> Option<&'a [u8]> {
+    fn strip_from<'a>(&self, slice: &'a [u8]) -> Option<&'a [u8]> {
         let start = u128::from_le_bytes(*slice.first_chunk()?);
         (start & self.mask == self.bytes).then(|| &slice[self.length..])
     }
 }
 
+/// Whether `rest` starts with a delimiter.
 #[inline]
 fn ends_word(rest: &[u8]) -> bool {
     matches!(rest, [b' ' | b',' | b'}' | b']', ..])
@@ -101,7 +102,7 @@ impl<'a> FastParser<'a> {
 
     /// Consumes `byte` if it is next.
     #[inline]
-    pub fn takes(&mut self, byte: u8) -> bool {
+    pub fn consume_byte(&mut self, byte: u8) -> bool {
         let is_next = self.peek() == Some(byte);
         if is_next {
             self.rest = &self.rest[1..];
@@ -110,7 +111,7 @@ impl<'a> FastParser<'a> {
     }
 
     /// Skips whitespace, and returns whether there was any.
-    pub fn takes_blanks(&mut self) -> bool {
+    pub fn skip_blanks(&mut self) -> bool {
         let before = self.rest.len();
         self.peek();
         self.rest.len() < before
@@ -128,15 +129,15 @@ impl<'a> FastParser<'a> {
 
     /// Consumes `literal` if it is next.
     #[inline]
-    pub fn takes_literal(&mut self, literal: &Literal) -> bool {
-        let rest = literal.rest_of(self.rest);
+    pub fn consume_literal(&mut self, literal: &Literal) -> bool {
+        let rest = literal.strip_from(self.rest);
         rest.map(|rest| self.rest = rest).is_some()
     }
 
     /// Consumes `literal` if it is next and a delimiter follows.
     #[inline]
-    pub fn takes_word(&mut self, literal: &Literal) -> bool {
-        let rest = literal.rest_of(self.rest).filter(|rest| ends_word(rest));
+    pub fn consume_word(&mut self, literal: &Literal) -> bool {
+        let rest = literal.strip_from(self.rest).filter(|rest| ends_word(rest));
         rest.map(|rest| self.rest = rest).is_some()
     }
 
@@ -148,10 +149,11 @@ impl<'a> FastParser<'a> {
         (ends_word(self.rest) && length > 0).then_some(word)
     }
 
+    /// Consumes an unquoted name. Returns `None` unless a delimiter follows it.
     #[inline]
     fn word(&mut self) -> Option<&'a [u8]> {
-        let is_behind = |byte: &u8| !IS_IN_NAME[usize::from(*byte)];
-        self.word_of(self.rest.iter().position(is_behind)?)
+        let ends_name = |byte: &u8| !IS_IN_NAME[usize::from(*byte)];
+        self.word_of(self.rest.iter().position(ends_name)?)
     }
 
     /// Parses a keyword or string without validating UTF-8.
@@ -179,7 +181,7 @@ impl<'a> FastParser<'a> {
     /// Parses a 64-bit integer.
     #[inline(always)]
     pub fn integer(&mut self) -> Option<i64> {
-        let is_negative = self.takes(b'-');
+        let is_negative = self.consume_byte(b'-');
         let (mut number, mut length) = (0u64, 0);
         for digit in self.rest.iter().map(|byte| byte.wrapping_sub(b'0')) {
             if digit > 9 {
@@ -198,34 +200,34 @@ impl<'a> FastParser<'a> {
     /// Parses any supported value.
     #[inline]
     pub fn value(&mut self) -> Option<Value> {
-        self.nested(DEPTH_MAX)
+        self.parse_nested(DEPTH_MAX)
     }
 
     #[inline(always)]
-    fn nested(&mut self, depth_left: u32) -> Option<Value> {
+    fn parse_nested(&mut self, depth_left: u32) -> Option<Value> {
         match self.peek()? {
             b'0'..=b'9' | b'-' => self.integer().map(Value::from),
-            first => self.no_number(first, depth_left.checked_sub(1)?),
+            first => self.parse_non_number(first, depth_left.checked_sub(1)?),
         }
     }
 
-    fn no_number(&mut self, first: u8, within: u32) -> Option<Value> {
+    fn parse_non_number(&mut self, first: u8, depth_left: u32) -> Option<Value> {
         Some(match first {
             b'"' | b':' => self.text()?.into(),
             b'[' => {
                 self.rest = &self.rest[1..];
                 // Most vectors are pairs, and millions may be kept in memory.
                 let mut items = Vec::with_capacity(2);
-                while !self.takes(b']') {
-                    items.push(self.nested(within)?);
+                while !self.consume_byte(b']') {
+                    items.push(self.parse_nested(depth_left)?);
                 }
                 Value::Array(items)
             }
             b'{' => {
                 self.rest = &self.rest[1..];
                 let mut map = Map::new();
-                while !self.takes(b'}') {
-                    map.insert(self.text()?.to_owned(), self.nested(within)?);
+                while !self.consume_byte(b'}') {
+                    map.insert(self.text()?.to_owned(), self.parse_nested(depth_left)?);
                 }
                 Value::Object(map)
             }

@@ -6,6 +6,7 @@ pub(super) const PROCESS: &[&str] = &["process", "client", "clientid", "client_i
 pub(super) const OPERATION: &[&str] = &["f", "op", "operation", "function"];
 pub(super) const VALUE: &[&str] = &["value", "val", "values"];
 pub(super) const ERROR: &[&str] = &["error", "err", "exception"];
+/// Fields that hold the start time of an operation that is recorded as a single entry.
 pub(super) const CALL: &[&str] = &[
     "call",
     "start",
@@ -16,6 +17,7 @@ pub(super) const CALL: &[&str] = &[
     "invoked",
     "begin",
 ];
+/// Fields that hold the end time of an operation that is recorded as a single entry.
 pub(super) const END: &[&str] = &[
     "return",
     "end",
@@ -35,6 +37,7 @@ pub(super) const INPUT: &[&str] = &["input", "argument", "arg", "args", "argumen
 pub(super) const OUTPUT: &[&str] = &["output", "result", "response"];
 /// Fields that hold a result, unless the entry has a start time and no other end time.
 pub(super) const RETURNED: &[&str] = &["ret", "return"];
+/// Fields that hold the entry type or the outcome.
 pub(super) const KIND: &[&str] = &["type", "status", "outcome"];
 /// Boolean fields that say whether the operation succeeded.
 pub(super) const SUCCESS: &[&str] = &["ok", "ok?", "success", "success?", "succeeded"];

@@ -21,15 +21,16 @@ impl Object {
         Object::guess_why(calls).map(|(object, _)| object)
     }
 
-    /// Like [`inference`](Object::guess), and also returns the reason to show to the user.
+    /// Like [`guess`](Object::guess), and also returns the reason to show to the user.
     pub fn guess_why(calls: &Calls) -> Option<(Object, &'static str)> {
         let has = |f: &str| calls.calls.iter().any(|call| call.f == f);
-        let knows_all = |object: &Object| calls.calls.iter().all(|call| object.knows(&call.f));
-        let first = Object::ALL.into_iter().find(knows_all)?;
+        let supports_all =
+            |object: &Object| calls.calls.iter().all(|call| object.supports(&call.f));
+        let first = Object::ALL.into_iter().find(supports_all)?;
         Some(match first {
             // Counters and sets both have `add`. The type of the read results distinguishes them.
             Object::Counter | Object::Set if has("add") => {
-                match told(calls, Object::Set).map(Value::is_array) {
+                match first_read_result(calls, Object::Set).map(Value::is_array) {
                     Some(true) => (Object::Set, "inferred because reads return lists"),
                     Some(false) => (
                         Object::Counter,
@@ -43,7 +44,8 @@ impl Object {
             }
             // Reads of a map of numbers that is never written indicate a bank.
             Object::Register
-                if !has("write") && told(calls, Object::Register).is_some_and(is_balances) =>
+                if !has("write")
+                    && first_read_result(calls, Object::Register).is_some_and(is_balances) =>
             {
                 (
                     Object::Bank,
@@ -60,7 +62,7 @@ impl Object {
 }
 
 /// The first non-nil result of a successful read.
-fn told(calls: &Calls, object: Object) -> Option<&Value> {
+fn first_read_result(calls: &Calls, object: Object) -> Option<&Value> {
     let is_paired = keys::is_paired(calls, object);
     let result = |call: &&RawCall| call.f == "read" && call.fate == Fate::Ok;
     let mut results = calls

@@ -14,15 +14,16 @@ pub(super) struct Interner {
 
 impl Interner {
     /// Creates an empty interner.
-    pub fn none() -> Interner {
+    pub fn empty() -> Interner {
         Interner {
             integers: HashMap::default(),
             texts: HashMap::default(),
         }
     }
 
+    /// Creates an interner in which `initial` has the number 0.
     pub fn new(initial: &Value) -> Interner {
-        let mut names = Interner::none();
+        let mut names = Interner::empty();
         names.of(initial);
         names
     }

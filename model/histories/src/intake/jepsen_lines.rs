@@ -1,7 +1,7 @@
 //! Parses the lines of Jepsen's `history.txt` and `jepsen.log`.
 //!
-//! A line has a process, type, operation, value and optional error, separated by whitespace: `4
-//! :invoke :cas [1 3]`. In a log, these follow `jepsen.util` and a colon, a dash or nothing,
+//! A line has a process, type, operation, value and optional error, separated by whitespace, as in
+//! `4 :invoke :cas [1 3]`. In a log, these follow `jepsen.util` and a colon, a dash or nothing,
 //! depending on the Jepsen version. Other log lines, such as stack traces, are skipped.
 
 use super::edn::Reader;
@@ -28,7 +28,7 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
         }
         None => (&*lossy, Format::Text),
     };
-    let text = cells(text).map_or(Cow::Borrowed(text), Cow::Owned);
+    let text = to_tab_separated(text).map_or(Cow::Borrowed(text), Cow::Owned);
     let mut rest = &*text;
     // Only the value may contain spaces.
     let [process, kind, f] = [(); 3].map(|()| {
@@ -41,17 +41,17 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
     let Some(kind) = kind.strip_prefix(':').and_then(Kind::by_name) else {
         let begins = process.parse::<i64>().is_ok() && (kind.is_empty() || kind.starts_with(':'));
         return match format == Format::Log && begins {
-            true => cut(line),
+            true => truncated_entry_error(line),
             false => Ok(None),
         };
     };
     if f.is_empty() {
-        return cut(line);
+        return truncated_entry_error(line);
     }
     if std::str::from_utf8(bytes).is_err() {
         return Err(Fault::new(line, NO_TEXT));
     }
-    let (value, error) = match values(rest, kind) {
+    let (value, error) = match parse_value_and_error(rest, kind) {
         Ok(read) => read,
         // The reason for a failure is free text.
         Err(_) if matches!(kind, Kind::Info | Kind::Fail) => {
@@ -75,7 +75,7 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
 
 /// Converts a line that a spreadsheet saved with commas, semicolons or quotes to tab-separated
 /// form. `None` if it needs no conversion.
-fn cells(text: &str) -> Option<String> {
+fn to_tab_separated(text: &str) -> Option<String> {
     let (mut cells, mut is_quoted, mut separator) = (vec![String::new()], false, None);
     let mut letters = text.trim().chars().peekable();
     while let Some(letter) = letters.next() {
@@ -97,15 +97,15 @@ fn cells(text: &str) -> Option<String> {
     (is_entry.is_some() && is_changed).then(|| cells.join("\t"))
 }
 
-fn cut<T>(line: u64) -> Result<T, Fault> {
+fn truncated_entry_error<T>(line: u64) -> Result<T, Fault> {
     let what = "truncated entry; expected a process, a type, an operation and a value";
     Err(Fault::new(line, what))
 }
 
-/// Parses the value and the optional error. The error follows a tab, or spaces in a failed entry. A
-/// value that is not a single EDN form is taken as a string, because spreadsheets drop the quotes
-/// of `"node a"`.
-fn values(text: &str, kind: Kind) -> Result<(Value, Option<Value>), Fault> {
+/// Parses the value and the optional error. A tab precedes the error. In a failed entry, spaces may
+/// precede it instead. A value that is not a single EDN form is taken as a string, because
+/// spreadsheets drop the quotes of `"node a"`.
+fn parse_value_and_error(text: &str, kind: Kind) -> Result<(Value, Option<Value>), Fault> {
     let text = text.trim();
     let mut source = Source::new(text.as_bytes())?;
     let mut reader = Reader::new(&mut source, false);

@@ -1,7 +1,7 @@
 //! Lenient JSON parsing for files that passed through other tools. For example, pandas and
 //! spreadsheets write 3 as 3.0 in a column with missing values.
 
-use super::json_lines::without_around;
+use super::json_lines::blank_out_comments;
 use super::typography::to_ascii_punctuation;
 use serde::de::Error;
 use serde_json::{Number, Value};
@@ -29,27 +29,27 @@ pub fn parse(text: &[u8]) -> serde_json::Result<Value> {
         std::str::from_utf8(text).map_err(|_| serde_json::Error::custom(super::text::NO_TEXT))?;
     let read = serde_json::from_str(text);
     let mut value = read.or_else(|error| match to_ascii_punctuation(text) {
-        Some(typed) => serde_json::from_str(&typed),
+        Some(ascii) => serde_json::from_str(&ascii),
         None => Err(error),
     })?;
-    whole(&mut value);
+    convert_whole_floats(&mut value);
     Ok(value)
 }
 
 /// Like [`parse`], and also ignores comment lines and Markdown code fences.
 pub fn document(text: &str) -> serde_json::Result<Value> {
-    parse(without_around(text).as_bytes())
+    parse(blank_out_comments(text).as_bytes())
 }
 
-fn whole(value: &mut Value) {
+fn convert_whole_floats(value: &mut Value) {
     match value {
         Value::Number(number) if number.is_f64() => {
-            if let Some(is) = number.as_f64().and_then(whole_number) {
-                *number = Number::from(is);
+            if let Some(exact) = number.as_f64().and_then(whole_number) {
+                *number = Number::from(exact);
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(whole),
-        Value::Object(map) => map.values_mut().for_each(whole),
+        Value::Array(items) => items.iter_mut().for_each(convert_whole_floats),
+        Value::Object(map) => map.values_mut().for_each(convert_whole_floats),
         _ => {}
     }
 }
@@ -60,20 +60,21 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_whole_number_is_one_with_a_point_too() {
-        let value = parse(br#"{"version":-1.0,"all":[2.0,2.5,3e2],"id":1e300}"#).expect("JSON");
+    fn whole_floats_become_integers() {
+        let value =
+            parse(br#"{"version":-1.0,"all":[2.0,2.5,3e2],"id":1e300}"#).expect("valid JSON");
         assert_eq!(value, json!({"version":-1,"all":[2,2.5,300],"id":1e300}));
     }
 
     #[test]
-    fn a_document_is_read_without_what_is_around_it() {
+    fn comments_and_code_fences_are_ignored() {
         let value = json!({"a": ["# no comment", 1]});
         for text in [
             format!("{value:#}"),
             format!("```json\n{value:#}\n```\n"),
             format!("// of Monday\n\n{value}\r\n"),
         ] {
-            assert_eq!(document(&text).expect("JSON"), value);
+            assert_eq!(document(&text).expect("valid JSON"), value);
         }
         let error = document("# a\n{\n\"a\": x}").expect_err("no value");
         assert_eq!(error.line(), 3);

@@ -5,7 +5,8 @@
 //! through unchanged.
 //!
 //! A malformed object does not affect its neighbors. An object with content on its first line ends
-//! with that line. A pretty-printed object ends where another starts with no greater indentation.
+//! with that line. A pretty-printed object ends where another starts at the same or a smaller
+//! indentation.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, Read};
@@ -22,16 +23,16 @@ pub struct JsonLines<R> {
     depth: u32,
     /// Whether the opening bracket of the outer array has been read.
     in_list: bool,
-    in_text: bool,
+    in_string: bool,
     is_escaped: bool,
     /// Whether the current object spans several lines. `None` until that is known.
-    is_spread: Option<bool>,
-    /// The indentation of the current object. `indent` is that of the current line, or `None` after
-    /// its first non-blank byte.
+    is_multiline: Option<bool>,
+    /// The indentation of the current object, in bytes.
     object_indent: usize,
+    /// The indentation of the current line so far, or `None` after its first non-blank byte.
     indent: Option<usize>,
     /// The number of line breaks inside the current object, which are emitted after it.
-    owed: usize,
+    deferred_newlines: usize,
     /// Whether the current output line already has an object.
     has_object: bool,
 }
@@ -46,7 +47,7 @@ pub fn is_around(line: &[u8]) -> bool {
 }
 
 /// Blanks out comments and code fences, preserving line numbers.
-pub(super) fn without_around(text: &str) -> Cow<'_, str> {
+pub(super) fn blank_out_comments(text: &str) -> Cow<'_, str> {
     let is_kept = |line: &str| line.trim().is_empty() || !is_around(line.as_bytes());
     if text.lines().all(is_kept) {
         return Cow::Borrowed(text);
@@ -58,7 +59,7 @@ pub(super) fn without_around(text: &str) -> Cow<'_, str> {
 }
 
 /// Whether a file that starts with these bytes is an array or pretty-printed.
-fn is_other_form(start: &[u8]) -> bool {
+fn needs_reformatting(start: &[u8]) -> bool {
     match start.trim_ascii_start() {
         [b'[', ..] => true,
         [b'{', rest @ ..] => {
@@ -79,12 +80,12 @@ impl<R: BufRead> JsonLines<R> {
             taken: 0,
             depth: 0,
             in_list: false,
-            in_text: false,
+            in_string: false,
             is_escaped: false,
-            is_spread: None,
+            is_multiline: None,
             object_indent: 0,
             indent: Some(0),
-            owed: 0,
+            deferred_newlines: 0,
             has_object: false,
         }
     }
@@ -94,7 +95,7 @@ impl<R: BufRead> JsonLines<R> {
         if let Some(is_changed) = self.is_changed {
             return Ok(is_changed);
         }
-        let is_changed = is_other_form(self.input.fill_buf()?);
+        let is_changed = needs_reformatting(self.input.fill_buf()?);
         self.is_changed = Some(is_changed);
         Ok(is_changed)
     }
@@ -106,11 +107,11 @@ impl<R: BufRead> JsonLines<R> {
 
     fn end_object(&mut self) {
         self.depth = 0;
-        self.in_text = false;
+        self.in_string = false;
         self.is_escaped = false;
-        self.has_object = self.owed == 0;
-        (self.lines).extend(std::iter::repeat_n(b'\n', self.owed));
-        self.owed = 0;
+        self.has_object = self.deferred_newlines == 0;
+        (self.lines).extend(std::iter::repeat_n(b'\n', self.deferred_newlines));
+        self.deferred_newlines = 0;
     }
 
     fn begin_object(&mut self, byte: u8) {
@@ -119,32 +120,33 @@ impl<R: BufRead> JsonLines<R> {
         }
         self.has_object = true;
         self.depth = 1;
-        self.is_spread = None;
+        self.is_multiline = None;
         self.object_indent = self.indent.unwrap_or(0);
         self.lines.push(byte);
     }
 
-    fn line_end(&mut self) {
+    fn end_line(&mut self) {
         self.indent = Some(0);
         if self.depth == 0 {
             self.lines.push(b'\n');
             self.has_object = false;
             return;
         }
-        self.owed += 1;
+        self.deferred_newlines += 1;
         self.lines.push(b' ');
         // A JSON string cannot span lines.
-        self.in_text = false;
-        match self.is_spread {
+        self.in_string = false;
+        match self.is_multiline {
             Some(true) => {}
             Some(false) => self.end_object(),
-            None => self.is_spread = Some(true),
+            None => self.is_multiline = Some(true),
         }
     }
 
+    /// Reformats one byte of input.
     fn push(&mut self, byte: u8) {
         match byte {
-            b'\n' => return self.line_end(),
+            b'\n' => return self.end_line(),
             b' ' | b'\t' | b'\r' => {
                 self.indent = self.indent.map(|indent| indent + 1);
                 self.lines.push(byte);
@@ -166,21 +168,21 @@ impl<R: BufRead> JsonLines<R> {
             return;
         }
         let is_next = |indent: usize| byte == b'{' && indent <= self.object_indent;
-        if self.indent.is_some_and(is_next) && self.is_spread == Some(true) {
+        if self.indent.is_some_and(is_next) && self.is_multiline == Some(true) {
             self.end_object();
             self.begin_object(byte);
             self.indent = None;
             return;
         }
         self.indent = None;
-        self.is_spread.get_or_insert(false);
+        self.is_multiline.get_or_insert(false);
         self.lines.push(byte);
         match byte {
             _ if self.is_escaped => self.is_escaped = false,
-            b'\\' if self.in_text => self.is_escaped = true,
-            b'"' => self.in_text = !self.in_text,
-            b'{' | b'[' if !self.in_text => self.depth += 1,
-            b'}' | b']' if !self.in_text => {
+            b'\\' if self.in_string => self.is_escaped = true,
+            b'"' => self.in_string = !self.in_string,
+            b'{' | b'[' if !self.in_string => self.depth += 1,
+            b'}' | b']' if !self.in_string => {
                 self.depth -= 1;
                 if self.depth == 0 {
                     self.end_object();

@@ -23,8 +23,8 @@ pub struct CallInput<'a> {
     pub argument: &'a Value,
     /// The result, without the key.
     pub result: &'a Value,
-    /// Its outcome. Unlike [`RawCall::fate`], this is [`Fate::Refused`] if the call completed with
-    /// a negative result, as an unsuccessful try-lock does.
+    /// The call's outcome. Unlike [`RawCall::fate`], this is [`Fate::Refused`] if the call
+    /// completed with a result such as `false`, as an unsuccessful try-lock does.
     pub fate: Fate,
 }
 
@@ -45,23 +45,23 @@ impl CallInput<'_> {
         self.f == "cas" && self.raw.fate == Fate::Ok && status::is_false(self.result)
     }
 
-    /// Whether the call completed with a result that means "no effect". `is_data` says whether a
-    /// dequeued value that looks negative may be an element.
+    /// Whether the call completed with a result that means "no effect". `is_data` returns true if a
+    /// dequeued value such as `false` may be a real queue element.
     fn is_rejected(&self, object: Object, is_data: impl FnOnce() -> bool) -> bool {
-        let could_be = matches!(
+        let may_be_rejection = matches!(
             self.result,
             Value::Bool(false) | Value::String(_) | Value::Object(_)
         );
-        if !could_be || self.fate != Fate::Ok || self.result == self.argument {
+        if !may_be_rejection || self.fate != Fate::Ok || self.result == self.argument {
             return false;
         }
-        let is_negative = || status::is_rejection(&self.f, self.result);
+        let reports_rejection = || status::is_rejection(&self.f, self.result);
         match self.f.as_str() {
             "read" | "get" | "contains" => false,
-            "dequeue" => is_negative() && !is_data(),
+            "dequeue" => reports_rejection() && !is_data(),
             // A set's `false` is an observation: the element was already present, or absent.
             _ if object == Object::Set && self.result.is_boolean() => false,
-            _ => object != Object::Etcd && is_negative(),
+            _ => object != Object::Etcd && reports_rejection(),
         }
     }
 }
@@ -77,18 +77,18 @@ impl Deref for CallInput<'_> {
 /// The calls on one object, each with its index in the whole history.
 pub type Group<'a> = Vec<(u32, CallInput<'a>)>;
 
-/// Whether the history has keys in either form.
+/// Whether calls have a `:key` field or `[key value]` pairs.
 pub(super) fn has_keys(calls: &Calls, object: Object) -> bool {
     calls.calls.iter().any(|call| call.key.is_some()) || is_paired(calls, object)
 }
 
-/// Whether values are `[key value]` pairs. Operations that otherwise have no argument decide this.
-/// Without those, the shape of the `cas` arguments decides.
+/// Whether values are `[key value]` pairs. Inspects operations that normally take no argument, such
+/// as reads. If there are none, inspects the `cas` arguments.
 pub(super) fn is_paired(calls: &Calls, object: Object) -> bool {
     if calls.is_unpaired {
         return false;
     }
-    let asking: &[&str] = match object {
+    let indicator_ops: &[&str] = match object {
         Object::Register | Object::Cas | Object::Counter | Object::Set | Object::Bank => &["read"],
         Object::Queue | Object::UnorderedQueue => &["dequeue", "drain"],
         Object::Mutex | Object::OwnerlessMutex => &["acquire", "release"],
@@ -105,21 +105,23 @@ pub(super) fn is_paired(calls: &Calls, object: Object) -> bool {
         of.peek().is_some() && of.all(is_pair)
     };
     let is_pair = |call: &RawCall| match object {
-        Object::MultiRegister => pair(&call.argument)
+        Object::MultiRegister => as_pair(&call.argument)
             .is_some_and(|[_, value]| steps::is_one(value) && !steps::is_one(&call.argument)),
-        _ => pair(&call.argument).is_some(),
+        _ => as_pair(&call.argument).is_some(),
     };
-    let asks = calls
+    let has_indicator_op = calls
         .calls
         .iter()
-        .any(|call| asking.contains(&call.f.as_str()));
+        .any(|call| indicator_ops.contains(&call.f.as_str()));
     match object {
-        Object::Cas if !asks => all(&["cas"], &|call| cas_with_key(&call.argument).is_some()),
-        _ => all(asking, &is_pair),
+        Object::Cas if !has_indicator_op => {
+            all(&["cas"], &|call| cas_with_key(&call.argument).is_some())
+        }
+        _ => all(indicator_ops, &is_pair),
     }
 }
 
-fn pair(value: &Value) -> Option<[&Value; 2]> {
+fn as_pair(value: &Value) -> Option<[&Value; 2]> {
     match value.as_array()?.as_slice() {
         [key, value] => Some([key, value]),
         _ => None,
@@ -130,7 +132,7 @@ fn pair(value: &Value) -> Option<[&Value; 2]> {
 fn cas_with_key(value: &Value) -> Option<&Value> {
     match value.as_array()?.as_slice() {
         [key, _, _] => Some(key),
-        [key, values] if pair(values).is_some() => Some(key),
+        [key, values] if as_pair(values).is_some() => Some(key),
         _ => None,
     }
 }
@@ -138,14 +140,14 @@ fn cas_with_key(value: &Value) -> Option<&Value> {
 /// The result of a call in a paired history. Some recorders omit the key from results.
 pub(super) fn result_of_pair(raw: &RawCall) -> &Value {
     let key = raw.argument.get(0);
-    match pair(&raw.result) {
+    match as_pair(&raw.result) {
         Some([other, result]) if Some(other) == key => result,
         _ => &raw.result,
     }
 }
 
 /// Splits a call of a paired history into its key and its values.
-fn unpaired(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), Fault> {
+fn split_key(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), Fault> {
     let items = raw.argument.as_array().map(Vec::as_slice);
     let (key, argument) = match items {
         Some([key, argument]) => (key, argument),
@@ -156,7 +158,7 @@ fn unpaired(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), Fa
             return invalid_call(raw, what, &raw.argument);
         }
     };
-    let result = match pair(&raw.result) {
+    let result = match as_pair(&raw.result) {
         // A set of two elements may happen to start with the key.
         Some([other, result])
             if other == key && (object != Object::Set || result.is_array() || result.is_null()) =>
@@ -172,31 +174,31 @@ fn unpaired(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), Fa
         // The result omits the key.
         _ => &raw.result,
     };
-    let asked = CallInput {
+    let input = CallInput {
         raw,
         argument,
         result,
         fate: raw.fate,
     };
-    Ok((key, asked))
+    Ok((key, input))
 }
 
 /// Moves keys from `[key value]` pairs into [`RawCall::key`], so that messages show them
 /// separately. Call this after the last entry.
 ///
 /// # Errors
-/// Only some calls have such a pair.
+/// Only some calls have a `[key value]` pair.
 pub fn part_keys(calls: &mut Calls, object: Object) -> Result<(), Fault> {
     if !is_paired(calls, object) {
         return Ok(());
     }
     for call in &mut calls.calls {
-        let (key, asked) = unpaired(call, object)?;
-        let argument = match asked.argument.as_array().map(Vec::as_slice) {
+        let (key, input) = split_key(call, object)?;
+        let argument = match input.argument.as_array().map(Vec::as_slice) {
             Some([_, old, new]) if call.f == "cas" => Value::from([old.clone(), new.clone()]),
-            _ => asked.argument.clone(),
+            _ => input.argument.clone(),
         };
-        let (key, result) = (key.clone(), asked.result.clone());
+        let (key, result) = (key.clone(), input.result.clone());
         call.key = Some(key);
         call.argument = argument;
         call.result = result;
@@ -222,7 +224,7 @@ pub(super) fn fold_by_key<'a, T>(
 ) -> Result<BTreeMap<String, T>, Fault> {
     let paired = is_paired(calls, object);
     let mut folded: HashMap<Option<&Value>, T, FxBuildHasher> = HashMap::default();
-    let enqueues_negatives = std::cell::LazyCell::new(|| {
+    let enqueues_rejection_values = std::cell::LazyCell::new(|| {
         let enqueues = calls.calls.iter().filter(|call| call.f == "enqueue");
         let mut elements = enqueues.map(|call| match paired {
             true => &call.argument[1],
@@ -231,25 +233,25 @@ pub(super) fn fold_by_key<'a, T>(
         elements.any(|element| status::is_rejection("dequeue", element))
     });
     for (place, raw) in (0u32..).zip(&calls.calls) {
-        let (key, mut asked) = match paired {
+        let (key, mut input) = match paired {
             true => {
-                let (key, asked) = unpaired(raw, object)?;
-                (Some(key), asked)
+                let (key, input) = split_key(raw, object)?;
+                (Some(key), input)
             }
             false => {
-                let asked = CallInput {
+                let input = CallInput {
                     raw,
                     argument: &raw.argument,
                     result: &raw.result,
                     fate: raw.fate,
                 };
-                (raw.key.as_ref(), asked)
+                (raw.key.as_ref(), input)
             }
         };
-        if asked.is_rejected(object, || *enqueues_negatives) {
-            asked.fate = Fate::Refused;
+        if input.is_rejected(object, || *enqueues_rejection_values) {
+            input.fate = Fate::Refused;
         }
-        add(folded.entry(key).or_insert_with(&begin), place, asked)?;
+        add(folded.entry(key).or_insert_with(&begin), place, input)?;
     }
     let text = |key: Option<&Value>| key.map_or(String::new(), Value::to_string);
     Ok((folded.into_iter().map(|(key, made)| (text(key), made))).compact_collect())

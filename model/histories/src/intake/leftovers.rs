@@ -2,8 +2,9 @@
 //!
 //! A drain does not assert that the queue became empty, so leftover elements do not violate
 //! linearizability. However, Jepsen's clients drain until the queue is empty, and its `total-queue`
-//! checker reports such elements as lost. They are therefore reported next to the verdict: elements
-//! that were acknowledged before a completed drain was invoked, and never dequeued.
+//! checker reports such elements as lost. They are therefore reported next to the verdict. An
+//! element is a leftover if it was never dequeued, although its enqueue was acknowledged before a
+//! successful drain started.
 
 use super::calls::{Calls, Fate};
 use super::error::Fault;
@@ -33,11 +34,11 @@ pub fn left_behind(calls: &Calls, object: Object) -> Result<Vec<Left>, Fault> {
     }
     let groups = keys::by_key(calls, object)?;
     Ok((groups.into_iter())
-        .filter_map(|(key, group)| of_queue(key, &group))
+        .filter_map(|(key, group)| leftovers_of_queue(key, &group))
         .collect())
 }
 
-fn of_queue(part: String, group: &Group<'_>) -> Option<Left> {
+fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
     let completed = (group.iter()).filter(|(_, call)| call.f == "drain" && call.fate == Fate::Ok);
     let (drain, last) = completed.max_by_key(|(_, call)| call.call)?;
     let mut taken: Lookup<String, usize> = Lookup::new();

@@ -5,7 +5,7 @@ use super::calls::{Calls, Fate};
 use super::error::Fault;
 use super::keys::{self, CallInput, Group};
 use super::object::Object;
-use super::parts::{Part, change, part, translate_each};
+use super::parts::{Part, part, translate_each, update_action};
 use crate::linear::Spec;
 use crate::linear::models::{ReentrantAction, ReentrantMutex, Semaphore, SemaphoreAction};
 use zabsim_collections::Lookup;
@@ -109,7 +109,7 @@ pub(super) enum LockParts {
 /// # Errors
 /// A call is neither `acquire` nor `release`, or only some calls are paired with a key.
 pub fn bind_lock(calls: &Calls, model: CountingLock) -> Result<BoundLock, Fault> {
-    if let Some(call) = (calls.calls.iter()).find(|call| !Object::Mutex.knows(&call.f)) {
+    if let Some(call) = (calls.calls.iter()).find(|call| !Object::Mutex.supports(&call.f)) {
         let what = format!(
             "unknown operation `{}` for the {} model; expected acquire or release",
             call.f,
@@ -162,7 +162,7 @@ fn bind_key<S: Spec>(
     let actions = translate_each(&group, |call| {
         let next = clients.len() as u32;
         let client = *clients.entry(model.owner(&call)).or_insert(next);
-        Ok(change(&call, action(&call, client)))
+        Ok(update_action(&call, action(&call, client)))
     })?;
     Ok(part(key, spec(clients.len()), actions))
 }

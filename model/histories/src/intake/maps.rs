@@ -32,6 +32,7 @@ impl Fields {
         })
     }
 
+    /// Removes and returns the first non-null field among `names`.
     fn take(&mut self, names: &[&str]) -> Option<Value> {
         let mut values = names.iter().filter_map(|name| self.0.remove(*name));
         values.find(|value| !value.is_null())
@@ -42,7 +43,7 @@ impl Fields {
     }
 
     /// The fields among `ret` and `return` that hold a result in this entry.
-    fn returned(&self) -> &'static [&'static str] {
+    fn return_fields(&self) -> &'static [&'static str] {
         match self.has(CALL) {
             true if self.has(OTHER_END) => RETURNED,
             true if self.has(END) => &["ret"],
@@ -52,13 +53,13 @@ impl Fields {
     }
 
     /// Which of the required fields are present.
-    fn needed(&self) -> PresentFields {
-        let is_whole = self.has(CALL);
-        let has_result = self.has(VALUE) || self.has(OUTPUT) || self.has(self.returned());
+    fn present_fields(&self) -> PresentFields {
+        let is_single_entry = self.has(CALL);
+        let has_result = self.has(VALUE) || self.has(OUTPUT) || self.has(self.return_fields());
         let mut has = PresentFields {
-            argument: self.has(VALUE) || self.has(INPUT) || !is_whole && has_result,
-            result: has_result || !is_whole && self.has(INPUT),
-            end: !is_whole || self.has(END),
+            argument: self.has(VALUE) || self.has(INPUT) || !is_single_entry && has_result,
+            result: has_result || !is_single_entry && self.has(INPUT),
+            end: !is_single_entry || self.has(END),
             names: Vec::new(),
         };
         if !(has.argument && has.result && has.end) {
@@ -80,9 +81,9 @@ impl Fields {
         if is_call && self.has(VALUE) {
             return self.take(VALUE);
         }
-        let (asked, result_fields) = (self.has(INPUT), [VALUE, OUTPUT, RETURNED]);
+        let (has_input, result_fields) = (self.has(INPUT), [VALUE, OUTPUT, RETURNED]);
         let has_result = result_fields.iter().any(|names| self.has(names));
-        match is_call && asked || !has_result {
+        match is_call && has_input || !has_result {
             true => self.take(INPUT),
             false => result_fields.iter().find_map(|names| self.take(names)),
         }
@@ -182,18 +183,18 @@ fn without_colons(value: Value) -> Value {
 pub(super) fn entry(value: Value, line: u64) -> Result<(Entry, PresentFields), Fault> {
     let mut fields = match value {
         Value::Object(map) => Fields::new(map),
-        Value::Array(items) if (3..=5).contains(&items.len()) => of_vector(items),
+        Value::Array(items) if (3..=5).contains(&items.len()) => fields_from_vector(items),
         value => {
             let what = format!("invalid entry `{}`; expected a map", brief(&value));
             return Err(Fault::new(line, what));
         }
     };
     fields.drop_colons();
-    let has = fields.needed();
-    of_fields(fields, line).map(|entry| (entry, has))
+    let has = fields.present_fields();
+    entry_from_fields(fields, line).map(|entry| (entry, has))
 }
 
-fn of_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
+fn entry_from_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
     let Some(process) = fields.take(PROCESS) else {
         let found = brief(&Value::Object(fields.0));
         let mut what = format!("the entry has no `process`: {found}");
@@ -206,18 +207,18 @@ fn of_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
     };
     let process = integer(&process).map_or(process, Value::from);
     // Only client entries are validated, because a nemesis may use any type.
-    let is_note = process.as_i64().is_none_or(|number| number < 0);
+    let is_non_client = process.as_i64().is_none_or(|number| number < 0);
     let kind = match fields.0.get("type").and_then(Value::as_str) {
         Some(name) => Kind::by_name(name),
         None => None,
     };
-    if fields.has(CALL) && kind != Some(Kind::Invoke) && !is_note {
-        return whole(fields, process, line);
+    if fields.has(CALL) && kind != Some(Kind::Invoke) && !is_non_client {
+        return single_entry_operation(fields, process, line);
     }
     let found = fields.take(&["type"]);
     let kind = match kind {
         Some(kind) => kind,
-        None if is_note => Kind::Info,
+        None if is_non_client => Kind::Info,
         None => {
             let found = match found {
                 None => "nothing".to_owned(),
@@ -237,7 +238,7 @@ fn of_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
     let f = match fields.take(OPERATION) {
         Some(Value::String(f)) => operation(&f),
         Some(other) => brief(&other),
-        None if is_note || matches!(kind, Kind::Info | Kind::Fail) => String::new(),
+        None if is_non_client || matches!(kind, Kind::Info | Kind::Fail) => String::new(),
         None if fields.has_transaction() => "txn".to_owned(),
         None => {
             return Err(Fault::new(line, "the entry has no operation name `f`"));
@@ -259,14 +260,14 @@ fn of_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
 }
 
 /// Names the elements of a positional entry such as `[0 :invoke :write 3]`.
-fn of_vector(items: Vec<Value>) -> Fields {
+fn fields_from_vector(items: Vec<Value>) -> Fields {
     let names = ["process", "type", "f", "value", "error"];
     let named = names.iter().map(|name| (*name).to_owned()).zip(items);
     Fields(named.compact_collect())
 }
 
 /// Converts an operation that is recorded as a single entry.
-fn whole(mut fields: Fields, process: Value, line: u64) -> Result<Entry, Fault> {
+fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Result<Entry, Fault> {
     let time = |value: Option<Value>, what: &str| match value {
         None => Ok(None),
         Some(value) => match parse_time(&value) {
@@ -277,7 +278,7 @@ fn whole(mut fields: Fields, process: Value, line: u64) -> Result<Entry, Fault> 
             }
         },
     };
-    let names = fields.returned();
+    let names = fields.return_fields();
     let returned = fields.take(names);
     let call = time(fields.take(CALL), "start")?;
     let end = time(fields.take(END), "end")?;
@@ -289,7 +290,7 @@ fn whole(mut fields: Fields, process: Value, line: u64) -> Result<Entry, Fault> 
     }
     let error = fields.error().cloned();
     let is_transaction = fields.has_transaction();
-    // A `type` that is one of Jepsen's decides alone, unless another field contradicts its `ok`.
+    // A recognized `type` determines the outcome. Other fields can override it only if it is `ok`.
     let has_type = (fields.0.get("type").and_then(status::of_status)).is_some();
     let named = fields.take_outcome(!has_type && end.is_some(), line)?;
     let input = fields.take(INPUT);
@@ -342,7 +343,8 @@ fn whole(mut fields: Fields, process: Value, line: u64) -> Result<Entry, Fault> 
         Some(kind) => kind,
         None => entry.error.as_ref().map_or(Kind::Ok, status::of_error),
     };
-    // A read may return stored data that has an `ok` field, so there only `{ok, value}` counts.
+    // A read may return stored data that has an `ok` field, so a read's `ok` counts as its outcome
+    // only if there is also a `value` field.
     let is_wrapper =
         |output: &Value| !required_fields::reads(&entry.f) || output.get("value").is_some();
     if entry.kind == Kind::Ok && entry.f != ETCD && output.as_ref().is_some_and(is_wrapper) {

@@ -99,9 +99,9 @@ impl Object {
 
     /// Whether the model supports operation `f`.
     #[inline]
-    pub(super) fn knows(self, f: &str) -> bool {
+    pub(super) fn supports(self, f: &str) -> bool {
         // Compare bytes inline, because `==` calls `memcmp`, which is slower for short names.
-        let is_it = |known: &&str| known.len() == f.len() && known.bytes().eq(f.bytes());
-        self.operations().iter().any(is_it)
+        let is_match = |known: &&str| known.len() == f.len() && known.bytes().eq(f.bytes());
+        self.operations().iter().any(is_match)
     }
 }

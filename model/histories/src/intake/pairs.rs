@@ -26,7 +26,7 @@ impl Pairs {
         }
     }
 
-    /// Use this instead of [`Calls::push`].
+    /// Splits the entry's pair and adds the entry to `calls`. Use this instead of [`Calls::push`].
     pub fn push(&mut self, calls: &mut Calls, mut entry: Entry) -> Result<(), Fault> {
         self.take(calls, &mut entry)
     }
@@ -41,7 +41,8 @@ impl Pairs {
         calls.take(entry)
     }
 
-    /// Pushes all remaining entries, passing the number of bytes read to `read` after each.
+    /// Pushes all remaining entries, and calls `read` after each one with the total number of bytes
+    /// read.
     pub fn push_all(
         &mut self,
         calls: &mut Calls,
@@ -61,7 +62,8 @@ impl Pairs {
         }
     }
 
-    /// Use this instead of [`Calls::finish`].
+    /// Confirms or undoes the splitting after the last entry. Use this instead of
+    /// [`Calls::finish`].
     pub fn finish(mut self, calls: &mut Calls) -> Result<(), Fault> {
         // Without reads, the pairs may be values. With only reads, the model may not be a register.
         let has = |reads: bool| calls.calls.iter().any(|call| (call.f == "read") == reads);
@@ -86,19 +88,20 @@ impl Pairs {
             return None;
         }
         if entry.kind == Kind::Invoke {
-            if entry.key.is_some() || !Object::Cas.knows(&entry.f) {
+            if entry.key.is_some() || !Object::Cas.supports(&entry.f) {
                 return None;
             }
             entry.key = Some(key.take());
             results.push(false);
         } else {
             let has_key = |open: &usize| calls.calls[*open].key.as_ref() == Some(key);
-            results[calls.open_of(process).filter(has_key)?] = true;
+            results[calls.in_flight_call(process).filter(has_key)?] = true;
         }
         entry.value = value.take();
         Some(())
     }
 
+    /// Rebuilds every pair that was split, and stops speculating.
     fn restore_pairs(&mut self, calls: &mut Calls) {
         let results = self.results.take().unwrap_or_default();
         for (call, was_pair) in calls.calls.iter_mut().zip(results) {
@@ -148,10 +151,10 @@ mod tests {
         };
         let f = select(vec!["read", "read", "write", "write", "cas", "add"]);
         let end = select(vec!["ok", "ok", "fail", "info"]);
-        (f, value(), end, value()).prop_map(|(f, asked, end, told)| {
+        (f, value(), end, value()).prop_map(|(f, argument, end, result)| {
             let entry =
                 |kind, value| format!("{{:process 0, :type :{kind}, :f :{f}, :value {value}}}\n");
-            entry("invoke", asked) + &entry(end, told)
+            entry("invoke", argument) + &entry(end, result)
         })
     }
 

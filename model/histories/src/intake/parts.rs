@@ -60,6 +60,7 @@ pub(super) type ModelAction<A> = (A, bool);
 /// A call's index in the whole history, the call, and its action.
 pub(super) type IndexedCall<'a, A> = (u32, CallInput<'a>, ModelAction<A>);
 
+/// Builds a part from its translated calls.
 pub(super) fn part<S: Spec>(
     name: String,
     spec: S,
@@ -100,7 +101,7 @@ pub(super) fn translate_each<'a, A>(
 }
 
 /// The action of an update according to its outcome. `None` if the update had no effect.
-pub(super) fn change<A>(call: &CallInput<'_>, action: A) -> Option<ModelAction<A>> {
+pub(super) fn update_action<A>(call: &CallInput<'_>, action: A) -> Option<ModelAction<A>> {
     match call.fate {
         Fate::Ok => Some((action, true)),
         Fate::Refused => None,

@@ -1,27 +1,28 @@
 //! Translates histories of FIFO and unordered queues.
 
 use super::calls::{Fate, invalid_call};
-use super::drain::{all_drained, expanded_part};
+use super::drain::{expanded_part, translate_with_drains};
 use super::error::Fault;
 use super::interner::Interner;
 use super::keys::{CallInput, Group};
-use super::parts::{Bound, ModelAction, Part, change, part, translate_each};
+use super::parts::{Bound, ModelAction, Part, part, translate_each, update_action};
 use crate::linear::models::{ANY, Bag, BagAction, Queue, QueueAction};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
 
+/// Translates FIFO queues into one part for each key.
 pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
     let drains = (groups.values().flatten()).any(|(_, call)| call.f == "drain");
     let (mut plain, mut drained) = (Vec::new(), Vec::new());
     for (key, group) in groups {
-        let mut elements = Interner::none();
+        let mut elements = Interner::empty();
         let mut enqueued = 0;
         let actions = translate_each(&group, |call| {
             Ok(match call.f.as_str() {
                 "enqueue" => {
                     enqueued += 1;
-                    change(&call, QueueAction::Enqueue(elements.of(call.argument)))
+                    update_action(&call, QueueAction::Enqueue(elements.of(call.argument)))
                 }
                 "drain" => None,
                 _ => match call.fate {
@@ -36,7 +37,9 @@ pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault
             false => plain.push(part(key, Queue::new(enqueued), actions)),
             true => {
                 let element = |value: &Value| elements.of(value);
-                drained.push(all_drained(key, &group, actions, enqueued, element)?);
+                drained.push(translate_with_drains(
+                    key, &group, actions, enqueued, element,
+                )?);
             }
         }
     }
@@ -51,7 +54,7 @@ pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault
 pub(super) fn bags(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
     let mut parts = Vec::new();
     for (key, group) in groups {
-        bag(key, &group, &mut parts)?;
+        translate_bag(key, &group, &mut parts)?;
     }
     Ok(Bound::Bags(parts))
 }
@@ -59,8 +62,9 @@ pub(super) fn bags(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> 
 /// A call's index, the call, and the actions that it expands to.
 type ExpandedCall<'a> = (u32, CallInput<'a>, Vec<ModelAction<BagAction>>);
 
-fn bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(), Fault> {
-    let mut elements = Interner::none();
+/// Translates the unordered queue of one key, and appends its parts to `parts`.
+fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(), Fault> {
+    let mut elements = Interner::empty();
     let mut counts: Vec<[usize; 2]> = Vec::new();
     let mut count = |element: u32, which: usize| {
         let at = element as usize;
@@ -122,9 +126,9 @@ fn bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(),
             .filter(|(_, [put, taken])| put > taken)
             .map(|(element, _)| element)
             .collect();
-        let is_plain = |element: &u32| counts[*element as usize][1] == 0;
+        let is_never_dequeued = |element: &u32| counts[*element as usize][1] == 0;
         if let Some((_, call)) = unknown.first()
-            && !left.iter().all(is_plain)
+            && !left.iter().all(is_never_dequeued)
         {
             let what = "has an unknown outcome, which is unsupported if an unordered queue has duplicate elements and was observed empty";
             return invalid_call(call, what, call.argument);
@@ -140,20 +144,24 @@ fn bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(),
             }
         }
         for (place, call) in unknown {
-            let most = if call.f == "drain" {
+            let takes_max = if call.f == "drain" {
                 left.len()
             } else {
                 left.len().min(1)
             };
             let take = merged.map(|element| (BagAction::Take(element), false));
-            all.push((place, call, take.into_iter().cycle().take(most).collect()));
+            all.push((
+                place,
+                call,
+                take.into_iter().cycle().take(takes_max).collect(),
+            ));
         }
         all.compact_sort_by_key(|(place, ..)| *place);
         parts.push(expanded_part(key, Bag::new(counts.len()), all)?);
         return Ok(());
     }
     // An element that no successful operation dequeued cannot cause a violation.
-    let mut of_each: BTreeMap<u32, Vec<ExpandedCall<'_>>> = BTreeMap::new();
+    let mut by_element: BTreeMap<u32, Vec<ExpandedCall<'_>>> = BTreeMap::new();
     for (place, call, acts) in all {
         for (action, known) in acts {
             let (element, action) = match action {
@@ -162,16 +170,16 @@ fn bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(),
                 BagAction::Empty => continue,
             };
             if counts[element as usize][1] > 0 {
-                let of_it = of_each.entry(element).or_default();
-                match of_it.last_mut().filter(|(last, ..)| *last == place) {
+                let element_calls = by_element.entry(element).or_default();
+                match element_calls.last_mut().filter(|(last, ..)| *last == place) {
                     Some((_, _, acts)) => acts.push((action, known)),
-                    None => of_it.push((place, call, vec![(action, known)])),
+                    None => element_calls.push((place, call, vec![(action, known)])),
                 }
             }
         }
     }
     let names = elements.names();
-    for (element, acts) in of_each {
+    for (element, acts) in by_element {
         let name = match key.is_empty() {
             true => names[element as usize].clone(),
             false => format!("{key}, element {}", names[element as usize]),

@@ -17,10 +17,12 @@ const WRITES: [&str; 9] = [
 /// Operations that return a value.
 const READS: [&str; 6] = ["contains", "dequeue", "drain", "get", "read", "txn"];
 
+/// Whether operation `f` requires an argument.
 pub(super) fn writes(f: &str) -> bool {
     WRITES.contains(&f)
 }
 
+/// Whether operation `f` returns a value.
 pub(super) fn reads(f: &str) -> bool {
     READS.contains(&f)
 }
@@ -48,7 +50,7 @@ impl PresentFields {
     };
 
     /// Whether an unrecognized field could hold the missing value.
-    fn has_other(&self) -> bool {
+    fn has_unknown_field(&self) -> bool {
         let known = [PROCESS, OPERATION, ERROR, CALL, END, KIND, SUCCESS];
         let is_known = |name: &str| {
             known.iter().any(|names| names.contains(&name))
@@ -60,28 +62,31 @@ impl PresentFields {
 
 /// Whether a required field has been seen.
 #[derive(Default)]
-enum Need {
+enum Requirement {
     /// No entry has required the field yet.
     #[default]
     Unseen,
-    /// No entry that required the field had it. Holds the line and field names of the first one.
+    /// The field was missing from every entry that required it. Holds the first entry's line and
+    /// field names.
     Lacking(u64, Vec<String>),
+    /// At least one entry had the field.
     Met,
 }
 
-impl Need {
+impl Requirement {
     #[inline]
-    fn see(&mut self, is_there: bool, entry: &Entry, has: &PresentFields) {
+    fn record(&mut self, is_present: bool, entry: &Entry, has: &PresentFields) {
         match self {
-            Need::Met => {}
-            _ if is_there => *self = Need::Met,
-            Need::Unseen => *self = Need::Lacking(entry.line, has.names.clone()),
-            Need::Lacking(..) => {}
+            Requirement::Met => {}
+            _ if is_present => *self = Requirement::Met,
+            Requirement::Unseen => *self = Requirement::Lacking(entry.line, has.names.clone()),
+            Requirement::Lacking(..) => {}
         }
     }
 
+    /// Fails with the message `what` if the field is missing. `known` lists its accepted names.
     fn check(&self, what: &str, known: &[&[&str]]) -> Result<(), Fault> {
-        let Need::Lacking(line, names) = self else {
+        let Requirement::Lacking(line, names) = self else {
             return Ok(());
         };
         let what = format!(
@@ -96,9 +101,9 @@ impl Need {
 /// Tracks the required fields of each operation across a file.
 #[derive(Default)]
 pub(super) struct RequiredFields {
-    end: Need,
-    arguments: [Need; WRITES.len()],
-    results: [Need; READS.len()],
+    end: Requirement,
+    arguments: [Requirement; WRITES.len()],
+    results: [Requirement; READS.len()],
 }
 
 impl RequiredFields {
@@ -108,32 +113,32 @@ impl RequiredFields {
         if entry.client().is_none() {
             return;
         }
-        let is_whole = entry.whole.is_some();
-        if is_whole {
-            self.end.see(has.end, entry, has);
+        let is_single_entry = entry.whole.is_some();
+        if is_single_entry {
+            self.end.record(has.end, entry, has);
         }
-        let is_its = |f: &&str| *f == entry.f;
-        if (is_whole || entry.kind == Kind::Invoke)
-            && let Some(at) = WRITES.iter().position(is_its)
+        let is_entry_operation = |f: &&str| *f == entry.f;
+        if (is_single_entry || entry.kind == Kind::Invoke)
+            && let Some(at) = WRITES.iter().position(is_entry_operation)
         {
-            self.arguments[at].see(has.argument, entry, has);
+            self.arguments[at].record(has.argument, entry, has);
         }
         if entry.kind == Kind::Ok
-            && let Some(at) = READS.iter().position(is_its)
+            && let Some(at) = READS.iter().position(is_entry_operation)
         {
-            self.results[at].see(has.result || !has.has_other(), entry, has);
+            self.results[at].record(has.result || !has.has_unknown_field(), entry, has);
         }
     }
 
     /// Fails if a required field never appeared. Call this after the last entry.
     pub fn check(&self) -> Result<(), Fault> {
         (self.end).check("no operation has an end time", &[END])?;
-        for (f, need) in WRITES.iter().zip(&self.arguments) {
-            need.check(&format!("no `{f}` has a value"), &[VALUE, INPUT])?;
+        for (f, requirement) in WRITES.iter().zip(&self.arguments) {
+            requirement.check(&format!("no `{f}` has a value"), &[VALUE, INPUT])?;
         }
-        for (f, need) in READS.iter().zip(&self.results) {
+        for (f, requirement) in READS.iter().zip(&self.results) {
             let what = format!("no `{f}` has a result");
-            need.check(&what, &[VALUE, OUTPUT, RETURNED])?;
+            requirement.check(&what, &[VALUE, OUTPUT, RETURNED])?;
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ pub const ENTRY_BYTES_MAX: usize = 16 << 20;
 pub struct Source<'a> {
     input: CharAligned<Box<dyn BufRead + 'a>>,
     line: u64,
+    /// The number of decompressed bytes consumed.
     read: u64,
 }
 
@@ -28,7 +29,8 @@ impl<'a> Source<'a> {
         Source::of(Box::new(input), true)
     }
 
-    /// Not generic, so that decompression and decoding are compiled only once.
+    /// Creates the source. This function is not generic, so that decompression and decoding are
+    /// compiled only once.
     fn of(input: Box<dyn Read + 'a>, is_json_lines: bool) -> Result<Source<'a>, Fault> {
         let mut input: Box<dyn BufRead + 'a> = match is_json_lines {
             true => Box::new(JsonLines::new(Utf8::new(input))),
@@ -107,27 +109,27 @@ impl<'a> Source<'a> {
     }
 
     /// The buffered input, typically several kilobytes. Empty only at the end.
-    pub(super) fn ahead(&mut self) -> Result<&[u8], Fault> {
+    pub(super) fn lookahead(&mut self) -> Result<&[u8], Fault> {
         let line = self.line;
         let bytes = self.input.fill_buf();
         bytes.map_err(|error| read_error(line, &error))
     }
 
     /// Consumes `length` buffered bytes without counting lines.
-    pub(super) fn take_of_line(&mut self, length: usize) {
+    pub(super) fn consume_within_line(&mut self, length: usize) {
         self.input.consume(length);
         self.read += length as u64;
     }
 
     /// Consumes a line ending if it is next and `byte` follows it.
     #[inline]
-    pub(super) fn takes_line_end_before(&mut self, byte: u8) -> bool {
+    pub(super) fn consume_line_end_before(&mut self, byte: u8) -> bool {
         let length = match self.input.buffered() {
             [b'\n', next, ..] if *next == byte => 1,
             [b'\r', b'\n', next, ..] if *next == byte => 2,
             _ => return false,
         };
-        self.take_of_line(length);
+        self.consume_within_line(length);
         self.line += 1;
         true
     }
@@ -135,20 +137,20 @@ impl<'a> Source<'a> {
     /// Whether the first key is quoted, as in JSON.
     pub fn looks_like_json(&mut self) -> Result<bool, Fault> {
         // A vector entry starts with its process number.
-        let ahead = String::from_utf8_lossy(self.ahead()?);
+        let lookahead = String::from_utf8_lossy(self.lookahead()?);
         let is_before = |letter: char| letter.is_whitespace() || "{[-0123456789,".contains(letter);
-        let rest = ahead.trim_start_matches(is_before);
+        let rest = lookahead.trim_start_matches(is_before);
         Ok(rest.starts_with(|letter| letter == '"' || is_quote(letter)))
     }
 
     /// The next character, without consuming it. `None` if it is ASCII or invalid.
-    pub(super) fn letter(&mut self) -> Result<Option<char>, Fault> {
-        const LONGEST: usize = 4;
-        let ahead = self.ahead()?;
-        if ahead.first().is_none_or(u8::is_ascii) {
+    pub(super) fn peek_non_ascii(&mut self) -> Result<Option<char>, Fault> {
+        const CHAR_BYTES_MAX: usize = 4;
+        let lookahead = self.lookahead()?;
+        if lookahead.first().is_none_or(u8::is_ascii) {
             return Ok(None);
         }
-        let start = &ahead[..ahead.len().min(LONGEST)];
+        let start = &lookahead[..lookahead.len().min(CHAR_BYTES_MAX)];
         let text = match std::str::from_utf8(start) {
             Ok(text) => text,
             Err(error) => std::str::from_utf8(&start[..error.valid_up_to()]).unwrap_or_default(),
@@ -157,20 +159,20 @@ impl<'a> Source<'a> {
     }
 
     /// Consumes a character that was peeked.
-    pub(super) fn take_letter(&mut self, letter: char) {
-        self.take_of_line(letter.len_utf8());
+    pub(super) fn consume_char(&mut self, letter: char) {
+        self.consume_within_line(letter.len_utf8());
     }
 
     /// Whether a tagged EDN map (`#jepsen.history.Op{…`) or a set follows.
     pub(super) fn has_tag(&mut self) -> Result<bool, Fault> {
         let is_in_name = |byte: &&u8| byte.is_ascii_alphanumeric() || b"._-/".contains(byte);
-        let bytes = self.ahead()?.strip_prefix(b"#").unwrap_or_default();
+        let bytes = self.lookahead()?.strip_prefix(b"#").unwrap_or_default();
         Ok(bytes.iter().find(|byte| !is_in_name(byte)) == Some(&b'{'))
     }
 
     /// Whether maps or vectors follow, as opposed to lines of text.
     pub(super) fn has_maps(&mut self) -> Result<bool, Fault> {
-        Ok(match self.ahead()? {
+        Ok(match self.lookahead()? {
             [b'{' | b'#', ..] => true,
             [b'[' | b'(', rest @ ..] => match rest.trim_ascii_start() {
                 [] => true,
@@ -183,17 +185,17 @@ impl<'a> Source<'a> {
     /// Whether the next non-blank line satisfies the predicate.
     pub(super) fn has_line(&mut self, predicate: impl Fn(&str) -> bool) -> Result<bool, Fault> {
         self.skip_while(|byte| b" \r\n".contains(&byte))?;
-        let ahead = self.ahead()?;
-        let end = ahead.iter().position(|byte| *byte == b'\n');
-        let line = &ahead[..end.unwrap_or(ahead.len())];
+        let lookahead = self.lookahead()?;
+        let end = lookahead.iter().position(|byte| *byte == b'\n');
+        let line = &lookahead[..end.unwrap_or(lookahead.len())];
         Ok(predicate(&String::from_utf8_lossy(line)))
     }
 
     /// Whether the next line starts with an entry map, possibly inside a vector.
     pub(super) fn has_entry_map(&mut self) -> Result<bool, Fault> {
-        let ahead = self.ahead()?;
-        let end = ahead.iter().position(|byte| *byte == b'\n');
-        let line = ahead[..end.unwrap_or(ahead.len())].trim_ascii();
+        let lookahead = self.lookahead()?;
+        let end = lookahead.iter().position(|byte| *byte == b'\n');
+        let line = lookahead[..end.unwrap_or(lookahead.len())].trim_ascii();
         let has = |name: &[u8]| line.windows(name.len()).any(|part| part == name);
         let is_map = line.starts_with(b"{") || line.starts_with(b"[{");
         Ok(is_map && has(b"process") && has(b"type"))
@@ -215,11 +217,13 @@ impl<'a> Source<'a> {
     pub(super) fn take_csv_line(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         let mut bytes = Vec::new();
         loop {
-            let ahead = self.ahead()?;
-            let end = ahead.iter().position(|byte| matches!(byte, b'\n' | b'\r'));
-            let length = end.map_or(ahead.len(), |end| end + 1);
-            bytes.extend_from_slice(&ahead[..length]);
-            self.take_of_line(length);
+            let lookahead = self.lookahead()?;
+            let end = lookahead
+                .iter()
+                .position(|byte| matches!(byte, b'\n' | b'\r'));
+            let length = end.map_or(lookahead.len(), |end| end + 1);
+            bytes.extend_from_slice(&lookahead[..length]);
+            self.consume_within_line(length);
             if bytes.len() > ENTRY_BYTES_MAX {
                 return Err(too_long(self.line));
             }
@@ -232,7 +236,7 @@ impl<'a> Source<'a> {
         }
         if bytes.ends_with(b"\r") && self.peek()? == Some(b'\n') {
             bytes.push(b'\n');
-            self.take_of_line(1);
+            self.consume_within_line(1);
         }
         self.line += 1;
         Ok(Some(bytes))
@@ -271,6 +275,7 @@ fn read_error(line: u64, error: &std::io::Error) -> Fault {
     Fault::new(line, format!("cannot read further: {what}"))
 }
 
+/// The error for an entry that exceeds [`ENTRY_BYTES_MAX`].
 pub(crate) fn too_long(line: u64) -> Fault {
     Fault::new(
         line,

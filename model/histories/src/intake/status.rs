@@ -7,13 +7,14 @@ use super::entry::Kind;
 use super::fields::SUCCESS;
 use serde_json::Value;
 
+/// Status words for an operation that took effect.
 const SUCCEEDED: &str = "ok success succeeded successful done complete completed committed commit \
     applied acquired granted released return returned pass passed ack acked true yes";
-/// The operation definitely had no effect.
+/// Status words for an operation that definitely had no effect.
 const REJECTED: &str = "fail failed failure false no abort aborted rollback rolled-back rejected \
     refused denied conflict mismatch cas-failed cas-mismatch precondition-failed busy full empty \
     not-found not-acquired";
-/// The operation may or may not have taken effect.
+/// Status words for an operation that may or may not have taken effect.
 const INDETERMINATE: &str = "info unknown indeterminate timeout timed-out timedout error err \
     exception crash crashed pending canceled cancelled lost";
 

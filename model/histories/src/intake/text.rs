@@ -17,7 +17,7 @@ pub struct Utf8<R: Read> {
     /// Converted output, of which `taken` bytes have been consumed.
     decoded: Vec<u8>,
     taken: usize,
-    has_mark: bool,
+    has_bom: bool,
     /// The decoder for UTF-16 input, which holds a character that is split across reads.
     utf16: Option<Decoder>,
 }
@@ -61,9 +61,9 @@ pub fn decode(bytes: &[u8], bytes_max: u64) -> Result<String, Fault> {
 enum Encoding {
     Utf8,
     /// UTF-8 with CR line endings.
-    Returns,
+    Utf8WithCr,
     Utf16 {
-        is_big: bool,
+        is_big_endian: bool,
     },
 }
 
@@ -71,11 +71,31 @@ enum Encoding {
 fn encoding_of(start: &[u8]) -> (Encoding, usize) {
     match start {
         [0xef, 0xbb, 0xbf, ..] => (Encoding::Utf8, 3),
-        [0xff, 0xfe, ..] => (Encoding::Utf16 { is_big: false }, 2),
-        [0xfe, 0xff, ..] => (Encoding::Utf16 { is_big: true }, 2),
+        [0xff, 0xfe, ..] => (
+            Encoding::Utf16 {
+                is_big_endian: false,
+            },
+            2,
+        ),
+        [0xfe, 0xff, ..] => (
+            Encoding::Utf16 {
+                is_big_endian: true,
+            },
+            2,
+        ),
         // An ASCII character next to a zero byte indicates UTF-16 without a byte order mark.
-        [b'\t'..=b'~', 0, ..] => (Encoding::Utf16 { is_big: false }, 0),
-        [0, b'\t'..=b'~', ..] => (Encoding::Utf16 { is_big: true }, 0),
+        [b'\t'..=b'~', 0, ..] => (
+            Encoding::Utf16 {
+                is_big_endian: false,
+            },
+            0,
+        ),
+        [0, b'\t'..=b'~', ..] => (
+            Encoding::Utf16 {
+                is_big_endian: true,
+            },
+            0,
+        ),
         _ => (Encoding::Utf8, 0),
     }
 }
@@ -88,7 +108,7 @@ impl<R: Read> Utf8<R> {
             encoding: None,
             decoded: Vec::new(),
             taken: 0,
-            has_mark: false,
+            has_bom: false,
             utf16: None,
         }
     }
@@ -96,9 +116,10 @@ impl<R: Read> Utf8<R> {
     /// Whether the output is byte for byte the same as the input.
     pub fn is_verbatim(&mut self) -> io::Result<bool> {
         let is_plain = matches!(self.input, Decompressed::Plain(_));
-        Ok(self.encoding()? == Encoding::Utf8 && !self.has_mark && is_plain)
+        Ok(self.encoding()? == Encoding::Utf8 && !self.has_bom && is_plain)
     }
 
+    /// Returns the encoding. The first call detects it and consumes the byte order mark.
     fn encoding(&mut self) -> io::Result<Encoding> {
         if let Some(encoding) = self.encoding {
             return Ok(encoding);
@@ -106,7 +127,7 @@ impl<R: Read> Utf8<R> {
         self.input.check()?;
         let (mut encoding, mark) = encoding_of(self.input.fill_buf()?);
         self.input.consume(mark);
-        self.has_mark = mark > 0;
+        self.has_bom = mark > 0;
         if encoding == Encoding::Utf8 {
             let start = self.input.fill_buf()?;
             // A single CR at the end of the buffer may be the first half of a CRLF.
@@ -114,7 +135,7 @@ impl<R: Read> Utf8<R> {
             if has(b'\r') && !has(b'\n') && start.last() != Some(&b'\r')
                 || start.iter().filter(|byte| **byte == b'\r').count() > 1 && !has(b'\n')
             {
-                encoding = Encoding::Returns;
+                encoding = Encoding::Utf8WithCr;
             }
         }
         self.encoding = Some(encoding);
@@ -122,8 +143,8 @@ impl<R: Read> Utf8<R> {
     }
 
     /// Refills the output buffer from UTF-16 input. It stays empty at the end of the input.
-    fn decode_utf16(&mut self, is_big: bool) -> io::Result<()> {
-        let encoding = if is_big { UTF_16BE } else { UTF_16LE };
+    fn decode_utf16(&mut self, is_big_endian: bool) -> io::Result<()> {
+        let encoding = if is_big_endian { UTF_16BE } else { UTF_16LE };
         self.decoded.clear();
         self.taken = 0;
         while self.decoded.is_empty() {
@@ -171,7 +192,7 @@ impl<R: Read> BufRead for Utf8<R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         match self.encoding()? {
             Encoding::Utf8 => self.input.fill_buf(),
-            Encoding::Returns => {
+            Encoding::Utf8WithCr => {
                 if self.taken == self.decoded.len() {
                     let bytes = self.input.fill_buf()?;
                     let ends = |byte: &u8| if *byte == b'\r' { b'\n' } else { *byte };
@@ -182,9 +203,9 @@ impl<R: Read> BufRead for Utf8<R> {
                 }
                 Ok(&self.decoded[self.taken..])
             }
-            Encoding::Utf16 { is_big } => {
+            Encoding::Utf16 { is_big_endian } => {
                 if self.taken == self.decoded.len() {
-                    self.decode_utf16(is_big)?;
+                    self.decode_utf16(is_big_endian)?;
                 }
                 Ok(&self.decoded[self.taken..])
             }
@@ -193,7 +214,7 @@ impl<R: Read> BufRead for Utf8<R> {
 
     fn consume(&mut self, count: usize) {
         match self.encoding {
-            Some(Encoding::Utf16 { .. } | Encoding::Returns) => self.taken += count,
+            Some(Encoding::Utf16 { .. } | Encoding::Utf8WithCr) => self.taken += count,
             _ => self.input.consume(count),
         }
     }
@@ -210,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn every_mark_is_understood_and_none_is_left() {
+    fn encodings_are_detected_and_the_bom_is_removed() {
         let text = "{:value \"é 😀\"}\r\n".repeat(5_000);
         let units = || text.encode_utf16();
         let little: Vec<u8> = units().flat_map(u16::to_le_bytes).collect();
@@ -224,14 +245,14 @@ mod tests {
             (b"", &big),
         ] {
             let saved = [mark, bytes].concat();
-            assert_eq!(read(&saved).expect("text"), text, "{mark:?}");
+            assert_eq!(read(&saved).expect("the text decodes"), text, "{mark:?}");
         }
         let returns = text.replace("\r\n", "\r");
         let ends = text.replace("\r\n", "\n");
-        assert_eq!(read(returns.as_bytes()).expect("text"), ends);
-        assert_eq!(read(b"").expect("nothing"), "");
+        assert_eq!(read(returns.as_bytes()).expect("the text decodes"), ends);
+        assert_eq!(read(b"").expect("empty input decodes"), "");
         for saved in [text.as_bytes(), returns.as_bytes(), &little] {
-            assert_eq!(decode(saved, 1 << 20).expect("text"), ends);
+            assert_eq!(decode(saved, 1 << 20).expect("the text decodes"), ends);
         }
         let fault = decode(b"a\nb = \"\xe9\"\n", 1 << 20).expect_err("a legacy code page");
         assert_eq!((fault.line, &*fault.what), (2, NO_TEXT));

@@ -10,14 +10,14 @@ use super::error::Fault;
 use super::interner::Interner;
 use super::keys::{self, CallInput, Group};
 use super::object::Object;
-use super::parts::{Bound, Part, change, part, translate_each};
+use super::parts::{Bound, Part, part, translate_each, update_action};
 use crate::linear::models::registers::{Access, Lists, NOTHING, Registers};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 
-fn steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fault> {
+fn parse_steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fault> {
     let steps = value.as_array().map(Vec::as_slice).unwrap_or_default();
     let read: Option<Vec<Step<'a>>> = steps.iter().map(read_step).collect();
     match read {
@@ -34,15 +34,15 @@ fn steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fault> {
 pub fn done<'a>(call: &CallInput<'a>) -> Result<Vec<Step<'a>>, Fault> {
     match call.fate {
         Fate::Refused => Ok(Vec::new()),
-        Fate::Ok if !call.result.is_null() => steps(call, call.result),
-        _ => steps(call, call.argument),
+        Fate::Ok if !call.result.is_null() => parse_steps(call, call.result),
+        _ => parse_steps(call, call.argument),
     }
 }
 
 /// The micro-operations that a failed transaction attempted. Empty for any other call.
 pub fn aborted_steps<'a>(call: &CallInput<'a>) -> Vec<Step<'a>> {
     match call.fate {
-        Fate::Refused => steps(call, call.argument).unwrap_or_default(),
+        Fate::Refused => parse_steps(call, call.argument).unwrap_or_default(),
         _ => Vec::new(),
     }
 }
@@ -68,14 +68,14 @@ pub(super) fn registers(
     for (key, group) in groups {
         // Inferred from the whole group, because its parts omit the failed transactions.
         let first = first_values(&group, initial)?;
-        for (name, together) in together(&group)? {
-            let name = match (key.is_empty(), together.len() == group.len()) {
+        for (name, component) in connected_components(&group)? {
+            let name = match (key.is_empty(), component.len() == group.len()) {
                 (true, true) => String::new(),
                 (true, false) => name,
                 (false, true) => key.clone(),
                 (false, false) => format!("{key}, {name}"),
             };
-            parts.push(of_group(name, &together, &first)?);
+            parts.push(translate_component(name, &component, &first)?);
         }
     }
     Ok(Bound::Transactions(parts))
@@ -83,13 +83,13 @@ pub(super) fn registers(
 
 /// Partitions the calls into connected components of registers, each named after its first
 /// register.
-fn together<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, Fault> {
-    let mut names = Interner::none();
+fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, Fault> {
+    let mut names = Interner::empty();
     // The parent of each register in a union-find forest.
-    let mut above: Vec<usize> = Vec::new();
-    fn top(above: &[usize], mut at: usize) -> usize {
-        while above[at] != at {
-            at = above[at];
+    let mut parents: Vec<usize> = Vec::new();
+    fn find_root(parents: &[usize], mut at: usize) -> usize {
+        while parents[at] != at {
+            at = parents[at];
         }
         at
     }
@@ -98,11 +98,14 @@ fn together<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, Fault> {
         let mut first = None;
         for step in done(call)? {
             let at = names.of(step.register) as usize;
-            if at == above.len() {
-                above.push(at);
+            if at == parents.len() {
+                parents.push(at);
             }
-            let (one, other) = (top(&above, at), top(&above, *first.get_or_insert(at)));
-            above[one.max(other)] = one.min(other);
+            let (one, other) = (
+                find_root(&parents, at),
+                find_root(&parents, *first.get_or_insert(at)),
+            );
+            parents[one.max(other)] = one.min(other);
         }
         first_of.push(first);
     }
@@ -110,7 +113,10 @@ fn together<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, Fault> {
     for (first, call) in first_of.into_iter().zip(group) {
         // An empty transaction belongs to no part.
         if let Some(first) = first {
-            parts.entry(top(&above, first)).or_default().push(*call);
+            parts
+                .entry(find_root(&parents, first))
+                .or_default()
+                .push(*call);
         }
     }
     let names = names.names();
@@ -120,26 +126,27 @@ fn together<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, Fault> {
         .collect())
 }
 
-fn of_group(
+/// Translates the transactions of one component. `first` holds the registers' initial values.
+fn translate_component(
     name: String,
     group: &Group<'_>,
     first: &BTreeMap<String, Value>,
 ) -> Result<Part<Registers>, Fault> {
-    let mut registers = Interner::none();
-    let mut values = Interner::none();
+    let mut registers = Interner::empty();
+    let mut values = Interner::empty();
     let steps: Vec<Vec<Step<'_>>> =
         (group.iter().map(|(_, call)| done(call))).collect::<Result<_, _>>()?;
     let any = |is: &dyn Fn(&Step<'_>) -> bool| steps.iter().flatten().any(is);
     let appends = any(&|step| step.kind == Kind::Append);
     // An empty list is equivalent to nil, unless a transaction writes one.
-    let writes_none =
+    let writes_empty_list =
         any(&|step| step.kind == Kind::Write && step.value.as_array().is_some_and(Vec::is_empty));
     // Lists are numbered above all scalar values.
-    const LISTS: u32 = 1 << 30;
-    let mut lists = Lists::new(LISTS);
+    const FIRST_LIST_ID: u32 = 1 << 30;
+    let mut lists = Lists::new(FIRST_LIST_ID);
     let mut number = |value: &Value| match value {
         Value::Null => NOTHING,
-        Value::Array(elements) if appends || elements.is_empty() && !writes_none => {
+        Value::Array(elements) if appends || elements.is_empty() && !writes_empty_list => {
             let elements = elements.iter().map(|element| values.of(element));
             elements.fold(NOTHING, |list, element| lists.with(list, element))
         }
@@ -177,7 +184,7 @@ fn of_group(
             }
         }
         let accesses: Rc<[Access]> = accesses.into();
-        Ok(change(&call, accesses).filter(|(accesses, _)| !accesses.is_empty()))
+        Ok(update_action(&call, accesses).filter(|(accesses, _)| !accesses.is_empty()))
     })?;
     let spec = Registers::new(registers.count(), held, lists);
     Ok(part(name, spec, actions))

@@ -22,7 +22,7 @@ pub(super) fn is_minus(letter: char) -> bool {
 
 /// Replaces typographic characters between JSON values with ASCII. `None` if there are none.
 pub(super) fn to_ascii_punctuation(json: &str) -> Option<String> {
-    let (mut typed, mut is_changed) = (String::with_capacity(json.len()), false);
+    let (mut normalized, mut is_changed) = (String::with_capacity(json.len()), false);
     // The opening quote of the current string, and whether the next character is escaped.
     let (mut open, mut is_escaped) = (None, false);
     for letter in json.chars() {
@@ -47,9 +47,9 @@ pub(super) fn to_ascii_punctuation(json: &str) -> Option<String> {
             _ => letter,
         };
         is_changed |= kept != letter;
-        typed.push(kept);
+        normalized.push(kept);
     }
-    is_changed.then_some(typed)
+    is_changed.then_some(normalized)
 }
 
 /// A buffered reader whose buffer never ends inside a UTF-8 character.
@@ -88,7 +88,7 @@ impl<R: BufRead> CharAligned<R> {
             };
             self.bytes.extend(&more[..count]);
             self.input.consume(count);
-            if count == 0 || !is_cut(&self.bytes) {
+            if count == 0 || !ends_mid_char(&self.bytes) {
                 return Ok(());
             }
         }
@@ -96,9 +96,9 @@ impl<R: BufRead> CharAligned<R> {
 }
 
 /// Whether `bytes` ends with an incomplete UTF-8 character.
-fn is_cut(bytes: &[u8]) -> bool {
-    const LONGEST: usize = 4;
-    for (behind, byte) in bytes.iter().rev().take(LONGEST - 1).enumerate() {
+fn ends_mid_char(bytes: &[u8]) -> bool {
+    const CHAR_BYTES_MAX: usize = 4;
+    for (bytes_after, byte) in bytes.iter().rev().take(CHAR_BYTES_MAX - 1).enumerate() {
         let length = match byte {
             0x80..=0xbf => continue,
             0xc0..=0xdf => 2,
@@ -106,7 +106,7 @@ fn is_cut(bytes: &[u8]) -> bool {
             0xf0..=0xf7 => 4,
             _ => 1,
         };
-        return length > behind + 1;
+        return length > bytes_after + 1;
     }
     false
 }
@@ -138,11 +138,11 @@ mod tests {
     use std::io::BufReader;
 
     #[test]
-    fn only_what_is_between_values_is_as_typed() {
+    fn punctuation_is_normalized_only_outside_strings() {
         let json = "{\u{201c}f\u{201d}:\u{a0}\u{201c}a \\\u{201d} b\u{201d}, \"g\": \"\u{201c}c\u{201d}\u{a0}\", \"n\": \u{2212}1}";
-        let typed = to_ascii_punctuation(json).expect("the text was normalized");
+        let normalized = to_ascii_punctuation(json).expect("the text was normalized");
         assert_eq!(
-            typed,
+            normalized,
             "{\"f\": \"a \\\u{201d} b\", \"g\": \"\u{201c}c\u{201d}\u{a0}\", \"n\": -1}"
         );
         assert_eq!(to_ascii_punctuation("{\"f\": \"\u{201c}\"}"), None);
@@ -155,7 +155,7 @@ mod tests {
             let mut whole = CharAligned::new(BufReader::with_capacity(size, text.as_bytes()));
             let mut read = String::new();
             loop {
-                let bytes = whole.fill_buf().expect("memory");
+                let bytes = whole.fill_buf().expect("reading from memory succeeds");
                 let Ok(part) = std::str::from_utf8(bytes) else {
                     panic!("{size}: {bytes:?}");
                 };
@@ -172,7 +172,7 @@ mod tests {
         let ends = b"a\xe2\x80";
         CharAligned::new(&ends[..])
             .read_to_end(&mut cut)
-            .expect("memory");
+            .expect("reading from memory succeeds");
         assert_eq!(cut, ends, "invalid UTF-8 passes through unchanged");
     }
 }

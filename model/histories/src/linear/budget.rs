@@ -2,7 +2,8 @@
 //! is the same on every machine.
 
 /// The maximum number of search steps. A step places one operation, even if it is later undone.
-/// Scanning long lists and building smaller histories are converted to steps.
+/// Other work, such as scanning long lists and building smaller histories, is also charged in
+/// steps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Effort(pub u64);
 
@@ -70,7 +71,7 @@ impl Budget {
     }
 
     /// The limit that this usage exceeds. `None` if the search may continue.
-    pub(super) fn ends(&self, steps: u64, bytes: usize) -> Option<Limit> {
+    pub(super) fn exceeded_limit(&self, steps: u64, bytes: usize) -> Option<Limit> {
         if bytes > self.bytes_max {
             Some(Limit::Memory)
         } else if steps > self.steps {

@@ -58,20 +58,22 @@ pub fn make_stale(history: &mut [Generated]) {
     panic!("no read follows two updates of its key");
 }
 
+/// A value that was overwritten before call `at` was invoked. Returns `None` if there is none, or
+/// if the call is not a completed read.
 fn stale_value(history: &[Generated], at: usize) -> Option<u32> {
     let read = &history[at];
     if !read.call.known || !matches!(read.call.action, RegisterAction::Read(_)) {
         return None;
     }
     let changes = history[..at].iter().rev().filter(|other| {
-        other.key == read.key && other.call.known && written(&other.call.action).is_some()
+        other.key == read.key && other.call.known && written_value(&other.call.action).is_some()
     });
     let mut later: Option<&Generated> = None;
     for change in changes {
         match later {
             None if change.call.ret < read.call.call => later = Some(change),
             Some(later) if change.call.ret < later.call.call => {
-                return written(&change.call.action);
+                return written_value(&change.call.action);
             }
             _ => {}
         }
@@ -79,7 +81,7 @@ fn stale_value(history: &[Generated], at: usize) -> Option<u32> {
     None
 }
 
-fn written(action: &RegisterAction) -> Option<u32> {
+fn written_value(action: &RegisterAction) -> Option<u32> {
     match *action {
         RegisterAction::Write(value) | RegisterAction::Swap(_, value) => Some(value),
         _ => None,
@@ -92,26 +94,34 @@ enum Event {
     Call { client: usize },
     Effect { call: usize },
     Return { client: usize, call: usize },
-    Forget { client: usize },
+    Timeout { client: usize },
 }
 
 struct Generator<'a> {
     shape: &'a Shape,
     random: ChaCha8Rng,
+    /// The pending events, ordered by time and then by sequence number.
     queue: BinaryHeap<Reverse<(u64, u64, Event)>>,
+    /// The number of events scheduled so far, which supplies the sequence numbers.
     queued: u64,
+    /// The position of the next invocation or completion.
     position: Position,
     history: Vec<Generated>,
+    /// The current value of each key.
     values: Vec<u32>,
+    /// The last value that each client read from each key. Its next compare-and-set expects that
+    /// value.
     last_seen: Vec<u32>,
+    /// The number of updates invoked so far.
     written: u32,
+    /// The number of updates that have taken effect.
     changes: u64,
 }
 
-/// The mean duration of an operation.
-const DURATION: u64 = 1_000_000;
+/// The mean duration of an operation, in arbitrary time units.
+const MEAN_DURATION: u64 = 1_000_000;
 /// The maximum think time between a client's operations.
-const THINKING: u64 = DURATION / 5;
+const THINK_TIME_MAX: u64 = MEAN_DURATION / 5;
 
 impl<'a> Generator<'a> {
     fn new(shape: &'a Shape) -> Generator<'a> {
@@ -129,7 +139,7 @@ impl<'a> Generator<'a> {
             changes: 0,
         };
         for client in 0..shape.clients {
-            let at = generator.below(DURATION);
+            let at = generator.below(MEAN_DURATION);
             generator.push(at, Event::Call { client });
         }
         generator
@@ -143,8 +153,8 @@ impl<'a> Generator<'a> {
     fn run(mut self) -> (Vec<Generated>, u32) {
         while let Some(Reverse((now, _, event))) = self.queue.pop() {
             match event {
-                Event::Call { client } => self.call(now, client),
-                Event::Effect { call } => self.effect(call),
+                Event::Call { client } => self.invoke(now, client),
+                Event::Effect { call } => self.apply_effect(call),
                 Event::Return { client, call } => {
                     let position = self.next_position();
                     let done = &mut self.history[call];
@@ -152,17 +162,17 @@ impl<'a> Generator<'a> {
                     if let RegisterAction::Read(value) = done.call.action {
                         self.last_seen[client * self.values.len() + done.key as usize] = value;
                     }
-                    self.think(now, client);
+                    self.schedule_next_call(now, client);
                 }
-                Event::Forget { client } => self.think(now, client),
+                Event::Timeout { client } => self.schedule_next_call(now, client),
             }
         }
         let values = self.shape.domain.unwrap_or(self.written) + 1;
         (self.history, values)
     }
 
-    fn think(&mut self, now: u64, client: usize) {
-        let pause = self.below(THINKING);
+    fn schedule_next_call(&mut self, now: u64, client: usize) {
+        let pause = self.below(THINK_TIME_MAX);
         self.push(now + pause, Event::Call { client });
     }
 
@@ -179,11 +189,11 @@ impl<'a> Generator<'a> {
     /// A positive, roughly exponentially distributed duration.
     fn duration(&mut self) -> u64 {
         let halvings = u64::from(self.random.next_u32().leading_zeros());
-        let rest = self.below(DURATION);
-        DURATION / 20 + (halvings * DURATION + rest) * 7 / 10
+        let rest = self.below(MEAN_DURATION);
+        MEAN_DURATION / 20 + (halvings * MEAN_DURATION + rest) * 7 / 10
     }
 
-    fn call(&mut self, now: u64, client: usize) {
+    fn invoke(&mut self, now: u64, client: usize) {
         if self.history.len() == self.shape.operations {
             return;
         }
@@ -228,11 +238,11 @@ impl<'a> Generator<'a> {
                 let effect = self.below(2 * duration);
                 self.push(now + effect, Event::Effect { call });
             }
-            self.push(now + duration, Event::Forget { client });
+            self.push(now + duration, Event::Timeout { client });
         }
     }
 
-    fn effect(&mut self, call: usize) {
+    fn apply_effect(&mut self, call: usize) {
         let done = &mut self.history[call];
         let value = &mut self.values[done.key as usize];
         match done.call.action {

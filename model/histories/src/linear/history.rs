@@ -13,8 +13,8 @@ pub const NEVER: Position = Position::MAX;
 pub struct Call<A> {
     /// The position of the invocation.
     pub call: Position,
-    /// The position of the completion. If the outcome is unknown, the deadline for taking effect,
-    /// usually [`NEVER`].
+    /// The position of the completion. If the outcome is unknown, this is the deadline for taking
+    /// effect, usually [`NEVER`].
     pub ret: Position,
     /// Whether the outcome is known. If not, the call may take effect within its interval or not at
     /// all.
@@ -63,7 +63,7 @@ impl<A> History<A> {
         if !calls.is_sorted_by_key(|call| call.call) {
             calls.compact_sort_by_key(|call| call.call);
         }
-        let events = in_order(&calls);
+        let events = sorted_events(&calls);
         for (position, event) in events.iter().enumerate() {
             let call = &mut calls[(event >> 1) as usize];
             match event & 1 {
@@ -109,7 +109,7 @@ impl<A> History<A> {
 }
 
 /// Sorts the events by position, using a counting sort if the positions are dense.
-fn in_order<A>(calls: &[Call<A>]) -> Vec<u32> {
+fn sorted_events<A>(calls: &[Call<A>]) -> Vec<u32> {
     const EMPTY: u32 = u32::MAX;
     let last = calls.iter().flat_map(|call| [call.call, call.ret]);
     let last = last.filter(|position| *position != NEVER).max();

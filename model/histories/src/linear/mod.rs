@@ -3,7 +3,8 @@
 //! A history is linearizable if some order of its calls respects real time and produces every
 //! observed result (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent
 //! Objects", TOPLAS 1990, section 2). The order contains all calls with known outcome. A call with
-//! unknown outcome may take effect between its invocation and its deadline, or never.
+//! unknown outcome may take effect between its invocation and its deadline, or never. These calls
+//! are also called *uncertain*.
 //!
 //! The problem is NP-complete (Gibbons and Korach, "Testing Shared Memories", 1997), but pruning
 //! makes the search nearly linear on typical histories. Given a [`Spec`] and a [`History`],
@@ -119,30 +120,31 @@ fn check_parts_within<S: Spec>(
     }
     let operations = parts.iter().map(|(_, history)| history.len() as u64);
     let longest = operations.max().unwrap_or(0);
-    in_rounds(parts.len(), longest, budget, &mut |at, budget| {
+    check_in_rounds(parts.len(), longest, budget, &mut |at, budget| {
         let (spec, history) = &mut parts[at];
         prove(spec, history, budget)
     })
 }
 
 /// Retries the undecided parts with a growing budget until all are decided or one is illegal.
-fn in_rounds(
+/// `longest` is the number of calls in the longest part.
+fn check_in_rounds(
     parts: usize,
     longest: u64,
     budget: &mut Budget,
     prove: &mut dyn FnMut(usize, &mut Budget) -> Outcome,
 ) -> Option<(usize, Outcome)> {
-    const FIRST: u64 = 4;
-    const LATER: u64 = 8;
-    let mut round = FIRST * longest + 1_000;
+    const FIRST_ROUND_STEPS_PER_CALL: u64 = 4;
+    const ROUND_GROWTH_FACTOR: u64 = 8;
+    let mut round_steps = FIRST_ROUND_STEPS_PER_CALL * longest + 1_000;
     let mut open: Vec<usize> = (0..parts).collect();
     // The first part that reached the memory limit. More steps would not help it.
-    let mut given_up = None;
+    let mut out_of_memory = None;
     while !open.is_empty() {
         let mut left = Vec::new();
         let mut unknown = None;
         for at in open {
-            let outcome = budget.lend(round, |budget| prove(at, budget));
+            let outcome = budget.lend(round_steps, |budget| prove(at, budget));
             match outcome {
                 Outcome::Legal(_) => {}
                 Outcome::Illegal(_) => return Some((at, outcome)),
@@ -150,7 +152,7 @@ fn in_rounds(
                     limit: Limit::Memory,
                     ..
                 } => {
-                    given_up.get_or_insert((at, outcome));
+                    out_of_memory.get_or_insert((at, outcome));
                 }
                 Outcome::Unknown {
                     limit: Limit::Effort,
@@ -165,7 +167,7 @@ fn in_rounds(
             return unknown;
         }
         open = left;
-        round = round.saturating_mul(LATER);
+        round_steps = round_steps.saturating_mul(ROUND_GROWTH_FACTOR);
     }
-    given_up
+    out_of_memory
 }

@@ -2,8 +2,8 @@
 //!
 //! An order is a linearization if it contains every call with known outcome exactly once, respects
 //! real time, and produces every observed result (Herlihy and Wing, TOPLAS 1990, section 2). The
-//! real-time check compares each completion with the latest earlier invocation, so replay takes O(n
-//! log n) at most.
+//! real-time check compares each completion with the latest earlier invocation, so a replay takes
+//! O(n log n) at most.
 //!
 //! Success proves linearizability. Failure rejects only this order. [`check`](super::check)
 //! verifies every order that the search finds.
@@ -33,8 +33,9 @@ pub enum Misfit {
     },
 }
 
-/// Replays an order given as a sequence number for each call, or `None` if it had no effect. Among
-/// calls with the same number, updates come first, and ties follow invocation order.
+/// Replays the order given by `turns`. It holds a sequence number for each call, or `None` for a
+/// call that had no effect. Among calls with the same number, updates come first, and ties follow
+/// invocation order.
 pub fn replay<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -52,7 +53,7 @@ pub fn replay<S: Spec>(
     if !order.is_sorted() {
         order.sort_unstable();
     }
-    in_turn(spec, history, order.into_iter().map(|(.., at)| at))
+    replay_calls(spec, history, order.into_iter().map(|(.., at)| at))
 }
 
 /// Replays an order given as the indexes of the calls that took effect.
@@ -73,10 +74,10 @@ pub fn replay_order<S: Spec>(
             call: missing as u32,
         });
     }
-    in_turn(spec, history, order.iter().copied())
+    replay_calls(spec, history, order.iter().copied())
 }
 
-fn in_turn<S: Spec>(
+fn replay_calls<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
     order: impl Iterator<Item = u32>,

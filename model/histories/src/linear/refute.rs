@@ -2,8 +2,8 @@
 //!
 //! A certificate is a few operations that conflict regardless of all others. A history without one
 //! may still be illegal. The checks apply to objects with a single visible value ([`Spec::sight`]).
-//! A *cluster* is the writers and readers of one value. With a single writer, it is contiguous in
-//! every linearization. Each check takes O(n log n) at most:
+//! A *cluster* is the writers and readers of one value. A cluster with a single writer is
+//! contiguous in every linearization. Each check takes O(n log n) at most:
 //!
 //! - A value is observed but never written.
 //! - A value is observed before any write of it is invoked.
@@ -35,7 +35,7 @@ pub enum Certificate {
         /// The first write of the value.
         maker: u32,
     },
-    /// The value had been overwritten for good before the read was invoked.
+    /// The value had been permanently overwritten before the read was invoked.
     Stale {
         /// The last write of the value to complete. `None` for the initial value.
         maker: Option<u32>,
@@ -145,18 +145,22 @@ const NO_CALL: u32 = u32::MAX;
 /// The writers and readers of one value.
 #[derive(Clone)]
 struct Cluster {
-    makers: u32,
-    /// The first writer to be invoked, the last to complete, and that completion (`NEVER` if
-    /// unbounded).
-    first_maker: u32,
-    last_maker: u32,
-    made_until: Position,
-    /// The last reader to be invoked, and the first to complete.
+    /// The number of writers. The initial value counts as one write.
+    writers: u32,
+    /// The first writer to be invoked.
+    first_writer: u32,
+    /// The last writer to complete.
+    last_writer: u32,
+    /// The completion of `last_writer`, or [`NEVER`] if it has no deadline.
+    written_until: Position,
+    /// The last reader to be invoked.
     last_observer: u32,
+    /// The first reader to complete.
     first_observer: u32,
-    /// Among writers and readers, the first to complete and the last to be invoked.
+    /// The first writer or reader to complete. `returned_at` is the position of that completion.
     returned: u32,
     returned_at: Position,
+    /// The last writer or reader to be invoked. `called_at` is the position of that invocation.
     called: u32,
     called_at: Position,
 }
@@ -169,17 +173,18 @@ pub fn refute<S: Spec>(spec: &mut S, history: &History<S::Action>) -> Option<Cer
     let start = spec.initial();
     let start = spec.sight(start);
     let clusters = clusters(spec, history, start);
-    stale_or_future(spec, history, &clusters, start)
-        .or_else(|| overtaken(spec, history, &clusters, start))
-        .or_else(|| interleaved(&clusters, start))
+    find_stale_or_future_read(spec, history, &clusters, start)
+        .or_else(|| find_stale_initial_read(spec, history, &clusters, start))
+        .or_else(|| find_interleaved_clusters(&clusters, start))
 }
 
+/// Builds the cluster of each value. `start` is the initial value.
 fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Vec<Cluster> {
     let nothing = Cluster {
-        makers: 0,
-        first_maker: NO_CALL,
-        last_maker: NO_CALL,
-        made_until: 0,
+        writers: 0,
+        first_writer: NO_CALL,
+        last_writer: NO_CALL,
+        written_until: 0,
         last_observer: NO_CALL,
         first_observer: NO_CALL,
         returned: NO_CALL,
@@ -190,21 +195,21 @@ fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Ve
     let calls = history.calls();
     let mut clusters = vec![nothing; spec.values()];
     if start != NONE {
-        clusters[start as usize].makers = 1;
+        clusters[start as usize].writers = 1;
     }
     for (at, call) in calls.iter().enumerate() {
         let at = at as u32;
         let (needs, makes) = (spec.needs(&call.action), spec.makes(&call.action));
         if makes != NONE {
             let cluster = &mut clusters[makes as usize];
-            cluster.makers += 1;
-            if cluster.first_maker == NO_CALL {
-                cluster.first_maker = at;
+            cluster.writers += 1;
+            if cluster.first_writer == NO_CALL {
+                cluster.first_writer = at;
             }
-            if call.ret > cluster.made_until {
-                (cluster.made_until, cluster.last_maker) = (call.ret, at);
+            if call.ret > cluster.written_until {
+                (cluster.written_until, cluster.last_writer) = (call.ret, at);
             }
-            cluster.meet(at, call.call, call.ret, call.known);
+            cluster.add_call(at, call.call, call.ret, call.known);
         }
         if needs != NONE && call.known {
             let cluster = &mut clusters[needs as usize];
@@ -214,14 +219,14 @@ fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Ve
             {
                 cluster.first_observer = at;
             }
-            cluster.meet(at, call.call, call.ret, true);
+            cluster.add_call(at, call.call, call.ret, true);
         }
     }
     clusters
 }
 
 impl Cluster {
-    fn meet(&mut self, at: u32, call: Position, ret: Position, known: bool) {
+    fn add_call(&mut self, at: u32, call: Position, ret: Position, known: bool) {
         if known && ret < self.returned_at {
             (self.returned_at, self.returned) = (ret, at);
         }
@@ -232,11 +237,11 @@ impl Cluster {
     /// Whether the cluster is contiguous in every linearization: it has one writer and a successful
     /// call.
     fn is_contiguous(&self) -> bool {
-        self.makers == 1 && self.returned != NO_CALL
+        self.writers == 1 && self.returned != NO_CALL
     }
 }
 
-fn stale_or_future<S: Spec>(
+fn find_stale_or_future_read<S: Spec>(
     spec: &S,
     history: &History<S::Action>,
     clusters: &[Cluster],
@@ -249,27 +254,28 @@ fn stale_or_future<S: Spec>(
             continue;
         }
         let observer = &calls[cluster.last_observer as usize];
-        if cluster.makers == 0 {
+        if cluster.writers == 0 {
             return Some(Certificate::NeverMade {
                 observer: cluster.first_observer,
             });
         }
         let initially = value as Value == start;
         if !initially
-            && calls[cluster.first_observer as usize].ret < calls[cluster.first_maker as usize].call
+            && calls[cluster.first_observer as usize].ret
+                < calls[cluster.first_writer as usize].call
         {
             return Some(Certificate::FromTheFuture {
                 observer: cluster.first_observer,
-                maker: cluster.first_maker,
+                maker: cluster.first_writer,
             });
         }
-        if cluster.made_until == NEVER {
+        if cluster.written_until == NEVER {
             continue;
         }
-        let change = first_return[cluster.made_until as usize];
+        let change = first_return[cluster.written_until as usize];
         if change != NO_CALL && calls[change as usize].ret < observer.call {
             return Some(Certificate::Stale {
-                maker: (cluster.last_maker != NO_CALL).then_some(cluster.last_maker),
+                maker: (cluster.last_writer != NO_CALL).then_some(cluster.last_writer),
                 change,
                 observer: cluster.last_observer,
             });
@@ -294,31 +300,34 @@ fn first_return_after<S: Spec>(spec: &S, history: &History<S::Action>) -> Vec<u3
     first
 }
 
-fn overtaken<S: Spec>(
+/// Finds a read of the initial value after another value was read or written.
+fn find_stale_initial_read<S: Spec>(
     spec: &S,
     history: &History<S::Action>,
     clusters: &[Cluster],
     start: Value,
 ) -> Option<Certificate> {
     let cluster = clusters.get(start as usize)?;
-    if cluster.makers != 1 || cluster.last_observer == NO_CALL {
+    if cluster.writers != 1 || cluster.last_observer == NO_CALL {
         return None;
     }
     let calls = history.calls();
     let observer = &calls[cluster.last_observer as usize];
-    let elsewhere = |action: &S::Action| {
+    let uses_other_value = |action: &S::Action| {
         let needs = spec.needs(action);
         (needs != NONE && needs != start) || spec.makes(action) != NONE
     };
-    let other = (calls.iter().take_while(|call| call.call < observer.call))
-        .position(|call| call.known && call.ret < observer.call && elsewhere(&call.action))?;
+    let other = (calls.iter().take_while(|call| call.call < observer.call)).position(|call| {
+        call.known && call.ret < observer.call && uses_other_value(&call.action)
+    })?;
     Some(Certificate::Overtaken {
         other: other as u32,
         observer: cluster.last_observer,
     })
 }
 
-fn interleaved(clusters: &[Cluster], start: Value) -> Option<Certificate> {
+/// Finds two contiguous clusters that must each precede the other.
+fn find_interleaved_clusters(clusters: &[Cluster], start: Value) -> Option<Certificate> {
     // A cluster's zone runs from its first completion to its last invocation. Its value is
     // certainly visible throughout.
     let made =
@@ -337,7 +346,7 @@ fn interleaved(clusters: &[Cluster], start: Value) -> Option<Certificate> {
     }
     for pair in zones.windows(2) {
         if pair[1].returned_at < pair[0].called_at {
-            return Some(contradiction(pair[0], pair[1]));
+            return Some(interleaving_certificate(pair[0], pair[1]));
         }
     }
     for cluster in contiguous().filter(|cluster| !is_zone(cluster)) {
@@ -345,13 +354,13 @@ fn interleaved(clusters: &[Cluster], start: Value) -> Option<Certificate> {
         if let Some(zone) = before.checked_sub(1).map(|last| zones[last])
             && cluster.returned_at < zone.called_at
         {
-            return Some(contradiction(zone, cluster));
+            return Some(interleaving_certificate(zone, cluster));
         }
     }
     None
 }
 
-fn contradiction(one: &Cluster, two: &Cluster) -> Certificate {
+fn interleaving_certificate(one: &Cluster, two: &Cluster) -> Certificate {
     Certificate::Interleaved {
         before_one: one.returned,
         after_one: two.called,

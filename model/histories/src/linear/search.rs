@@ -10,15 +10,17 @@
 //!
 //! 1. A legal read-only operation is placed immediately, without branching. A write of the current
 //!    value does not qualify, because it may be needed later.
-//! 2. The operation that completes first is tried first. Of two identical operations, only that one
-//!    is tried.
+//! 2. The operation that completes first is tried first. Of two identical operations, only the
+//!    first to complete is tried.
 //! 3. A value is not overwritten while an unplaced operation needs it and nothing can restore it. A
 //!    value needed later is not written while another write must come in between.
 //! 4. A value that must stay visible until a later call is written after the in-flight writes that
 //!    complete before then.
-//! 5. Operations with unknown outcome are tried last, and only if an in-flight operation needs
-//!    their value. Of the writes whose values are never needed, only the first is tried.
-//! 6. A configuration fails if it already failed with a subset of the uncertain operations used.
+//! 5. *Uncertain* operations, whose outcome is unknown, are tried last, and only if an in-flight
+//!    operation needs their value. Of the writes whose values are never needed, only the first is
+//!    tried.
+//! 6. A configuration fails if it already failed after using only a subset of the uncertain
+//!    operations that are used now.
 //! 7. Uncertain operations are resolved in advance where other results determine them (`settle`),
 //!    and the specification may fix the order of pairs ([`Spec::comes_before`]).
 //!
@@ -36,14 +38,14 @@ use super::history::{Call, History, NEVER, Position};
 use super::spec::{NONE, Spec, Value};
 use super::{Outcome, Refutation};
 use mask::Mask;
-use memory::{Memory, NO_PATH, Path};
+use memory::{FailureCache, NO_PATH, Path};
 use plan::Plan;
 use settle::Settled;
 
 /// Searches for a linearization, and deducts the steps used from `budget`.
 pub fn search<S: Spec>(spec: &mut S, history: &History<S::Action>, budget: &mut Budget) -> Outcome {
     match Settled::of(spec, history) {
-        Some(settled) => settled.told(search_all(spec, &settled.history, budget)),
+        Some(settled) => settled.to_original(search_all(spec, &settled.history, budget)),
         None => search_all(spec, history, budget),
     }
 }
@@ -71,7 +73,9 @@ const NO_CALL: u32 = u32::MAX;
 /// A branch on the backtracking stack: the state to restore and the remaining candidates.
 struct Frame<T, M> {
     event: Position,
+    /// The length of `Search::trail` when the branch was entered.
     trail: u32,
+    /// The index in `Search::candidates` at which this branch's candidates start.
     candidates: u32,
     path: Path,
     state: T,
@@ -80,6 +84,7 @@ struct Frame<T, M> {
     exhausted: bool,
 }
 
+/// The state of one search. `M` is the type of the bit set of placed in-flight operations.
 struct Search<'a, S: Spec, M> {
     spec: &'a mut S,
     calls: &'a [Call<S::Action>],
@@ -88,7 +93,8 @@ struct Search<'a, S: Spec, M> {
     /// The next event.
     event: Position,
     state: S::State,
-    /// The call in each slot. `placed` marks the slots whose call has been placed.
+    /// The in-flight call in each slot, or [`NO_CALL`]. `placed` marks the slots whose call has
+    /// been placed.
     open: Vec<u32>,
     placed: M,
     /// The placed calls, in order.
@@ -99,11 +105,13 @@ struct Search<'a, S: Spec, M> {
     /// For each call with unknown outcome, whether it has been placed.
     used: Vec<bool>,
     /// The failed configurations. `path` identifies the uncertain operations placed so far.
-    memory: Memory<S::State, M>,
+    memory: FailureCache<S::State, M>,
     path: Path,
-    /// The number of operations placed. `looked` counts those only scanned.
+    /// The number of candidates tried.
     steps: u64,
-    looked: u64,
+    /// The number of operations and cache nodes that were examined.
+    scanned: u64,
+    /// The furthest event that any partial order reached.
     reached: Position,
     /// Scratch buffers for ranked candidates, wanted values and in-flight updates.
     ranked: Vec<(u8, Position, u32)>,
@@ -120,7 +128,7 @@ enum Next {
 }
 
 /// The candidate that lets an uncertain operation expire without taking effect.
-const PASS: u32 = u32::MAX;
+const EXPIRE: u32 = u32::MAX;
 
 impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
     fn new(spec: &'a mut S, history: &'a History<S::Action>, plan: Plan, none: M) -> Self {
@@ -140,10 +148,10 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             } else {
                 Vec::new()
             },
-            memory: Memory::default(),
+            memory: FailureCache::default(),
             path: NO_PATH,
             steps: 0,
-            looked: 0,
+            scanned: 0,
             reached: 0,
             ranked: Vec::new(),
             goals: Vec::new(),
@@ -161,7 +169,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
 
     /// The steps used so far. Scanning an operation costs an eighth of placing one.
     fn cost(&self) -> u64 {
-        self.steps + self.looked / 8
+        self.steps + self.scanned / 8
     }
 
     fn decide(&mut self, budget: &Budget) -> Outcome {
@@ -170,16 +178,16 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             self.reached = self.reached.max(self.event);
             let entered = match next {
                 Next::Done => return Outcome::Legal(std::mem::take(&mut self.trail)),
-                Next::Branch => self.enter(),
+                Next::Branch => self.enter_branch(),
             };
-            if !entered && !self.back() {
+            if !entered && !self.backtrack() {
                 return Outcome::Illegal(Refutation::Exhausted {
                     reached: self.reached,
                     call: self.events[self.reached as usize] >> 1,
                 });
             }
             let bytes = self.memory.bytes() + self.spec.bytes();
-            if let Some(limit) = budget.ends(self.cost(), bytes) {
+            if let Some(limit) = budget.exceeded_limit(self.cost(), bytes) {
                 return Outcome::Unknown {
                     reached: self.reached,
                     of: self.events.len() as u32,
@@ -200,7 +208,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             } else if event & 1 == 0 {
                 self.open[slot as usize] = at;
                 if call.known && self.spec.is_pure(&call.action, true) {
-                    self.absorb(at);
+                    self.place_if_legal(at);
                 }
             } else if self.placed.has(slot) {
                 self.placed.clear(slot);
@@ -208,7 +216,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             } else if call.known || self.may_matter(call) {
                 return Next::Branch;
             } else {
-                self.pass();
+                self.expire_current();
                 continue;
             }
             self.event += 1;
@@ -217,12 +225,12 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
     }
 
     /// Lets the current uncertain operation expire without taking effect.
-    fn pass(&mut self) {
+    fn expire_current(&mut self) {
         let at = self.events[self.event as usize] >> 1;
         self.open[self.plan.slot[at as usize] as usize] = NO_CALL;
         let makes = self.spec.makes(&self.calls[at as usize].action);
         if makes != NONE {
-            self.plan.makers_left[makes as usize] -= 1;
+            self.plan.writers_left[makes as usize] -= 1;
         }
         self.event += 1;
     }
@@ -238,27 +246,27 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         }
         // An uncertain compare-and-set may turn this value into a needed one, and a failed
         // compare-and-set is satisfied by any other value.
-        self.plan.shunning > 0
+        self.plan.mismatch_calls > 0
             || self.plan.needs_left[makes as usize] > 0
-            || self.plan.wishes_left[makes as usize] > 0
+            || self.plan.uncertain_needs_left[makes as usize] > 0
     }
 
     /// Places a read-only operation if it is legal now.
-    fn absorb(&mut self, at: u32) {
+    fn place_if_legal(&mut self, at: u32) {
         let action = &self.calls[at as usize].action;
         if self.spec.step(self.state, action, true).is_some() {
-            self.mark(at);
+            self.mark_placed(at);
         }
     }
 
     /// Records that call `at` is placed.
-    fn mark(&mut self, at: u32) {
+    fn mark_placed(&mut self, at: u32) {
         let call = &self.calls[at as usize];
         self.trail.push(at);
         if call.ret != NEVER {
             self.placed.set(self.plan.slot[at as usize]);
         } else {
-            self.path = self.memory.go_on(self.path, at);
+            self.path = self.memory.extend_path(self.path, at);
         }
         if !call.known {
             self.used[at as usize] = true;
@@ -266,16 +274,16 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         if !self.plan.needs_left.is_empty() {
             let (needs, makes) = (self.spec.needs(&call.action), self.spec.makes(&call.action));
             if needs != NONE {
-                *self.plan.left_of(call.known, needs) -= 1;
+                *self.plan.needs_counter(call.known, needs) -= 1;
             }
             if makes != NONE {
-                self.plan.makers_left[makes as usize] -= 1;
+                self.plan.writers_left[makes as usize] -= 1;
             }
         }
     }
 
     /// Undoes the last placement.
-    fn unmark(&mut self) {
+    fn unmark_last(&mut self) {
         let at = self.trail.pop().expect("a call was linearized");
         let call = &self.calls[at as usize];
         if !call.known {
@@ -284,17 +292,17 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         if !self.plan.needs_left.is_empty() {
             let (needs, makes) = (self.spec.needs(&call.action), self.spec.makes(&call.action));
             if needs != NONE {
-                *self.plan.left_of(call.known, needs) += 1;
+                *self.plan.needs_counter(call.known, needs) += 1;
             }
             if makes != NONE {
-                self.plan.makers_left[makes as usize] += 1;
+                self.plan.writers_left[makes as usize] += 1;
             }
         }
     }
 
     /// Enters a branch at the current event and places its best candidate. Returns false if it has
     /// none.
-    fn enter(&mut self) -> bool {
+    fn enter_branch(&mut self) -> bool {
         if self.is_refuted() {
             return false;
         }
@@ -335,7 +343,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         if std::mem::replace(&mut frame.exhausted, true) || !self.plan.has_unknown {
             return false;
         }
-        // Any that `rank` already offered are now cached as failures.
+        // The uncertain operations that `rank` already offered are now cached as failures.
         self.rank_unknown();
         self.offer_ranked()
     }
@@ -347,14 +355,14 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             .pop()
             .expect("the frame has a candidate left");
         self.steps += 1;
-        if at == PASS {
-            self.pass();
+        if at == EXPIRE {
+            self.expire_current();
             return;
         }
         let call = &self.calls[at as usize];
         self.state = (self.spec.step(self.state, &call.action, call.known))
             .expect("a candidate was legal when it was ranked, in the same state");
-        self.mark(at);
+        self.mark_placed(at);
         for slot in 0..self.open.len() {
             let at = self.open[slot];
             if at != NO_CALL
@@ -362,13 +370,13 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
                 && self.calls[at as usize].known
                 && self.spec.is_pure(&self.calls[at as usize].action, true)
             {
-                self.absorb(at);
+                self.place_if_legal(at);
             }
         }
     }
 
     /// Backtracks to the next untried candidate. Returns false if the search is exhausted.
-    fn back(&mut self) -> bool {
+    fn backtrack(&mut self) -> bool {
         loop {
             let Some(frame) = self.frames.last() else {
                 return false;
@@ -379,7 +387,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             self.path = frame.path;
             self.rewind(event);
             while self.trail.len() as u32 > trail {
-                self.unmark();
+                self.unmark_last();
             }
             if self.candidates.len() as u32 > candidates || self.offer_unknown() {
                 self.place_next();
@@ -387,7 +395,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             }
             let frame = self.frames.pop().expect("the entry exists");
             let configuration = (frame.event, frame.state, frame.placed);
-            self.memory.note(configuration, frame.path);
+            self.memory.record_failure(configuration, frame.path);
         }
     }
 
@@ -408,7 +416,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
                 // Undo its expiry.
                 let makes = self.spec.makes(&call.action);
                 if makes != NONE {
-                    self.plan.makers_left[makes as usize] += 1;
+                    self.plan.writers_left[makes as usize] += 1;
                 }
             }
         }
@@ -420,8 +428,8 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             return false;
         }
         let configuration = (self.event, self.state, self.placed.clone());
-        let (failed, looked) = self.memory.failed(&configuration, self.path, &self.used);
-        self.looked += looked;
+        let (failed, scanned) = self.memory.failed(&configuration, self.path, &self.used);
+        self.scanned += scanned;
         failed
     }
 }

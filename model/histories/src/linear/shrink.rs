@@ -8,9 +8,9 @@
 //! A *core* is a set of operations that is illegal even if all others are relaxed. It is minimal if
 //! relaxing any one of them makes it legal. [`Others`] says when the relaxed operations may take
 //! effect. "At any time" is the stronger claim. With repeated values, however, it would pull every
-//! earlier write into the core, so there the others keep their intervals.
+//! earlier write into the core, so in that case the relaxed operations keep their intervals.
 //!
-//! A *prefix* keeps the first operations to complete, relaxes the other in-flight ones and drops
+//! A *prefix* keeps the operations that complete first, relaxes the other in-flight ones and drops
 //! the rest. Legality is monotonic in its length, so bisection finds the longest.
 //!
 //! Each candidate is checked separately, because look-ahead makes the original search fail before
@@ -88,7 +88,7 @@ pub fn core<S: Spec>(
     let returned = events
         .filter(|event| *event & 1 == 1)
         .map(|event| event >> 1);
-    let mut shrinking = Shrinking {
+    let mut shrinker = Shrinker {
         returned: returned
             .filter(|at| history.calls()[*at as usize].known)
             .collect(),
@@ -97,16 +97,19 @@ pub fn core<S: Spec>(
             Refutation::Exhausted { .. } => Vec::new(),
         },
         refuted: 0,
-        whole: &mut Whole { spec, history },
+        full_history: &mut FullHistory { spec, history },
     };
     let mut budget = Budget::new(effort);
     let half = budget.left() / 2;
-    let prefix = budget.lend(half, |budget| shrinking.prefix(refutation, budget));
-    shrinking.core(prefix, &mut budget)
+    let prefix = budget.lend(half, |budget| {
+        shrinker.longest_legal_prefix(refutation, budget)
+    });
+    shrinker.core(prefix, &mut budget)
 }
 
-/// Replaces `core` with one made from `calls`, which the caller knows to conflict and can explain
-/// better. Keeps `core` if the search finds that `calls` are linearizable after all.
+/// Replaces `core` with one made from `calls`, which the caller can explain better. The caller
+/// expects `calls` to conflict. Keeps `core` if the search finds that `calls` are linearizable
+/// after all.
 pub fn told_by<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -114,24 +117,29 @@ pub fn told_by<S: Spec>(
     calls: &[u32],
     effort: Effort,
 ) -> Core {
-    told_by_calls(&mut Whole { spec, history }, core, calls, effort)
+    core_from_calls(&mut FullHistory { spec, history }, core, calls, effort)
 }
 
-fn told_by_calls(whole: &mut dyn Relax, core: Core, calls: &[u32], effort: Effort) -> Core {
+fn core_from_calls(
+    full_history: &mut dyn Relax,
+    core: Core,
+    calls: &[u32],
+    effort: Effort,
+) -> Core {
     let mut budget = Budget::new(effort);
-    let mut shrinking = Shrinking {
+    let mut shrinker = Shrinker {
         returned: Vec::new(),
         support: Vec::new(),
         refuted: 0,
-        whole,
+        full_history,
     };
     for others in [Others::AtAnyTime, Others::InTheirTime] {
-        let answer = shrinking.has_none(calls, others, &mut budget);
+        let answer = shrinker.is_illegal(calls, others, &mut budget);
         if answer == Some(false) {
             continue;
         }
         let mut calls = calls.to_vec();
-        let is_minimal = answer.is_some() && shrinking.leave_out(&mut calls, others, &mut budget);
+        let is_minimal = answer.is_some() && shrinker.minimize(&mut calls, others, &mut budget);
         calls.sort_unstable();
         return Core {
             calls,
@@ -144,8 +152,9 @@ fn told_by_calls(whole: &mut dyn Relax, core: Core, calls: &[u32], effort: Effor
     core
 }
 
-struct Shrinking<'a> {
-    whole: &'a mut dyn Relax,
+/// The state of the search for a core and a prefix.
+struct Shrinker<'a> {
+    full_history: &'a mut dyn Relax,
     /// The calls with known outcome, in completion order.
     returned: Vec<u32>,
     /// The calls that the certificate depends on. Empty if there is no certificate.
@@ -154,9 +163,9 @@ struct Shrinking<'a> {
     refuted: usize,
 }
 
-impl Shrinking<'_> {
+impl Shrinker<'_> {
     fn ret(&self, at: u32) -> Position {
-        self.whole.ret(at)
+        self.full_history.ret(at)
     }
 
     /// The number of calls that completed before `position`.
@@ -164,7 +173,7 @@ impl Shrinking<'_> {
         self.returned.partition_point(|at| self.ret(*at) < position)
     }
 
-    fn prefix(&mut self, refutation: &Refutation, budget: &mut Budget) -> Prefix {
+    fn longest_legal_prefix(&mut self, refutation: &Refutation, budget: &mut Budget) -> Prefix {
         // The prefix of length `low` is legal, and that of length `high` is not.
         let (mut low, mut high) = (0, self.returned.len());
         let mut order = Vec::new();
@@ -228,34 +237,37 @@ impl Shrinking<'_> {
         }
     }
 
+    /// Finds a small core within the shortest illegal prefix.
     fn core(&mut self, prefix: Prefix, budget: &mut Budget) -> Core {
         // A core of this size is small enough to read.
-        const ENOUGH: usize = 4;
+        const READABLE_CORE_CALLS: usize = 4;
         // The effort for finding a smaller core once one is known.
-        const ANOTHER: u64 = 200_000;
-        let (mut calls, mut others) = match self.certified(budget) {
+        const RETRY_EFFORT: u64 = 200_000;
+        let (mut calls, mut others) = match self.core_from_certificate(budget) {
             Some(support) => (support, Others::AtAnyTime),
-            None => (self.base(budget), Others::InTheirTime),
+            None => (self.initial_core(budget), Others::InTheirTime),
         };
-        let mut is_minimal = self.leave_out(&mut calls, others, budget);
-        if others == Others::AtAnyTime && calls.len() > ENOUGH {
+        let mut is_minimal = self.minimize(&mut calls, others, budget);
+        if others == Others::AtAnyTime && calls.len() > READABLE_CORE_CALLS {
             // Unbounded relaxed calls can inflate a core: two consecutive releases may need seven
             // earlier acquisitions. Try with their original intervals.
-            let (near, is_least) = budget.lend(ANOTHER, |budget| {
-                let mut near = self.base(budget);
-                let is_least = self.leave_out(&mut near, Others::InTheirTime, budget);
-                (near, is_least)
+            let (bounded_core, is_bounded_minimal) = budget.lend(RETRY_EFFORT, |budget| {
+                let mut bounded_core = self.initial_core(budget);
+                let is_bounded_minimal =
+                    self.minimize(&mut bounded_core, Others::InTheirTime, budget);
+                (bounded_core, is_bounded_minimal)
             });
-            if near.len() < calls.len() {
-                (calls, others, is_minimal) = (near, Others::InTheirTime, is_least);
+            if bounded_core.len() < calls.len() {
+                (calls, others, is_minimal) =
+                    (bounded_core, Others::InTheirTime, is_bounded_minimal);
             }
         }
-        if self.has_none(&calls, Others::AtAnyTime, budget) == Some(true) {
+        if self.is_illegal(&calls, Others::AtAnyTime, budget) == Some(true) {
             // Giving the relaxed calls more freedom preserves minimality.
             others = Others::AtAnyTime;
         }
         calls.sort_unstable();
-        let refuted = self.whole.refute(&calls, others, NEVER);
+        let refuted = self.full_history.refute(&calls, others, NEVER);
         Core {
             certificate: refuted.map(|(certificate, _)| certificate),
             calls,
@@ -267,24 +279,25 @@ impl Shrinking<'_> {
 
     /// A small core from a certificate against the shortest illegal prefix. `None` if there is
     /// none.
-    fn certified(&mut self, budget: &mut Budget) -> Option<Vec<u32>> {
-        const FEW: usize = 8;
+    fn core_from_certificate(&mut self, budget: &mut Budget) -> Option<Vec<u32>> {
+        const SUPPORT_CALLS_MAX: usize = 8;
         let mut known = self.returned[..self.refuted].to_vec();
         let until = self.ret(known[known.len() - 1]);
         known.sort_unstable();
-        let (_, support) = self.whole.refute(&known, Others::AtAnyTime, until)?;
-        (support.len() <= FEW && self.has_none(&support, Others::AtAnyTime, budget) == Some(true))
-            .then_some(support)
+        let (_, support) = self.full_history.refute(&known, Others::AtAnyTime, until)?;
+        (support.len() <= SUPPORT_CALLS_MAX
+            && self.is_illegal(&support, Others::AtAnyTime, budget) == Some(true))
+        .then_some(support)
     }
 
     /// An initial core for relaxed calls that keep their intervals, in completion order.
-    fn base(&mut self, budget: &mut Budget) -> Vec<u32> {
+    fn initial_core(&mut self, budget: &mut Budget) -> Vec<u32> {
         let mut base = self.returned[..self.refuted].to_vec();
         // A short suffix usually suffices.
         let mut count = 4;
         while count < base.len() {
             let last = &base[base.len() - count..];
-            match self.has_none(last, Others::InTheirTime, budget) {
+            match self.is_illegal(last, Others::InTheirTime, budget) {
                 Some(true) => {
                     base.drain(..base.len() - count);
                     break;
@@ -298,19 +311,19 @@ impl Shrinking<'_> {
 
     /// Removes chunks of decreasing size from `core`. Returns whether the result is known to be
     /// minimal.
-    fn leave_out(&mut self, core: &mut Vec<u32>, others: Others, budget: &mut Budget) -> bool {
-        let mut piece = core.len().div_ceil(2);
+    fn minimize(&mut self, core: &mut Vec<u32>, others: Others, budget: &mut Budget) -> bool {
+        let mut chunk = core.len().div_ceil(2);
         let mut is_minimal = true;
-        while piece > 0 {
+        while chunk > 0 {
             is_minimal = true;
             let mut from = 0;
             while from < core.len() {
                 if budget.left() == 0 {
                     return false;
                 }
-                let to = (from + piece).min(core.len());
+                let to = (from + chunk).min(core.len());
                 let rest = [&core[..from], &core[to..]].concat();
-                match self.has_none(&rest, others, budget) {
+                match self.is_illegal(&rest, others, budget) {
                     Some(true) => *core = rest,
                     // Relaxing more calls cannot make this chunk removable, so one attempt
                     // suffices.
@@ -318,13 +331,13 @@ impl Shrinking<'_> {
                     None => (from, is_minimal) = (to, false),
                 }
             }
-            piece /= 2;
+            chunk /= 2;
         }
         is_minimal
     }
 
     /// Whether `known` is illegal with all other calls relaxed. `None` if the budget ran out.
-    fn has_none(&mut self, known: &[u32], others: Others, budget: &mut Budget) -> Option<bool> {
+    fn is_illegal(&mut self, known: &[u32], others: Others, budget: &mut Budget) -> Option<bool> {
         let mut known = known.to_vec();
         known.sort_unstable();
         match self.decide(&known, others, budget).0 {
@@ -343,7 +356,7 @@ impl Shrinking<'_> {
         budget: &mut Budget,
     ) -> (Outcome, Vec<u32>) {
         let until = known.iter().map(|at| self.ret(*at)).max().unwrap_or(0);
-        self.whole.decide(known, others, until, budget)
+        self.full_history.decide(known, others, until, budget)
     }
 }
 
@@ -371,12 +384,12 @@ trait Relax {
     ) -> (Outcome, Vec<u32>);
 }
 
-struct Whole<'a, S: Spec> {
+struct FullHistory<'a, S: Spec> {
     spec: &'a mut S,
     history: &'a History<S::Action>,
 }
 
-impl<S: Spec> Relax for Whole<'_, S> {
+impl<S: Spec> Relax for FullHistory<'_, S> {
     fn ret(&self, at: u32) -> Position {
         self.history.calls()[at as usize].ret
     }
@@ -390,7 +403,7 @@ impl<S: Spec> Relax for Whole<'_, S> {
         let (history, places) = relaxed(self.spec, self.history, known, others, until);
         let certificate = refute(self.spec, &history)?;
         let support = certificate.support(self.spec, &history);
-        Some(placed(certificate, &support, &places))
+        Some(with_original_indexes(certificate, &support, &places))
     }
 
     fn decide(
@@ -401,19 +414,23 @@ impl<S: Spec> Relax for Whole<'_, S> {
         budget: &mut Budget,
     ) -> (Outcome, Vec<u32>) {
         // The effort for one attempt, so that a hard one cannot starve the others.
-        const ATTEMPT: u64 = 2_000_000;
+        const ATTEMPT_EFFORT: u64 = 2_000_000;
         // The number of calls that can be copied in the time of one search step.
-        const CALLS_A_STEP: u64 = 4;
+        const CALLS_PER_STEP: u64 = 4;
         let (history, places) = relaxed(self.spec, self.history, known, others, until);
-        budget.spend(1 + history.len() as u64 / CALLS_A_STEP);
-        let attempt = ATTEMPT + 4 * history.len() as u64;
+        budget.spend(1 + history.len() as u64 / CALLS_PER_STEP);
+        let attempt = ATTEMPT_EFFORT + 4 * history.len() as u64;
         let spec = &mut *self.spec;
         let outcome = budget.lend(attempt, |budget| check_within(spec, &history, budget));
         (outcome, places)
     }
 }
 
-fn placed(certificate: Certificate, support: &[u32], places: &[u32]) -> (Certificate, Vec<u32>) {
+fn with_original_indexes(
+    certificate: Certificate,
+    support: &[u32],
+    places: &[u32],
+) -> (Certificate, Vec<u32>) {
     let place = |at: u32| places[at as usize];
     (
         certificate.map(place),

@@ -18,7 +18,8 @@ pub enum Became {
     Seen {
         /// The index of the observing call.
         by: u32,
-        /// The operation can be delayed until this event without losing a linearization, or 0.
+        /// The operation can be delayed until this event without losing a linearization. 0 means
+        /// that no delay is known to be safe.
         from: Position,
     },
 }
@@ -35,7 +36,7 @@ pub enum Became {
 /// - An action that needs `v` is legal only while `v` is visible.
 /// - An action that makes `v` leaves `v` visible.
 /// - An action that makes nothing leaves the visible value unchanged, if there is one.
-/// - Values that no action needs or shuns are interchangeable.
+/// - Values that no action needs or excludes ([`shuns`](Spec::shuns)) are interchangeable.
 pub trait Spec {
     /// The object's state. It must be cheap to copy, so large states are interned.
     type State: Copy + Eq + Hash;
@@ -87,7 +88,8 @@ pub trait Spec {
         false
     }
 
-    /// Whether placing this uncertain action in this state would make a successful one impossible.
+    /// Whether placing an action with unknown outcome in this state would make a successful one
+    /// impossible.
     fn is_futile(&self, _state: Self::State, _action: &Self::Action) -> bool {
         false
     }

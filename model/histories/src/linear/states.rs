@@ -8,7 +8,7 @@ use zabsim_collections::Lookup;
 #[derive(Clone, Debug)]
 pub(super) struct States<T> {
     all: Vec<Rc<T>>,
-    names: Lookup<Rc<T>, u32>,
+    ids: Lookup<Rc<T>, u32>,
     bytes: usize,
 }
 
@@ -17,28 +17,28 @@ impl<T: Eq + Hash> States<T> {
     pub fn new() -> States<T> {
         States {
             all: Vec::new(),
-            names: Lookup::new(),
+            ids: Lookup::new(),
             bytes: 0,
         }
     }
 
     /// Interns `state`, whose approximate heap size is `bytes`.
-    pub fn name(&mut self, state: T, bytes: usize) -> u32 {
-        if let Some(name) = self.names.get(&state) {
-            return *name;
+    pub fn intern(&mut self, state: T, bytes: usize) -> u32 {
+        if let Some(id) = self.ids.get(&state) {
+            return *id;
         }
-        let (name, state) = (self.all.len() as u32, Rc::new(state));
+        let (id, state) = (self.all.len() as u32, Rc::new(state));
         self.all.push(state.clone());
-        self.names.insert(state, name);
+        self.ids.insert(state, id);
         // The overhead of the reference counts, the vector slot and the hash table slot.
-        const MORE: usize = 64;
-        self.bytes += bytes + MORE;
-        name
+        const OVERHEAD_BYTES: usize = 64;
+        self.bytes += bytes + OVERHEAD_BYTES;
+        id
     }
 
     /// The state with this number.
-    pub fn get(&self, name: u32) -> &Rc<T> {
-        &self.all[name as usize]
+    pub fn get(&self, id: u32) -> &Rc<T> {
+        &self.all[id as usize]
     }
 
     /// The approximate memory use in bytes.

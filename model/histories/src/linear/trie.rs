@@ -16,7 +16,10 @@ pub type Name = u32;
 /// An arena of arrays of the same length.
 #[derive(Clone, Debug)]
 pub struct Arrays {
+    /// The height of every trie.
     levels: u32,
+    /// The interned nodes. A leaf holds four elements, and an inner node holds four node
+    /// identifiers.
     nodes: Vec<[u32; 4]>,
     /// The node identifiers, hashed by node content.
     names: HashTable<Name>,
@@ -52,29 +55,29 @@ impl Arrays {
         name
     }
 
-    /// Calls `tell` with the index of every set element, in ascending order.
-    pub fn each(&self, name: Name, tell: &mut impl FnMut(u32)) {
-        self.each_below(name, 0, self.levels, tell);
+    /// Calls `visit` with the index of every set element, in ascending order.
+    pub fn each(&self, name: Name, visit: &mut impl FnMut(u32)) {
+        self.visit_subtree(name, 0, self.levels, visit);
     }
 
-    fn each_below(&self, name: Name, from: u32, levels: u32, tell: &mut impl FnMut(u32)) {
+    fn visit_subtree(&self, name: Name, from: u32, levels: u32, visit: &mut impl FnMut(u32)) {
         if name == EMPTY {
             return;
         }
         let Some(below) = levels.checked_sub(1) else {
-            return tell(from);
+            return visit(from);
         };
         for (place, name) in (0u32..).zip(self.nodes[name as usize]) {
-            self.each_below(name, from | place << (2 * below), below, tell);
+            self.visit_subtree(name, from | place << (2 * below), below, visit);
         }
     }
 
     /// The array with element `at` replaced by `value`.
     pub fn with(&mut self, name: Name, at: u32, value: u32) -> Name {
-        self.change(name, at, value, self.levels)
+        self.update_subtree(name, at, value, self.levels)
     }
 
-    fn change(&mut self, name: Name, at: u32, value: u32, levels: u32) -> u32 {
+    fn update_subtree(&mut self, name: Name, at: u32, value: u32, levels: u32) -> u32 {
         let Some(below) = levels.checked_sub(1) else {
             return value;
         };
@@ -83,7 +86,7 @@ impl Arrays {
             name => self.nodes[name as usize],
         };
         let place = (at >> (2 * below) & 3) as usize;
-        node[place] = self.change(node[place], at, value, below);
+        node[place] = self.update_subtree(node[place], at, value, below);
         if node == [EMPTY; 4] {
             return EMPTY;
         }
@@ -113,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_contents_have_equal_names_however_they_came_about() {
+    fn equal_contents_have_equal_ids_in_any_update_order() {
         let mut arrays = Arrays::new(100);
         let empty = arrays.empty();
         let one = arrays.with(empty, 99, 5);

@@ -3,7 +3,7 @@
 use super::*;
 
 /// Keeps only the given calls and relaxes all others, one at a time as in the definition.
-pub(super) fn keep<S: Spec>(
+pub(super) fn relax_except<S: Spec>(
     spec: &S,
     history: &History<S::Action>,
     kept: &[u32],
@@ -28,7 +28,7 @@ pub(super) fn keep<S: Spec>(
 }
 
 /// Verifies every property of a core against the definition.
-pub(super) fn is_right<S: Spec>(
+pub(super) fn verify_core<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
     refutation: &Refutation,
@@ -38,7 +38,7 @@ where
 {
     let found = core(spec, history, refutation, Effort(1_000_000));
     let is_legal = |spec: &mut S, kept: &[u32], others| {
-        let history = keep(spec, history, kept, others);
+        let history = relax_except(spec, history, kept, others);
         brute_force(spec, &history)
     };
     prop_assert!(
@@ -117,7 +117,7 @@ fn a_stale_read_is_shown_with_every_writer_of_its_value() {
 
 /// The other dequeues have known results, so the core does not need them to show the loss.
 #[test]
-fn a_lost_element_is_shown_without_all_that_was_taken() {
+fn the_core_of_a_lost_element_omits_unrelated_dequeues() {
     use QueueAction::{Dequeue, Enqueue};
     let lost = 20;
     let puts = (0..40).map(|at| call(4 * at, 4 * at + 2, Enqueue(at)));
@@ -128,7 +128,7 @@ fn a_lost_element_is_shown_without_all_that_was_taken() {
     let history = History::new(calls);
     let queue = &mut Queue::new(40);
     let Outcome::Illegal(refutation) = check(queue, &history, Effort::default()) else {
-        panic!("one is missing");
+        panic!("a lost element must be a violation");
     };
     let found = core(queue, &history, &refutation, Effort(1_000_000));
     assert!(found.is_minimal && found.prefix.is_longest);
@@ -142,7 +142,7 @@ fn a_lost_element_is_shown_without_all_that_was_taken() {
 /// Look-ahead stops the search long before the contradiction is complete, so the core must include
 /// later calls.
 #[test]
-fn a_core_reaches_beyond_the_place_where_the_search_gave_up() {
+fn a_core_may_include_calls_that_the_search_never_reached() {
     use RegisterAction::{Read, Swap, Write};
     let calls = vec![
         call(0, 1, Write(1)),
@@ -192,7 +192,7 @@ fn an_exhausted_budget_claims_nothing_unverified() {
     let none = core(register, &history, &refutation, Effort(0));
     assert!(!none.is_minimal && !none.prefix.is_longest);
     assert!(none.prefix.returned <= whole.prefix.returned);
-    let kept = keep(register, &history, &none.calls, none.others);
+    let kept = relax_except(register, &history, &none.calls, none.others);
     assert!(matches!(
         check(register, &kept, Effort::default()),
         Outcome::Illegal(_)

@@ -29,7 +29,7 @@ impl Spec for CountingModel {
 
 /// Concurrent additions whose subsets all have distinct sums, and a read of an impossible sum.
 /// Rejecting this history requires trying every subset.
-fn hard(additions: u32) -> History<CounterAction> {
+fn exponential_history(additions: u32) -> History<CounterAction> {
     let mut calls: Vec<_> = (0..additions)
         .map(|at| {
             let ret = additions + 2 + at;
@@ -45,7 +45,7 @@ const ADDITIONS: u32 = 24;
 
 #[test]
 fn the_memory_limit_is_enforced_and_reported() {
-    let history = hard(ADDITIONS);
+    let history = exponential_history(ADDITIONS);
     for bytes in [10_000, 100_000, 1_000_000] {
         let mut budget = Budget::with_memory(Effort::default(), bytes);
         let outcome = search::search(&mut Counter, &history, &mut budget);
@@ -62,11 +62,11 @@ fn the_memory_limit_is_enforced_and_reported() {
     }
     // A smaller history fits in memory and is decided.
     let mut budget = Budget::with_memory(Effort::default(), 1_000_000);
-    let outcome = search::search(&mut Counter, &hard(10), &mut budget);
+    let outcome = search::search(&mut Counter, &exponential_history(10), &mut budget);
     assert!(matches!(outcome, Outcome::Illegal(_)), "{outcome:?}");
 }
 
-/// Uses more clients than there are bits in one machine word, and in two.
+/// The client counts cover in-flight masks of one, two and more machine words.
 #[test]
 fn many_operations_may_be_in_flight() {
     for clients in [40, 100, 200] {
@@ -101,7 +101,7 @@ fn all_phases_share_one_budget() {
 
     let evaluations = CountingModel::default();
     let mut parts: Vec<_> = (0..100)
-        .map(|_| (evaluations.clone(), hard(ADDITIONS)))
+        .map(|_| (evaluations.clone(), exponential_history(ADDITIONS)))
         .collect();
     let outcome = check_parts(&mut parts, Effort(effort));
     let unknown = matches!(
@@ -122,7 +122,7 @@ fn all_phases_share_one_budget() {
     );
 
     let mut evaluations = CountingModel::default();
-    let history = hard(12);
+    let history = exponential_history(12);
     let Outcome::Illegal(refutation) = check(&mut evaluations, &history, Effort::default()) else {
         panic!("no sum is odd");
     };
@@ -139,14 +139,17 @@ fn all_phases_share_one_budget() {
 
 /// A hard part does not hide an obvious violation in another part.
 #[test]
-fn a_hard_part_hides_no_other() {
+fn a_hard_part_does_not_hide_a_violation() {
     // A part that the first round leaves undecided does not count as linearizable.
-    let outcome = check_parts(&mut [(Counter, hard(12))], Effort::default());
+    let outcome = check_parts(&mut [(Counter, exponential_history(12))], Effort::default());
     assert!(
         matches!(outcome, Some((0, Outcome::Illegal(_)))),
         "{outcome:?}"
     );
-    let mut parts = vec![(Counter, hard(ADDITIONS)), (Counter, hard(3))];
+    let mut parts = vec![
+        (Counter, exponential_history(ADDITIONS)),
+        (Counter, exponential_history(3)),
+    ];
     let outcome = check_parts(&mut parts, Effort(100_000));
     assert!(
         matches!(outcome, Some((1, Outcome::Illegal(_)))),
@@ -156,7 +159,7 @@ fn a_hard_part_hides_no_other() {
 
 /// Checks that a search stopped by a limit is sound: the prefix that it reports must be
 /// linearizable.
-fn agree_within<S: Spec>(
+fn check_with_limits<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
     effort: u64,
@@ -199,16 +202,16 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn registers_with_small_budgets(actions in drawn(register_action(3)), clients in 2usize..5, effort in 0u64..12, bytes in 0usize..2_000) {
-        agree_within(&mut Register { values: 3 }, &lay_out(actions, clients), effort, bytes)?;
+    fn registers_with_small_budgets(actions in operations(register_action(3)), clients in 2usize..5, effort in 0u64..12, bytes in 0usize..2_000) {
+        check_with_limits(&mut Register { values: 3 }, &schedule(actions, clients), effort, bytes)?;
     }
 
     #[test]
-    fn counters_with_small_budgets(actions in drawn(prop_oneof![
+    fn counters_with_small_budgets(actions in operations(prop_oneof![
         3 => (-1i64..3).prop_map(CounterAction::Add),
         1 => (1i64..3, 0i64..5).prop_map(|(more, sum)| CounterAction::AddAndGet(more, sum)),
         3 => (0i64..4).prop_map(CounterAction::Read),
     ]), clients in 2usize..5, effort in 0u64..12, bytes in 0usize..2_000) {
-        agree_within(&mut Counter, &lay_out(actions, clients), effort, bytes)?;
+        check_with_limits(&mut Counter, &schedule(actions, clients), effort, bytes)?;
     }
 }

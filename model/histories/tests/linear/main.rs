@@ -13,7 +13,7 @@ use zabsim_histories::linear::*;
 /// Decides linearizability by brute force: whether some order of the effective calls respects both
 /// real time and the object's specification (Herlihy and Wing, "Linearizability", 1990, section 2).
 fn brute_force<S: Spec>(spec: &mut S, history: &History<S::Action>) -> bool {
-    fn go<S: Spec>(
+    fn can_linearize<S: Spec>(
         spec: &mut S,
         calls: &[Call<S::Action>],
         state: S::State,
@@ -40,29 +40,30 @@ fn brute_force<S: Spec>(spec: &mut S, history: &History<S::Action>) -> bool {
                 let mut rest: Vec<usize> = left.to_vec();
                 rest.remove(next);
                 rest.retain(|other| calls[*other].known || calls[*other].ret > now);
-                if go(spec, calls, after, &rest) {
+                if can_linearize(spec, calls, after, &rest) {
                     return true;
                 }
             }
         }
         false
     }
-    // Only state that no call in this history observed is omitted.
+    // Reset the model's pruning for this history, so that it merges only states that no call
+    // observes.
     let _ = spec.foresee(history.calls());
     let state = spec.initial();
     let left: Vec<usize> = (0..history.len()).collect();
-    go(spec, history.calls(), state, &left)
+    can_linearize(spec, history.calls(), state, &left)
 }
 
-/// A generated operation: its action, its duration in events, and whether its outcome is known,
-/// unknown, or unknown with a bound.
+/// A generated operation: its action, its duration in events, and its outcome (0 is unknown, 1 is
+/// unknown with a deadline, and 2 is known).
 type Generated<A> = (A, u8, u8);
 
 /// Schedules generated operations on a few sequential clients.
-fn lay_out<A>(drawn: Vec<Generated<A>>, clients: usize) -> History<A> {
+fn schedule<A>(samples: Vec<Generated<A>>, clients: usize) -> History<A> {
     let mut free_at = vec![0u32; clients];
     let mut calls = Vec::new();
-    for (index, (action, length, fate)) in drawn.into_iter().enumerate() {
+    for (index, (action, length, fate)) in samples.into_iter().enumerate() {
         let client = index % clients;
         // Positions are made distinct by the index in the low digits.
         let call = free_at[client] * 64 + 2 * index as u32;
@@ -85,7 +86,10 @@ fn lay_out<A>(drawn: Vec<Generated<A>>, clients: usize) -> History<A> {
 }
 
 /// Checks that the optimized checkers agree with brute force, and that their linearizations replay.
-fn agree<S: Spec>(spec: &mut S, history: &History<S::Action>) -> Result<bool, TestCaseError>
+fn check_against_brute_force<S: Spec>(
+    spec: &mut S,
+    history: &History<S::Action>,
+) -> Result<bool, TestCaseError>
 where
     S::Action: std::fmt::Debug,
 {
@@ -93,12 +97,12 @@ where
     if let Some(certificate) = refute::refute(spec, history) {
         prop_assert!(!legal, "{certificate:?} refutes a legal history");
         let support = certificate.support(spec, history);
-        let alone = cores::keep(spec, history, &support, Others::AtAnyTime);
+        let alone = cores::relax_except(spec, history, &support, Others::AtAnyTime);
         prop_assert!(
             !brute_force(spec, &alone),
             "{certificate:?} with {support:?}"
         );
-        cores::is_right(spec, history, &Refutation::Certificate(certificate))?;
+        cores::verify_core(spec, history, &Refutation::Certificate(certificate))?;
     }
     match search::search(spec, history, &mut Budget::new(Effort::default())) {
         Outcome::Legal(order) => {
@@ -107,14 +111,14 @@ where
         }
         Outcome::Illegal(why) => {
             prop_assert!(!legal, "the search rejected the history: {why:?}");
-            cores::is_right(spec, history, &why)?;
+            cores::verify_core(spec, history, &why)?;
         }
         Outcome::Unknown { .. } => prop_assert!(false, "undecided"),
     }
     Ok(legal)
 }
 
-fn drawn<A: std::fmt::Debug + Clone>(
+fn operations<A: std::fmt::Debug + Clone>(
     action: impl Strategy<Value = A>,
 ) -> impl Strategy<Value = Vec<Generated<A>>> {
     let fate = prop_oneof![1 => Just(0u8), 1 => Just(1u8), 8 => Just(2u8)];
@@ -132,7 +136,7 @@ fn register_action(values: u32) -> impl Strategy<Value = RegisterAction> {
 }
 
 /// Gives every enqueue a distinct element.
-fn each_its_own(actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueAction>> {
+fn with_distinct_elements(actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueAction>> {
     let mut next = 0;
     let mut own = |action| match action {
         QueueAction::Enqueue(_) => {
@@ -147,7 +151,7 @@ fn each_its_own(actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueActi
 }
 
 /// Some dequeues with an unknown outcome also have an unknown element.
-fn some_at_will(mut actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueAction>> {
+fn with_wildcard_dequeues(mut actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueAction>> {
     for (action, length, fate) in &mut actions {
         if *fate < 2 && *length < 2 && matches!(action, QueueAction::Dequeue(_)) {
             *action = QueueAction::Dequeue(ANY);
@@ -166,7 +170,7 @@ fn call<A>(call: u32, ret: u32, action: A) -> Call<A> {
     }
 }
 
-/// A few cases per object. `.ci/nightly` runs more with `PROPTEST_CASES`.
+/// Runs 25,000 cases per model by default. `.ci/nightly` runs more with `PROPTEST_CASES`.
 fn config() -> ProptestConfig {
     let default = ProptestConfig::default();
     let cases = if default.cases == 256 {
@@ -181,12 +185,12 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn registers_of_few_values(actions in drawn(register_action(3)), clients in 2usize..5) {
-        agree(&mut Register { values: 3 }, &lay_out(actions, clients))?;
+    fn registers_of_few_values(actions in operations(register_action(3)), clients in 2usize..5) {
+        check_against_brute_force(&mut Register { values: 3 }, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn registers_of_different_values(actions in drawn(register_action(6)), clients in 2usize..5) {
+    fn registers_of_different_values(actions in operations(register_action(6)), clients in 2usize..5) {
         // Each write has a distinct value, so clusters are contiguous and their certificates are
         // exercised.
         let mut next = 0;
@@ -199,54 +203,54 @@ proptest! {
             };
             (action, length, fate)
         }).collect();
-        agree(&mut Register { values: 12 }, &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Register { values: 12 }, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn counters(actions in drawn(prop_oneof![
+    fn counters(actions in operations(prop_oneof![
         3 => (-1i64..3).prop_map(CounterAction::Add),
         1 => (1i64..3, 0i64..5).prop_map(|(more, sum)| CounterAction::AddAndGet(more, sum)),
         3 => (0i64..4).prop_map(CounterAction::Read),
     ]), clients in 2usize..5) {
-        agree(&mut Counter, &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Counter, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn mutexes(actions in drawn(prop_oneof![
+    fn mutexes(actions in operations(prop_oneof![
         4 => (1u32..4).prop_map(MutexAction::Acquire),
         4 => (1u32..4).prop_map(MutexAction::Release),
         1 => Just(MutexAction::Refused),
     ]), clients in 2usize..5) {
-        agree(&mut Mutex { clients: 4 }, &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Mutex { clients: 4 }, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn fenced_mutexes(actions in drawn(prop_oneof![
+    fn fenced_mutexes(actions in operations(prop_oneof![
         4 => (1u32..4, 0i64..4).prop_map(|(client, token)| FencedAction::Acquire(client, token)),
         4 => (1u32..4).prop_map(FencedAction::Release),
         1 => Just(FencedAction::Refused),
     ]), clients in 2usize..5) {
-        agree(&mut Fenced, &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Fenced, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn reentrant_mutexes(actions in drawn(prop_oneof![
+    fn reentrant_mutexes(actions in operations(prop_oneof![
         5 => (0u32..2, proptest::option::weighted(0.3, 0i64..3)).prop_map(|(client, token)| ReentrantAction::Acquire(client, token)),
         4 => (0u32..2).prop_map(ReentrantAction::Release),
     ]), clients in 2usize..5) {
-        agree(&mut ReentrantMutex::default(), &lay_out(actions, clients))?;
+        check_against_brute_force(&mut ReentrantMutex::default(), &schedule(actions, clients))?;
     }
 
     #[test]
-    fn semaphores(actions in drawn(prop_oneof![
+    fn semaphores(actions in operations(prop_oneof![
         5 => (0u32..3, 1u32..3).prop_map(|(client, count)| SemaphoreAction::Acquire(client, count)),
         4 => (0u32..3, 1u32..3).prop_map(|(client, count)| SemaphoreAction::Release(client, count)),
     ]), permits in 1u32..6, clients in 2usize..5) {
-        agree(&mut Semaphore::new(permits, 3), &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Semaphore::new(permits, 3), &schedule(actions, clients))?;
     }
 
     #[test]
-    fn sets(actions in drawn(prop_oneof![
+    fn sets(actions in operations(prop_oneof![
         3 => (0u32..3, proptest::option::of(any::<bool>())).prop_map(|(element, new)| SetAction::Add(element, new)),
         2 => (0u32..3, proptest::option::of(any::<bool>())).prop_map(|(element, there)| SetAction::Remove(element, there)),
         2 => (0u32..3, any::<bool>()).prop_map(|(element, there)| SetAction::Contains(element, there)),
@@ -258,34 +262,34 @@ proptest! {
             SetAction::Read(bits) => (SetAction::Read(names[bits as usize]), length, fate),
             other => (other, length, fate),
         }).collect();
-        agree(&mut set, &lay_out(actions, clients))?;
+        check_against_brute_force(&mut set, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn queues(actions in drawn(prop_oneof![
+    fn queues(actions in operations(prop_oneof![
         4 => (0u32..3).prop_map(QueueAction::Enqueue),
         4 => (0u32..3).prop_map(QueueAction::Dequeue),
         1 => Just(QueueAction::Empty),
     ]), clients in 2usize..5) {
-        agree(&mut Queue::new(10), &lay_out(some_at_will(actions), clients))?;
+        check_against_brute_force(&mut Queue::new(10), &schedule(with_wildcard_dequeues(actions), clients))?;
     }
 
     #[test]
-    fn queues_of_different_elements(actions in drawn(prop_oneof![
+    fn queues_of_different_elements(actions in operations(prop_oneof![
         5 => Just(QueueAction::Enqueue(0)),
         5 => (0u32..5).prop_map(QueueAction::Dequeue),
         1 => Just(QueueAction::Empty),
     ]), clients in 2usize..5) {
-        agree(&mut Queue::new(10), &lay_out(each_its_own(some_at_will(actions)), clients))?;
+        check_against_brute_force(&mut Queue::new(10), &schedule(with_distinct_elements(with_wildcard_dequeues(actions)), clients))?;
     }
 
     #[test]
-    fn queues_with_drains(actions in drawn(prop_oneof![
+    fn queues_with_drains(actions in operations(prop_oneof![
         4 => Just(QueueAction::Enqueue(0)),
         2 => (0u32..5).prop_map(QueueAction::Dequeue),
         1 => Just(QueueAction::Empty),
     ]), taken in proptest::collection::vec((0u32..2, 0u32..3, 0u32..5), 0..4), clients in 2usize..5) {
-        let mut actions: Vec<Generated<DrainAction>> = (each_its_own(some_at_will(actions)).into_iter())
+        let mut actions: Vec<Generated<DrainAction>> = (with_distinct_elements(with_wildcard_dequeues(actions)).into_iter())
             .map(|(action, length, fate)| (DrainAction::Queue(action), length, fate))
             .collect();
         for (at, (drain, place, element)) in taken.into_iter().enumerate() {
@@ -293,20 +297,20 @@ proptest! {
             actions.insert(at, (DrainAction::Taken { drain, place, element }, 2, 2));
         }
         actions.truncate(9);
-        agree(&mut Drained::new(10, 2), &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Drained::new(10, 2), &schedule(actions, clients))?;
     }
 
     #[test]
-    fn banks(actions in drawn(prop_oneof![
+    fn banks(actions in operations(prop_oneof![
         3 => (0u32..3, 0u32..3, 1i64..3).prop_map(|(from, to, amount)| BankAction::Transfer { from, to, amount }),
         2 => (1i64..6, 1i64..6, 0i64..2).prop_map(|(one, two, lost)| BankAction::Read([(0, one), (1, two), (2, 9 - lost - one - two)].into())),
         1 => (0u32..3, 1i64..6).prop_map(|(account, balance)| BankAction::Read([(account, balance)].into())),
     ]), clients in 2usize..5) {
-        agree(&mut Bank::new(vec![3, 3, 3]), &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Bank::new(vec![3, 3, 3]), &schedule(actions, clients))?;
     }
 
     #[test]
-    fn sets_of_different_elements(actions in drawn(prop_oneof![
+    fn sets_of_different_elements(actions in operations(prop_oneof![
         6 => proptest::option::weighted(0.2, any::<bool>()).prop_map(|new| SetAction::Add(0, new)),
         1 => (0u32..5, proptest::option::of(any::<bool>())).prop_map(|(element, there)| SetAction::Remove(element, there)),
         2 => (0u32..5, any::<bool>()).prop_map(|(element, there)| SetAction::Contains(element, there)),
@@ -328,32 +332,32 @@ proptest! {
             };
             (action, length, fate)
         }).collect();
-        agree(&mut set, &lay_out(actions, clients))?;
+        check_against_brute_force(&mut set, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn texts(actions in drawn(prop_oneof![
+    fn texts(actions in operations(prop_oneof![
         3 => (1u32..4).prop_map(TextAction::Append),
         1 => (0u32..4).prop_map(TextAction::Put),
         4 => (0u32..8).prop_map(TextAction::Get),
     ]), clients in 2usize..5) {
         let strings: Vec<Box<str>> = ["", "a", "b", "ab", "ba", "aab", "bab", "abab"].map(Box::from).to_vec();
-        let history = lay_out(actions, clients);
+        let history = schedule(actions, clients);
         let mut text = Text::new(strings, history.calls().iter().map(|call| &call.action));
-        agree(&mut text, &history)?;
+        check_against_brute_force(&mut text, &history)?;
     }
 
     #[test]
-    fn queues_without_an_order(actions in drawn(prop_oneof![
+    fn unordered_queues(actions in operations(prop_oneof![
         4 => (0u32..3).prop_map(BagAction::Put),
         4 => (0u32..3).prop_map(BagAction::Take),
         2 => Just(BagAction::Empty),
     ]), clients in 2usize..5) {
-        agree(&mut Bag::new(3), &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Bag::new(3), &schedule(actions, clients))?;
     }
 
     #[test]
-    fn transactions(actions in drawn(proptest::collection::vec(prop_oneof![
+    fn transactions(actions in operations(proptest::collection::vec(prop_oneof![
         5 => (0u32..2, 0usize..7).prop_map(|(register, value)| Access::Read(register, value as u32)),
         2 => (0u32..2, 1u32..3).prop_map(|(register, value)| Access::Write(register, value)),
         4 => (0u32..2, 1u32..3).prop_map(|(register, element)| Access::Append(register, element)),
@@ -368,6 +372,6 @@ proptest! {
             });
             (accesses.collect::<std::rc::Rc<[Access]>>(), length, fate)
         }).collect();
-        agree(&mut Registers::new(2, [(1, 2)], lists), &lay_out(actions, clients))?;
+        check_against_brute_force(&mut Registers::new(2, [(1, 2)], lists), &schedule(actions, clients))?;
     }
 }

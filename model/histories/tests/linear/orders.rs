@@ -1,4 +1,5 @@
-//! Tests witness verification against the definition of a linearization.
+//! Tests the verification of a proposed order (a witness) against the definition of a
+//! linearization.
 
 use super::*;
 use zabsim_histories::linear::order::{Misfit, replay, replay_order};
@@ -31,9 +32,10 @@ fn is_linearization<S: Spec>(spec: &mut S, history: &History<S::Action>, order: 
     each_once && keeps_real_time && answers
 }
 
-/// All orders that a witness allows. Calls are sorted by turn. Within a turn, updates come first in
-/// invocation order, followed by the other calls in any order.
-fn is_right_somehow<S: Spec>(
+/// Whether any order that `turns` allows is a linearization. Calls are sorted by their turn, which
+/// is a sequence number. Within a turn, updates come first in invocation order, followed by the
+/// other calls in any order.
+fn allows_linearization<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
     turns: &[Option<u64>],
@@ -77,7 +79,7 @@ fn is_right_somehow<S: Spec>(
 }
 
 /// Checks that a rejection identifies a real violation.
-fn names_the_fault<S: Spec>(
+fn is_real_violation<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
     order: &[u32],
@@ -107,21 +109,21 @@ fn names_the_fault<S: Spec>(
     }
 }
 
-fn agree_on_turns<S: Spec>(
+fn check_replay<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
-    drawn: &[u8],
+    samples: &[u8],
 ) -> Result<(), TestCaseError> {
     // Some calls have no turn. Most turns are near the invocation, so many orders are valid.
-    let turns: Vec<Option<u64>> = (history.calls().iter().zip(drawn))
-        .map(|(call, drawn)| match drawn {
+    let turns: Vec<Option<u64>> = (history.calls().iter().zip(samples))
+        .map(|(call, samples)| match samples {
             0 => None,
             1..=12 => Some(u64::from(call.call) / 2),
-            drawn => Some(u64::from(call.call + u32::from(*drawn) - 12) / 2),
+            samples => Some(u64::from(call.call + u32::from(*samples) - 12) / 2),
         })
         .collect();
     let verdict = replay(spec, history, &turns);
-    let is_right = is_right_somehow(spec, history, &turns);
+    let is_right = allows_linearization(spec, history, &turns);
     prop_assert_eq!(verdict.is_ok(), is_right, "{:?} of {:?}", verdict, turns);
 
     let mut order: Vec<u32> = (0..history.len() as u32)
@@ -129,14 +131,14 @@ fn agree_on_turns<S: Spec>(
         .collect();
     order.sort_by_key(|at| turns[*at as usize]);
     // Occasionally include a call twice.
-    if let (Some(first), Some(0)) = (order.first(), drawn.last()) {
+    if let (Some(first), Some(0)) = (order.first(), samples.last()) {
         order.push(*first);
     }
     let verdict = replay_order(spec, history, &order);
     prop_assert_eq!(verdict.is_ok(), is_linearization(spec, history, &order));
     if let Err(misfit) = verdict {
         prop_assert!(
-            names_the_fault(spec, history, &order, misfit),
+            is_real_violation(spec, history, &order, misfit),
             "{:?} of {:?}",
             misfit,
             order
@@ -145,7 +147,7 @@ fn agree_on_turns<S: Spec>(
     Ok(())
 }
 
-fn turns() -> impl Strategy<Value = Vec<u8>> {
+fn turn_samples() -> impl Strategy<Value = Vec<u8>> {
     proptest::collection::vec(0u8..20, 8)
 }
 
@@ -153,15 +155,15 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn witnesses_of_registers(actions in drawn(register_action(2)), clients in 2usize..5, turns in turns()) {
-        agree_on_turns(&mut Register { values: 2 }, &lay_out(actions, clients), &turns)?;
+    fn witnesses_of_registers(actions in operations(register_action(2)), clients in 2usize..5, turns in turn_samples()) {
+        check_replay(&mut Register { values: 2 }, &schedule(actions, clients), &turns)?;
     }
 
     #[test]
-    fn witnesses_of_counters(actions in drawn(prop_oneof![
+    fn witnesses_of_counters(actions in operations(prop_oneof![
         2 => (-1i64..2).prop_map(CounterAction::Add),
         3 => (-1i64..2).prop_map(CounterAction::Read),
-    ]), clients in 2usize..5, turns in turns()) {
-        agree_on_turns(&mut Counter, &lay_out(actions, clients), &turns)?;
+    ]), clients in 2usize..5, turns in turn_samples()) {
+        check_replay(&mut Counter, &schedule(actions, clients), &turns)?;
     }
 }

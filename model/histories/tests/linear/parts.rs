@@ -2,9 +2,9 @@
 
 use super::*;
 
-/// The combined verdict agrees with each object's under any budget, and a sufficient budget always
-/// yields a verdict.
-fn agree_on_parts(
+/// Checks that the combined verdict matches the verdicts of the parts under any budget, and that a
+/// sufficient budget always yields a verdict.
+fn check_parts_against_brute_force(
     histories: Vec<History<RegisterAction>>,
     effort: Option<u64>,
 ) -> Result<(), TestCaseError> {
@@ -34,10 +34,10 @@ proptest! {
 
     #[test]
     fn several_registers(
-        all in proptest::collection::vec((drawn(register_action(3)), 2usize..5), 1..4),
+        all in proptest::collection::vec((operations(register_action(3)), 2usize..5), 1..4),
         effort in proptest::option::of(0u64..20),
     ) {
-        let histories = all.into_iter().map(|(actions, clients)| lay_out(actions, clients));
-        agree_on_parts(histories.collect(), effort)?;
+        let histories = all.into_iter().map(|(actions, clients)| schedule(actions, clients));
+        check_parts_against_brute_force(histories.collect(), effort)?;
     }
 }

@@ -10,16 +10,18 @@ pub(in crate::intake) fn kind(value: &Value) -> String {
     kind.trim().to_ascii_lowercase()
 }
 
+/// The elements of a JSON array. Any other value counts as an empty array.
 pub(in crate::intake) fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
+/// The integer in `value`, or 0 if there is none.
 pub(in crate::intake) fn number(value: &Value) -> i64 {
     integer(value).unwrap_or(0)
 }
 
 /// Describes a request and its response.
-pub(in crate::intake) fn words(input: &Value, output: &Value) -> (String, String) {
+pub(in crate::intake) fn describe(input: &Value, output: &Value) -> (String, String) {
     let value = |value: &Value| match value["Value"].as_str() {
         Some(text) if !text.is_empty() => format!("{text:?}"),
         _ => format!("#{}", value["Hash"]),
@@ -44,7 +46,7 @@ pub(in crate::intake) fn words(input: &Value, output: &Value) -> (String, String
         let steps: Vec<String> = list(&input["Txn"][name]).iter().map(step).collect();
         steps.join(", ")
     };
-    let asked = match kind(input).as_str() {
+    let request_text = match kind(input).as_str() {
         "range" => range(&input["Range"]),
         "txn" => {
             let conditions = list(&input["Txn"]["Conditions"]).iter().map(|condition| {
@@ -94,5 +96,5 @@ pub(in crate::intake) fn words(input: &Value, output: &Value) -> (String, String
         result_text.insert(0, "the condition did not hold".to_owned());
     }
     result_text.push(format!("at revision {}", output["Revision"]));
-    (asked, result_text.join(", "))
+    (request_text, result_text.join(", "))
 }

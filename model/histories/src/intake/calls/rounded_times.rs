@@ -7,19 +7,20 @@ use crate::intake::error::Fault;
 use zabsim_collections::Lookup;
 
 /// The start and end time of an operation, in billionths of the history's time unit.
-type Moments = (i128, Option<i128>);
+type Interval = (i128, Option<i128>);
 
-const UNIT: i128 = 1_000_000_000;
+const BILLIONTHS_PER_UNIT: i128 = 1_000_000_000;
 /// The number of significant digits that a spreadsheet stores.
-const KEPT: u32 = 15;
-/// The number of digits that a spreadsheet shows in scientific notation. `LONG` is the length of a
-/// Unix time in milliseconds.
-const SHOWN: u32 = 6;
-const LONG: u32 = 13;
+const STORED_DIGITS: u32 = 15;
+/// The number of digits that a spreadsheet shows in scientific notation.
+const DISPLAYED_DIGITS: u32 = 6;
+/// The number of digits in a Unix time in milliseconds.
+const UNIX_MS_DIGITS: u32 = 13;
 
 /// The total and the significant digits of an integer time. `None` for a fraction or zero.
 fn digits(time: i128) -> Option<(u32, u32)> {
-    let mut time = (time % UNIT == 0).then_some((time / UNIT).unsigned_abs())?;
+    let mut time =
+        (time % BILLIONTHS_PER_UNIT == 0).then_some((time / BILLIONTHS_PER_UNIT).unsigned_abs())?;
     let all = time.checked_ilog10()? + 1;
     while time % 10 == 0 {
         time /= 10;
@@ -28,26 +29,29 @@ fn digits(time: i128) -> Option<(u32, u32)> {
 }
 
 /// Fails if rounding has lost the order of operations. `calls` yields the process and line of
-/// each element of `moments`.
+/// each element of `intervals`.
 pub(super) fn check(
     calls: impl Iterator<Item = (i64, u64)>,
-    moments: &[Moments],
+    intervals: &[Interval],
 ) -> Result<(), Fault> {
     let all = |is_rounded: fn((u32, u32)) -> bool| {
-        let mut times = (moments.iter()).flat_map(|(call, end)| [Some(*call), *end]);
+        let mut times = (intervals.iter()).flat_map(|(call, end)| [Some(*call), *end]);
         times.all(|time| time.is_none_or(|time| digits(time).is_some_and(is_rounded)))
     };
-    let is_shown = all(|(all, significant)| all >= LONG && significant <= SHOWN);
-    if !is_shown && !all(|(all, significant)| all > KEPT && significant <= KEPT) {
+    let is_scientific =
+        all(|(all, significant)| all >= UNIX_MS_DIGITS && significant <= DISPLAYED_DIGITS);
+    if !is_scientific
+        && !all(|(all, significant)| all > STORED_DIGITS && significant <= STORED_DIGITS)
+    {
         return Ok(());
     }
-    let mut begun: Lookup<(i64, i128), u64> = Lookup::new();
-    for ((process, call_line), (start, end)) in calls.zip(moments) {
-        let what = match begun.insert((process, *start), call_line) {
+    let mut line_by_start: Lookup<(i64, i128), u64> = Lookup::new();
+    for ((process, call_line), (start, end)) in calls.zip(intervals) {
+        let what = match line_by_start.insert((process, *start), call_line) {
             Some(line) => format!(
                 "process {process} starts two operations at the same time, here and on line {line}"
             ),
-            None if is_shown && *end == Some(*start) => {
+            None if is_scientific && *end == Some(*start) => {
                 "an operation has equal start and end times".to_owned()
             }
             None => continue,

@@ -10,6 +10,7 @@ pub struct Step<'a> {
     pub value: &'a Value,
 }
 
+/// The type of a micro-operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Read,
@@ -24,8 +25,8 @@ pub fn is_one(value: &Value) -> bool {
 
 /// Describes a transaction, as in `read x → 1, append y 2`. `result` is `None` unless the
 /// call succeeded. Returns `None` for other operations.
-pub(in crate::intake) fn words(argument: &Value, result: Option<&Value>) -> Option<String> {
-    const LETTERS: usize = 100;
+pub(in crate::intake) fn describe(argument: &Value, result: Option<&Value>) -> Option<String> {
+    const CHARS_MAX: usize = 100;
     let done = result
         .filter(|result| !result.is_null())
         .unwrap_or(argument);
@@ -46,7 +47,7 @@ pub(in crate::intake) fn words(argument: &Value, result: Option<&Value>) -> Opti
         }
     });
     let text = each.collect::<Vec<String>>().join(", ");
-    Some(match text.char_indices().nth(LETTERS) {
+    Some(match text.char_indices().nth(CHARS_MAX) {
         None => text,
         Some((end, _)) => format!("{}…", &text[..end]),
     })
@@ -54,24 +55,25 @@ pub(in crate::intake) fn words(argument: &Value, result: Option<&Value>) -> Opti
 
 /// Formats a list. A long list is elided in the middle, because anomalies are usually near its end.
 fn abbreviate(list: &[Value]) -> String {
-    const LONG: usize = 8;
-    const FIRST: usize = 2;
-    const LAST: usize = 4;
+    const UNABBREVIATED_MAX: usize = 8;
+    const HEAD_LENGTH: usize = 2;
+    const TAIL_LENGTH: usize = 4;
     let each = |part: &[Value]| {
         let each: Vec<String> = part.iter().map(Value::to_string).collect();
         each.join(",")
     };
     match list.len() {
-        ..=LONG => format!("[{}]", each(list)),
+        ..=UNABBREVIATED_MAX => format!("[{}]", each(list)),
         count => format!(
             "[{},… {} more …,{}]",
-            each(&list[..FIRST]),
-            count - FIRST - LAST,
-            each(&list[count - LAST..])
+            each(&list[..HEAD_LENGTH]),
+            count - HEAD_LENGTH - TAIL_LENGTH,
+            each(&list[count - TAIL_LENGTH..])
         ),
     }
 }
 
+/// Parses a micro-operation. Returns `None` if `step` has another shape.
 pub(in crate::intake) fn read_step(step: &Value) -> Option<Step<'_>> {
     let (f, register, value) = match step.as_array()?.as_slice() {
         [f, register, value] => (f, register, value),

@@ -60,8 +60,8 @@ impl Spec for Bag {
         *action == BagAction::Empty
     }
 
-    /// An uncertain put matters only if its element was dequeued. An uncertain take matters only if
-    /// the queue was observed empty.
+    /// A put with unknown outcome matters only if its element was dequeued. A take with unknown
+    /// outcome matters only if the queue was observed empty.
     fn settle(&self, calls: &[Call<BagAction>]) -> Vec<(u32, Became)> {
         let (mut put, mut taken, mut found_empty) = (BTreeSet::new(), BTreeSet::new(), false);
         for call in calls.iter().filter(|call| call.known) {

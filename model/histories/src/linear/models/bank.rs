@@ -40,9 +40,9 @@ impl Bank {
         }
     }
 
-    fn name(&mut self, balances: Vec<i64>) -> u32 {
+    fn intern(&mut self, balances: Vec<i64>) -> u32 {
         let bytes = size_of_val(balances.as_slice());
-        self.states.name(balances, bytes)
+        self.states.intern(balances, bytes)
     }
 }
 
@@ -51,7 +51,7 @@ impl Spec for Bank {
     type Action = BankAction;
 
     fn initial(&mut self) -> u32 {
-        self.name(self.initial.clone())
+        self.intern(self.initial.clone())
     }
 
     fn step(&mut self, state: u32, action: &BankAction, known: bool) -> Option<u32> {
@@ -64,11 +64,11 @@ impl Spec for Bank {
             }
             BankAction::Transfer { from, to, amount } => {
                 let mut balances = Vec::clone(balances);
-                let less = &mut balances[*from as usize];
-                *less = less.wrapping_sub(*amount);
-                let more = &mut balances[*to as usize];
-                *more = more.wrapping_add(*amount);
-                let after = self.name(balances);
+                let debited = &mut balances[*from as usize];
+                *debited = debited.wrapping_sub(*amount);
+                let credited = &mut balances[*to as usize];
+                *credited = credited.wrapping_add(*amount);
+                let after = self.intern(balances);
                 (known || after != state).then_some(after)
             }
         }

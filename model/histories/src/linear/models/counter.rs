@@ -30,10 +30,12 @@ impl Spec for Counter {
 
     fn step(&mut self, state: i64, action: &CounterAction, known: bool) -> Option<i64> {
         match *action {
-            CounterAction::Add(more) => (known || more != 0).then(|| state.wrapping_add(more)),
-            CounterAction::AddAndGet(more, sum) => {
-                let after = state.wrapping_add(more);
-                (if known { after == sum } else { more != 0 }).then_some(after)
+            CounterAction::Add(amount) => {
+                (known || amount != 0).then(|| state.wrapping_add(amount))
+            }
+            CounterAction::AddAndGet(amount, sum) => {
+                let after = state.wrapping_add(amount);
+                (if known { after == sum } else { amount != 0 }).then_some(after)
             }
             CounterAction::Read(value) => (state == value && known).then_some(state),
         }
@@ -41,7 +43,7 @@ impl Spec for Counter {
 
     fn is_pure(&self, action: &CounterAction, _known: bool) -> bool {
         match *action {
-            CounterAction::Add(more) | CounterAction::AddAndGet(more, _) => more == 0,
+            CounterAction::Add(amount) | CounterAction::AddAndGet(amount, _) => amount == 0,
             CounterAction::Read(_) => true,
         }
     }

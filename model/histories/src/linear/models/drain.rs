@@ -15,6 +15,7 @@ use crate::linear::{Became, Call, Position, Spec};
 #[derive(Clone, Debug)]
 pub struct Drained {
     queue: Queue,
+    /// The arena for the `progress` arrays of all states.
     progress: Arrays,
 }
 
@@ -53,7 +54,7 @@ impl Drained {
 
 impl DrainAction {
     /// The equivalent action on the underlying queue.
-    fn of_queue(&self) -> QueueAction {
+    fn to_queue_action(&self) -> QueueAction {
         match *self {
             DrainAction::Queue(action) => action,
             DrainAction::Taken { element, .. } => QueueAction::Dequeue(element),
@@ -61,10 +62,10 @@ impl DrainAction {
     }
 }
 
-fn of_queue(calls: &[Call<DrainAction>]) -> Vec<Call<QueueAction>> {
+fn to_queue_calls(calls: &[Call<DrainAction>]) -> Vec<Call<QueueAction>> {
     let calls = calls.iter().cloned();
     calls
-        .map(|call| call.map(|action| action.of_queue()))
+        .map(|call| call.map(|action| action.to_queue_action()))
         .collect()
 }
 
@@ -111,27 +112,28 @@ impl Spec for Drained {
     }
 
     fn settle(&self, calls: &[Call<DrainAction>]) -> Vec<(u32, Became)> {
-        self.queue.settle(&of_queue(calls))
+        self.queue.settle(&to_queue_calls(calls))
     }
 
     fn foresee(&mut self, calls: &[Call<DrainAction>]) -> Result<(), u32> {
-        self.queue.foresee(&of_queue(calls))
+        self.queue.foresee(&to_queue_calls(calls))
     }
 
     fn opens(&self, action: &DrainAction) -> Position {
-        self.queue.opens(&action.of_queue())
+        self.queue.opens(&action.to_queue_action())
     }
 
     fn comes_before(&self, first: &DrainAction, then: &DrainAction) -> bool {
-        self.queue.comes_before(&first.of_queue(), &then.of_queue())
+        self.queue
+            .comes_before(&first.to_queue_action(), &then.to_queue_action())
     }
 
     fn is_futile(&self, state: DrainState, action: &DrainAction) -> bool {
-        self.queue.is_futile(state.queue, &action.of_queue())
+        self.queue.is_futile(state.queue, &action.to_queue_action())
     }
 
     fn rank(&self, action: &DrainAction) -> Option<(u8, Position)> {
-        self.queue.rank(&action.of_queue())
+        self.queue.rank(&action.to_queue_action())
     }
 
     fn bytes(&self) -> usize {
@@ -173,9 +175,9 @@ mod tests {
 
     /// A drain's result must match the order of the enqueues, unless those were concurrent.
     #[test]
-    fn a_drain_takes_in_the_order_of_its_list() {
-        let drained = |first: u32, second: u32, at_once: bool| {
-            let ret = if at_once { 4 } else { 2 };
+    fn a_drain_dequeues_in_the_order_of_its_result() {
+        let drained = |first: u32, second: u32, concurrent: bool| {
+            let ret = if concurrent { 4 } else { 2 };
             is_legal(&[
                 (1, ret, put(1)),
                 (3, 5, put(2)),
@@ -190,7 +192,7 @@ mod tests {
 
     /// A dequeue or a second drain may take an element in the middle of a drain.
     #[test]
-    fn others_may_take_in_between() {
+    fn other_dequeues_may_interleave_with_a_drain() {
         let put = [(1, 2, put(1)), (3, 4, put(2)), (5, 6, put(3))];
         let other = DrainAction::Queue(QueueAction::Dequeue(2));
         let rest = [(7, 11, taken(0, 0, 1)), (8, 12, taken(0, 1, 3))];

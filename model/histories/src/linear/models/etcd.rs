@@ -24,6 +24,7 @@ pub struct Held {
     pub modified: i64,
     /// The number of modifications since the key was created.
     pub version: i64,
+    /// The ID of the key's lease, or 0 if it has none.
     lease: i64,
 }
 
@@ -159,12 +160,14 @@ impl Store {
         let held = self.keys.get(&condition.key);
         let modified = held.map_or(0, |held| held.modified);
         let version = held.map_or(0, |held| held.version);
-        condition.modified.is_none_or(|due| due == modified)
-            && condition.version.is_none_or(|due| due == version)
+        condition
+            .modified
+            .is_none_or(|expected| expected == modified)
+            && condition.version.is_none_or(|expected| expected == version)
     }
 
     /// Applies a request, and returns whether its conditions failed and the result of each step.
-    fn serve(&mut self, request: &Request) -> (Option<bool>, Vec<StepResult>) {
+    fn apply(&mut self, request: &Request) -> (Option<bool>, Vec<StepResult>) {
         let mut changed = false;
         let next = self.revision + 1;
         let mut results = Vec::new();
@@ -196,10 +199,10 @@ impl Store {
                             StepResult::default()
                         }
                         Step::Delete(key) => {
-                            let was = self.keys.remove(key).is_some();
-                            changed |= was;
+                            let existed = self.keys.remove(key).is_some();
+                            changed |= existed;
                             StepResult {
-                                deleted: i64::from(was),
+                                deleted: i64::from(existed),
                                 ..StepResult::default()
                             }
                         }
@@ -223,13 +226,14 @@ impl Store {
         (failed, results)
     }
 
+    /// The approximate heap size of the store, in bytes.
     fn bytes(&self) -> usize {
         self.keys.len() * 96 + self.leases.len() * 16 + 64
     }
 }
 
 impl Answer {
-    fn is_right(&self, revision: i64, failed: Option<bool>, results: &[StepResult]) -> bool {
+    fn matches_model(&self, revision: i64, failed: Option<bool>, results: &[StepResult]) -> bool {
         self.revision == revision
             && (self.failed.is_none() || self.failed == failed)
             && (self.results.as_ref()).is_none_or(|reported| reported == results)
@@ -245,7 +249,7 @@ impl Spec for Etcd {
             revision: 1,
             ..Store::default()
         };
-        self.states.name(store, 0)
+        self.states.intern(store, 0)
     }
 
     fn step(&mut self, state: u32, action: &EtcdAction, known: bool) -> Option<u32> {
@@ -258,15 +262,15 @@ impl Spec for Etcd {
             return None;
         }
         let mut store = Store::clone(before);
-        let (failed, results) = store.serve(&action.request);
+        let (failed, results) = store.apply(&action.request);
         if let Some(answer) = &action.answer
             && known
-            && !answer.is_right(store.revision, failed, &results)
+            && !answer.matches_model(store.revision, failed, &results)
         {
             return None;
         }
         let bytes = store.bytes();
-        let after = self.states.name(store, bytes);
+        let after = self.states.intern(store, bytes);
         (known || after != state).then_some(after)
     }
 

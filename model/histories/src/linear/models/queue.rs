@@ -16,7 +16,7 @@ pub const ANY: u32 = u32::MAX;
 #[derive(Clone, Debug)]
 pub struct Queue {
     contents: Arrays,
-    turns: QueueConstraints,
+    constraints: QueueConstraints,
 }
 
 /// An operation on a [`Queue`] with its result.
@@ -43,7 +43,7 @@ impl Queue {
     pub fn new(enqueued: usize) -> Queue {
         Queue {
             contents: Arrays::new(enqueued),
-            turns: QueueConstraints::default(),
+            constraints: QueueConstraints::default(),
         }
     }
 }
@@ -73,9 +73,9 @@ impl Spec for Queue {
                 end: end + 1,
             }),
             QueueAction::Dequeue(element) => {
-                let is_it = || self.contents.get(content, first) == element;
-                let there = first < end && (!known && element == ANY || is_it());
-                there.then(|| QueueState {
+                let is_at_head = || self.contents.get(content, first) == element;
+                let is_legal = first < end && (!known && element == ANY || is_at_head());
+                is_legal.then(|| QueueState {
                     content: self.contents.with(content, first, EMPTY),
                     first: first + 1,
                     end,
@@ -94,27 +94,27 @@ impl Spec for Queue {
     }
 
     fn foresee(&mut self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
-        self.turns = QueueConstraints::new(calls)?;
+        self.constraints = QueueConstraints::new(calls)?;
         Ok(())
     }
 
     fn opens(&self, action: &QueueAction) -> Position {
-        self.turns.opens(action)
+        self.constraints.opens(action)
     }
 
     fn comes_before(&self, first: &QueueAction, then: &QueueAction) -> bool {
-        self.turns.comes_before(first, then)
+        self.constraints.comes_before(first, then)
     }
 
     fn is_futile(&self, state: QueueState, action: &QueueAction) -> bool {
         matches!(action, QueueAction::Dequeue(_))
             && self
-                .turns
+                .constraints
                 .is_claimed(self.contents.get(state.content, state.first))
     }
 
     fn rank(&self, action: &QueueAction) -> Option<(u8, Position)> {
-        self.turns.rank(action)
+        self.constraints.rank(action)
     }
 
     fn bytes(&self) -> usize {

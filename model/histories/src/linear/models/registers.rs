@@ -31,9 +31,11 @@ pub struct Registers {
 /// Interns lists as a prefix and a last element.
 #[derive(Clone, Debug)]
 pub struct Lists {
+    /// Maps a prefix and a last element to the list's number.
     names: HashMap<(u32, u32), u32, FxBuildHasher>,
     /// The prefix of each list, indexed by its number minus `first`.
     before: Vec<u32>,
+    /// The number of the first list.
     first: u32,
 }
 
@@ -69,15 +71,15 @@ impl Lists {
     }
 
     /// The list without its last element. `None` if `list` is not a list.
-    fn before(&self, list: u32) -> Option<u32> {
+    fn prefix_of(&self, list: u32) -> Option<u32> {
         let at = list.checked_sub(self.first)?;
         self.before.get(at as usize).copied()
     }
 }
 
 impl Registers {
-    /// Creates `registers` registers. `initial` yields the register and value of those that are
-    /// set.
+    /// Creates `registers` registers. `initial` yields a pair of register and value for each
+    /// register that is initially set.
     pub fn new(
         registers: usize,
         initial: impl IntoIterator<Item = (u32, u32)>,
@@ -96,7 +98,7 @@ impl Registers {
     }
 
     /// Returns `value`, or `UNSEEN` if no read observes it in this register.
-    fn seen(&self, at: u32, value: u32) -> u32 {
+    fn value_or_unseen(&self, at: u32, value: u32) -> u32 {
         match &self.seen {
             Some(seen) if !seen.contains(&(at, value)) => UNSEEN,
             _ => value,
@@ -124,11 +126,15 @@ impl Spec for Registers {
                     }
                 }
                 Access::Write(at, value) => {
-                    state = self.contents.with(state, at, self.seen(at, value));
+                    state = self
+                        .contents
+                        .with(state, at, self.value_or_unseen(at, value));
                 }
                 Access::Append(at, element) => {
                     let list = self.lists.with(self.contents.get(state, at), element);
-                    state = self.contents.with(state, at, self.seen(at, list));
+                    state = self
+                        .contents
+                        .with(state, at, self.value_or_unseen(at, list));
                 }
             }
         }
@@ -147,7 +153,7 @@ impl Spec for Registers {
                 let mut held = Some(value);
                 // Stop at a known list, because its prefixes are already recorded.
                 while let Some(value) = held.filter(|value| seen.insert((at, *value))) {
-                    held = self.lists.before(value);
+                    held = self.lists.prefix_of(value);
                 }
             }
         }

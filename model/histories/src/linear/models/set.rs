@@ -14,7 +14,7 @@ use constraints::SetConstraints;
 #[derive(Clone, Debug)]
 pub struct Set {
     contents: Arrays,
-    sightings: SetConstraints,
+    constraints: SetConstraints,
 }
 
 /// An operation on a [`Set`] with its result.
@@ -35,7 +35,7 @@ impl Set {
     pub fn new(elements: u32) -> Set {
         Set {
             contents: Arrays::new(elements as usize),
-            sightings: SetConstraints::default(),
+            constraints: SetConstraints::default(),
         }
     }
 
@@ -57,17 +57,17 @@ impl Spec for Set {
     fn step(&mut self, state: Name, action: &SetAction, known: bool) -> Option<Name> {
         let (element, observed, put) = match *action {
             SetAction::Add(element, new) => (element, new.map(|new| !new), true),
-            SetAction::Remove(element, there) => (element, there, false),
-            SetAction::Contains(element, there) => {
-                let legal = (self.contents.get(state, element) != EMPTY) == there;
+            SetAction::Remove(element, is_present) => (element, is_present, false),
+            SetAction::Contains(element, is_present) => {
+                let legal = (self.contents.get(state, element) != EMPTY) == is_present;
                 return (legal && known).then_some(state);
             }
             SetAction::Read(all) => return (state == all && known).then_some(state),
         };
-        let there = self.contents.get(state, element) != EMPTY;
-        if known && observed.is_some_and(|observed| observed != there) {
+        let is_present = self.contents.get(state, element) != EMPTY;
+        if known && observed.is_some_and(|observed| observed != is_present) {
             None
-        } else if there == put {
+        } else if is_present == put {
             known.then_some(state)
         } else {
             let value = if put { 1 } else { EMPTY };
@@ -89,7 +89,7 @@ impl Spec for Set {
     }
 
     fn foresee(&mut self, calls: &[Call<SetAction>]) -> Result<(), u32> {
-        self.sightings = SetConstraints::new(calls, &self.contents)?;
+        self.constraints = SetConstraints::new(calls, &self.contents)?;
         Ok(())
     }
 
@@ -102,7 +102,7 @@ impl Spec for Set {
             SetAction::Contains(other, false) => other == element,
             _ => false,
         };
-        missed && self.sightings.stays(element)
+        missed && self.constraints.is_permanent(element)
     }
 
     fn bytes(&self) -> usize {

@@ -15,6 +15,7 @@ pub struct Text {
     strings: Vec<Box<str>>,
     /// The states reached so far, each a previous state plus a piece.
     nodes: Vec<Node>,
+    /// Maps a previous state and a piece to the resulting state.
     names: HashMap<(u32, u32), u32, FxBuildHasher>,
     /// The longest observed string, which every state must agree with. `None` if there are puts or
     /// no reads.
@@ -32,6 +33,7 @@ pub enum TextAction {
     Append(u32),
 }
 
+/// A state: the string `piece` appended to the state `before`. `length` is the total in bytes.
 #[derive(Clone, Debug)]
 struct Node {
     before: u32,
@@ -90,7 +92,7 @@ impl Text {
     }
 
     /// Whether `state` equals `text`.
-    fn is(&self, mut state: u32, text: &str) -> bool {
+    fn equals(&self, mut state: u32, text: &str) -> bool {
         if self.length(state) != text.len() {
             return false;
         }
@@ -106,7 +108,9 @@ impl Text {
         true
     }
 
-    fn with(&mut self, before: u32, piece: u32) -> Option<u32> {
+    /// The state after appending string `piece` to state `before`. Returns `None` if the result
+    /// contradicts the longest observed string.
+    fn append_piece(&mut self, before: u32, piece: u32) -> Option<u32> {
         let added = &self.strings[piece as usize];
         let from = self.length(before);
         if let Some(longest) = self.longest {
@@ -143,10 +147,10 @@ impl Spec for Text {
     fn step(&mut self, state: u32, action: &TextAction, known: bool) -> Option<u32> {
         match *action {
             TextAction::Get(got) => {
-                (known && self.is(state, &self.strings[got as usize])).then_some(state)
+                (known && self.equals(state, &self.strings[got as usize])).then_some(state)
             }
-            TextAction::Put(piece) => self.with(START, piece),
-            TextAction::Append(piece) => self.with(state, piece),
+            TextAction::Put(piece) => self.append_piece(START, piece),
+            TextAction::Append(piece) => self.append_piece(state, piece),
         }
     }
 

@@ -1,8 +1,9 @@
 //! The search's cache of failed configurations.
 //!
-//! A configuration fails again if it is reached with at least the same uncertain operations already
-//! used. Those sets are stored as paths in a tree. Nothing is evicted, although that would be
-//! sound. The search stops when the cache exceeds its memory limit.
+//! Each failure is stored with the set of uncertain operations (those with unknown outcome) that
+//! had been used. The configuration also fails with any superset, which leaves fewer options. The
+//! sets are stored as paths in a tree. Nothing is evicted, although that would be sound. The search
+//! stops when the cache exceeds its memory limit.
 
 use super::super::history::Position;
 use super::mask::Mask;
@@ -36,28 +37,28 @@ struct Failure {
 /// The event, the state, and the placed in-flight operations.
 pub(super) type Configuration<T, M> = (Position, T, M);
 
-pub(super) struct Memory<T, M> {
+pub(super) struct FailureCache<T, M> {
     /// The head of each configuration's failure list, or [`NO_FAILURE`] if it failed on the empty
     /// path.
     failed: HashMap<Configuration<T, M>, u32, FxBuildHasher>,
     failures: Vec<Failure>,
     paths: Vec<Used>,
     /// The heap bytes of the masks in `failed`.
-    outside: usize,
+    mask_heap_bytes: usize,
 }
 
-impl<T, M> Default for Memory<T, M> {
+impl<T, M> Default for FailureCache<T, M> {
     fn default() -> Self {
-        Memory {
+        FailureCache {
             failed: HashMap::with_hasher(FxBuildHasher),
             failures: Vec::new(),
             paths: Vec::new(),
-            outside: 0,
+            mask_heap_bytes: 0,
         }
     }
 }
 
-impl<T: Copy + Eq + Hash, M: Mask> Memory<T, M> {
+impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
     /// The approximate memory use in bytes.
     pub fn bytes(&self) -> usize {
         // A hashbrown table has one control byte per slot and a load factor of 7/8.
@@ -65,7 +66,7 @@ impl<T: Copy + Eq + Hash, M: Mask> Memory<T, M> {
         self.failed.capacity() / 7 * 8 * place
             + self.failures.capacity() * size_of::<Failure>()
             + self.paths.capacity() * size_of::<Used>()
-            + self.outside
+            + self.mask_heap_bytes
     }
 
     /// Whether nothing has failed yet.
@@ -74,7 +75,7 @@ impl<T: Copy + Eq + Hash, M: Mask> Memory<T, M> {
     }
 
     /// Extends the path `before` with `call`.
-    pub fn go_on(&mut self, before: Path, call: u32) -> Path {
+    pub fn extend_path(&mut self, before: Path, call: u32) -> Path {
         let depth = self.depth(before) + 1;
         self.paths.push(Used {
             call,
@@ -85,8 +86,8 @@ impl<T: Copy + Eq + Hash, M: Mask> Memory<T, M> {
     }
 
     /// Records that `configuration` failed on `path`.
-    pub fn note(&mut self, configuration: Configuration<T, M>, path: Path) {
-        let outside = configuration.2.heap_bytes();
+    pub fn record_failure(&mut self, configuration: Configuration<T, M>, path: Path) {
+        let mask_heap_bytes = configuration.2.heap_bytes();
         let known = self.failed.len();
         let first = self.failed.entry(configuration).or_insert(NO_FAILURE);
         if path != NO_PATH || *first != NO_FAILURE {
@@ -94,7 +95,7 @@ impl<T: Copy + Eq + Hash, M: Mask> Memory<T, M> {
             self.failures.push(Failure { path, next });
         }
         if self.failed.len() > known {
-            self.outside += outside;
+            self.mask_heap_bytes += mask_heap_bytes;
         }
     }
 
@@ -112,17 +113,17 @@ impl<T: Copy + Eq + Hash, M: Mask> Memory<T, M> {
         if *first == NO_FAILURE {
             return (true, 0);
         }
-        let (mut failure, mut looked) = (*first, 0);
+        let (mut failure, mut scanned) = (*first, 0);
         while failure != NO_FAILURE {
             let Failure { path: other, next } = self.failures[failure as usize];
             let (uses_all, steps) = self.uses_all_of(path, other, used);
-            looked += steps;
+            scanned += steps;
             if uses_all {
-                return (true, looked);
+                return (true, scanned);
             }
             failure = next;
         }
-        (false, looked)
+        (false, scanned)
     }
 
     fn depth(&self, path: Path) -> u32 {
@@ -132,34 +133,34 @@ impl<T: Copy + Eq + Hash, M: Mask> Memory<T, M> {
         }
     }
 
-    /// Whether path `mine` contains all operations of `other`, and the number of nodes examined.
+    /// Whether path `current` contains all operations of `other`, and the number of nodes examined.
     /// Conservatively returns false if the paths diverged long ago.
-    fn uses_all_of(&self, mine: Path, other: Path, used: &[bool]) -> (bool, u64) {
-        const PATIENCE: u64 = 64;
-        let (mut mine, mut theirs) = (mine, other);
-        let mut looked = 1;
+    fn uses_all_of(&self, current: Path, other: Path, used: &[bool]) -> (bool, u64) {
+        const SCANNED_NODES_MAX: u64 = 64;
+        let (mut current, mut other_ancestor) = (current, other);
+        let mut scanned = 1;
         // Find the common ancestor. The operations before it are shared.
-        while mine != theirs {
-            if looked > PATIENCE {
-                return (false, looked);
+        while current != other_ancestor {
+            if scanned > SCANNED_NODES_MAX {
+                return (false, scanned);
             }
-            looked += 1;
-            if self.depth(mine) > self.depth(theirs) {
-                mine = self.paths[mine as usize].before;
+            scanned += 1;
+            if self.depth(current) > self.depth(other_ancestor) {
+                current = self.paths[current as usize].before;
             } else {
-                theirs = self.paths[theirs as usize].before;
+                other_ancestor = self.paths[other_ancestor as usize].before;
             }
         }
-        let parted = theirs;
+        let common_ancestor = other_ancestor;
         let mut path = other;
-        while path != parted {
+        while path != common_ancestor {
             let other = self.paths[path as usize];
             if !used[other.call as usize] {
-                return (false, looked);
+                return (false, scanned);
             }
             path = other.before;
         }
-        (true, looked)
+        (true, scanned)
     }
 }
 
@@ -170,12 +171,12 @@ mod tests {
     #[test]
     fn all_cached_memory_is_counted() {
         const MANY: u32 = 1_000;
-        let mut words = Memory::<i64, u64>::default();
-        let mut wide = Memory::<i64, Box<[u64]>>::default();
+        let mut words = FailureCache::<i64, u64>::default();
+        let mut wide = FailureCache::<i64, Box<[u64]>>::default();
         assert_eq!((words.bytes(), wide.bytes()), (0, 0));
         for at in 0..MANY {
-            words.note((at, 0, 0), NO_PATH);
-            wide.note((at, 0, vec![0; 4].into_boxed_slice()), NO_PATH);
+            words.record_failure((at, 0, 0), NO_PATH);
+            wide.record_failure((at, 0, vec![0; 4].into_boxed_slice()), NO_PATH);
         }
         let many = MANY as usize;
         let entry = size_of::<(Configuration<i64, u64>, u32)>();
@@ -187,8 +188,8 @@ mod tests {
         let before = words.bytes();
         let mut path = NO_PATH;
         for at in 0..MANY {
-            path = words.go_on(path, at);
-            words.note((MANY, 0, 0), path);
+            path = words.extend_path(path, at);
+            words.record_failure((MANY, 0, 0), path);
         }
         let more = size_of::<Failure>() + size_of::<Used>();
         assert!(words.bytes() >= before + many * more);

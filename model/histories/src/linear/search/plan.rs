@@ -14,61 +14,63 @@ pub(super) struct Plan {
     pub due: Vec<Position>,
     /// For each value, the last invocation of a successful call that needs it, directly or through
     /// a chain of compare-and-sets.
-    pub hold: Vec<Position>,
+    pub visible_until: Vec<Position>,
     /// For each value, the last invocation of a successful call that needs it directly.
     pub need_until: Vec<Position>,
     /// For each value, the number of unplaced successful calls that need it.
     pub needs_left: Vec<u32>,
     /// For each value, the number of unplaced calls that write it.
-    pub makers_left: Vec<u32>,
+    pub writers_left: Vec<u32>,
     /// For each value, the number of unplaced uncertain calls that need it.
-    pub wishes_left: Vec<u32>,
-    /// The writes that never complete, sorted by value and invocation. `lasting_from` has each
-    /// value's offset.
-    pub lasting_makers: Vec<u32>,
-    pub lasting_from: Vec<u32>,
-    /// The calls that never complete and may take effect at any time, except those in `idle`.
-    pub lasting: Vec<u32>,
+    pub uncertain_needs_left: Vec<u32>,
+    /// The writes that never complete, sorted by value and invocation.
+    pub unbounded_writers: Vec<u32>,
+    /// For each value, the offset of its first write in `unbounded_writers`.
+    pub unbounded_writer_offsets: Vec<u32>,
+    /// The calls that never complete and may take effect at any time, except those in
+    /// `unobserved_writes`.
+    pub unbounded: Vec<u32>,
     /// Unconditional writes that never complete and whose values no call examines. They are
     /// interchangeable.
-    pub idle: Vec<u32>,
+    pub unobserved_writes: Vec<u32>,
     /// Whether any call has an unknown outcome.
     pub has_unknown: bool,
-    /// The number of successful calls that require some value to be absent.
-    pub shunning: u32,
+    /// The number of successful calls that require some value not to be visible, as a failed
+    /// compare-and-set does.
+    pub mismatch_calls: u32,
 }
 
 impl Plan {
     pub fn new<S: Spec>(spec: &S, history: &History<S::Action>) -> Plan {
         let values = spec.values();
         let calls = history.calls();
-        let (slots, slot) = slots(history);
+        let (slots, slot) = assign_slots(history);
         let mut plan = Plan {
             slots,
             slot,
             due: vec![NEVER; values],
-            hold: vec![0; values],
+            visible_until: vec![0; values],
             need_until: vec![0; values],
             needs_left: vec![0; values],
-            makers_left: vec![0; values],
-            wishes_left: vec![0; values],
-            lasting_makers: Vec::new(),
-            lasting_from: Vec::new(),
-            lasting: Vec::new(),
-            idle: Vec::new(),
+            writers_left: vec![0; values],
+            uncertain_needs_left: vec![0; values],
+            unbounded_writers: Vec::new(),
+            unbounded_writer_offsets: Vec::new(),
+            unbounded: Vec::new(),
+            unobserved_writes: Vec::new(),
             has_unknown: false,
-            shunning: 0,
+            mismatch_calls: 0,
         };
         for (at, call) in calls.iter().enumerate() {
             if values > 0 {
-                plan.count(spec, call);
+                plan.count_call(spec, call);
             }
             plan.has_unknown |= !call.known;
             if call.ret == NEVER {
-                plan.lasting.push(at as u32);
+                plan.unbounded.push(at as u32);
             }
         }
-        plan.hold = plan.need_until.clone();
+        plan.visible_until = plan.need_until.clone();
         // Chains run forward in time, so one backward pass finds nearly all. A missed one only
         // weakens a heuristic.
         for call in calls.iter().rev().filter(|call| call.known) {
@@ -76,52 +78,55 @@ impl Plan {
             if from != NONE && to != NONE {
                 let (from, to) = (from as usize, to as usize);
                 plan.due[from] = plan.due[from].min(plan.due[to]);
-                plan.hold[from] = plan.hold[from].max(plan.hold[to]);
+                plan.visible_until[from] = plan.visible_until[from].max(plan.visible_until[to]);
             }
         }
-        if values > 0 && !plan.lasting.is_empty() {
+        if values > 0 && !plan.unbounded.is_empty() {
             let makes = |at: &u32| spec.makes(&calls[*at as usize].action);
-            plan.lasting_makers = plan.lasting.clone();
-            plan.lasting_makers.retain(|at| makes(at) != NONE);
-            plan.lasting_makers.compact_sort_by_key(makes);
+            plan.unbounded_writers = plan.unbounded.clone();
+            plan.unbounded_writers.retain(|at| makes(at) != NONE);
+            plan.unbounded_writers.compact_sort_by_key(makes);
             let starts = 0..=values as Value;
-            let start = |value| plan.lasting_makers.partition_point(|at| makes(at) < value);
-            plan.lasting_from = starts.map(|value| start(value) as u32).collect();
-            let mut is_idle: Vec<bool> = (0..values)
-                .map(|value| plan.needs_left[value] == 0 && plan.wishes_left[value] == 0)
+            let start = |value| {
+                plan.unbounded_writers
+                    .partition_point(|at| makes(at) < value)
+            };
+            plan.unbounded_writer_offsets = starts.map(|value| start(value) as u32).collect();
+            let mut is_unobserved: Vec<bool> = (0..values)
+                .map(|value| plan.needs_left[value] == 0 && plan.uncertain_needs_left[value] == 0)
                 .collect();
             for call in calls.iter().filter(|call| call.known) {
                 let shuns = spec.shuns(&call.action);
                 if shuns != NONE {
-                    is_idle[shuns as usize] = false;
+                    is_unobserved[shuns as usize] = false;
                 }
             }
-            (plan.idle, plan.lasting) = plan.lasting.iter().partition(|at| {
+            (plan.unobserved_writes, plan.unbounded) = plan.unbounded.iter().partition(|at| {
                 let made = makes(at);
                 spec.needs(&calls[**at as usize].action) == NONE
                     && made != NONE
-                    && is_idle[made as usize]
+                    && is_unobserved[made as usize]
             });
         }
         plan
     }
 
     /// The counter of unplaced calls that need `value`, for known or for unknown outcomes.
-    pub fn left_of(&mut self, known: bool, value: Value) -> &mut u32 {
+    pub fn needs_counter(&mut self, known: bool, value: Value) -> &mut u32 {
         let left = match known {
             true => &mut self.needs_left,
-            false => &mut self.wishes_left,
+            false => &mut self.uncertain_needs_left,
         };
         &mut left[value as usize]
     }
 
-    fn count<S: Spec>(&mut self, spec: &S, call: &Call<S::Action>) {
+    fn count_call<S: Spec>(&mut self, spec: &S, call: &Call<S::Action>) {
         let (needs, makes) = (spec.needs(&call.action), spec.makes(&call.action));
         if makes != NONE {
-            self.makers_left[makes as usize] += 1;
+            self.writers_left[makes as usize] += 1;
         }
         if needs != NONE {
-            *self.left_of(call.known, needs) += 1;
+            *self.needs_counter(call.known, needs) += 1;
         }
         if !call.known {
             return;
@@ -137,13 +142,13 @@ impl Plan {
             *until = (*until).max(call.call);
         }
         if spec.shuns(&call.action) != NONE {
-            self.shunning += 1;
+            self.mismatch_calls += 1;
         }
     }
 }
 
 /// Assigns slots to the calls that complete, and returns the number of slots and the assignment.
-fn slots<A>(history: &History<A>) -> (usize, Vec<u32>) {
+fn assign_slots<A>(history: &History<A>) -> (usize, Vec<u32>) {
     let mut slot = vec![0; history.len()];
     let (mut free, mut slots) = (Vec::new(), 0);
     for event in history.events() {

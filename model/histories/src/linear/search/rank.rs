@@ -3,7 +3,7 @@
 use super::super::history::{Call, NEVER, Position};
 use super::super::spec::{NONE, Spec, Value};
 use super::mask::Mask;
-use super::{NO_CALL, PASS, Search};
+use super::{EXPIRE, NO_CALL, Search};
 
 impl<S: Spec, M: Mask> Search<'_, S, M> {
     /// Ranks the operations that can be placed now: prerequisites first, then those that the
@@ -13,12 +13,12 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         let due = event >> 1;
         let call = &self.calls[due as usize];
         if !call.known {
-            self.ranked.push((1, 0, PASS));
-        } else if self.is_hopeless(call) {
+            self.ranked.push((1, 0, EXPIRE));
+        } else if self.needs_lost_value(call) {
             return;
         }
         let mut changes = std::mem::take(&mut self.changes);
-        self.open_changes(&mut changes);
+        self.collect_in_flight_updates(&mut changes);
         let needs = self.spec.needs(&call.action);
         let blocked = call.known && needs != NONE && needs != self.spec.sight(self.state);
         let goal = match call.known {
@@ -42,8 +42,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             }
         }
         if blocked && self.plan.has_unknown {
-            for maker in self.lasting_makers(needs) {
-                self.rank_if_available(self.plan.lasting_makers[maker], 1, &changes);
+            for writer in self.unbounded_writers(needs) {
+                self.rank_if_available(self.plan.unbounded_writers[writer], 1, &changes);
             }
             for slot in 0..self.open.len() {
                 let at = self.open[slot];
@@ -56,7 +56,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     }
 
     /// Collects the unplaced, successful in-flight updates, ordered by completion.
-    pub(super) fn open_changes(&self, changes: &mut Vec<u32>) {
+    pub(super) fn collect_in_flight_updates(&self, changes: &mut Vec<u32>) {
         changes.clear();
         for (slot, at) in self.open.iter().enumerate() {
             if *at != NO_CALL
@@ -64,8 +64,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
                 && self.calls[*at as usize].known
                 && !self.spec.is_pure(&self.calls[*at as usize].action, true)
             {
-                // Use insertion, because there are few and a sort would be monomorphized for each
-                // specification.
+                // Use insertion sort, because there are few updates and a sort would be
+                // monomorphized for each specification.
                 let ret = |at: &u32| self.calls[*at as usize].ret;
                 let place = changes.partition_point(|other| ret(other) < ret(at));
                 changes.insert(place, *at);
@@ -74,11 +74,11 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     }
 
     /// Whether the call needs a value that is not visible and can no longer be written.
-    pub(super) fn is_hopeless(&self, call: &Call<S::Action>) -> bool {
+    pub(super) fn needs_lost_value(&self, call: &Call<S::Action>) -> bool {
         let needs = self.spec.needs(&call.action);
         needs != NONE
             && self.spec.sight(self.state) != needs
-            && self.plan.makers_left[needs as usize] == 0
+            && self.plan.writers_left[needs as usize] == 0
     }
 
     /// Whether placing the call now would make another call impossible.
@@ -90,12 +90,12 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     ) -> bool {
         let plan = &self.plan;
         if plan.needs_left.is_empty() {
-            return self.is_out_of_turn(call);
+            return self.violates_spec_order(call);
         }
         let (before, after) = (self.spec.sight(self.state), self.spec.sight(after));
         if before != after && before != NONE {
             let own = u32::from(call.known && self.spec.needs(&call.action) == before);
-            if plan.needs_left[before as usize] > own && plan.makers_left[before as usize] == 0 {
+            if plan.needs_left[before as usize] > own && plan.writers_left[before as usize] == 0 {
                 return true;
             }
         }
@@ -105,9 +105,9 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         // Unless it can be written again, the new value must stay until its last reader is invoked.
         // An update that completes before then would overwrite it.
         let until = plan.need_until[after as usize];
-        let makers = plan.makers_left[after as usize];
+        let writers = plan.writers_left[after as usize];
         let own = u32::from(self.spec.makes(&call.action) == after);
-        if until < self.event || makers > own {
+        if until < self.event || writers > own {
             return false;
         }
         let first = |at: &&u32| !std::ptr::eq(&self.calls[**at as usize], call);
@@ -116,7 +116,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
 
     /// Whether a required predecessor is unplaced, or an uncertain call would make a successful one
     /// impossible.
-    fn is_out_of_turn(&self, call: &Call<S::Action>) -> bool {
+    fn violates_spec_order(&self, call: &Call<S::Action>) -> bool {
         if self.event < self.spec.opens(&call.action) {
             return true;
         }
@@ -131,6 +131,9 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         })
     }
 
+    /// The priority class and tie-breaker of call `at`. Lower ranks are tried first. `due` is the
+    /// call that completes at the current event, and `goal` is the value that `due` needs or
+    /// writes.
     pub(super) fn rank_of(&self, at: u32, due: u32, goal: Value) -> (u8, Position) {
         let call = &self.calls[at as usize];
         if at == due {
@@ -149,7 +152,9 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         let makes = makes as usize;
         if makes == goal as usize {
             (1, 1 + call.ret)
-        } else if plan.due[makes] < plan.hold[goal as usize] && plan.hold[makes] <= self.event {
+        } else if plan.due[makes] < plan.visible_until[goal as usize]
+            && plan.visible_until[makes] <= self.event
+        {
             (0, plan.due[makes])
         } else {
             (2, call.ret)
@@ -160,7 +165,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     /// uncertain ones.
     pub(super) fn rank_unknown(&mut self) {
         let mut changes = std::mem::take(&mut self.changes);
-        self.open_changes(&mut changes);
+        self.collect_in_flight_updates(&mut changes);
         self.ranked.clear();
         if self.plan.needs_left.is_empty() {
             self.rank_all_unknown(&changes);
@@ -170,11 +175,12 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         self.changes = changes;
     }
 
+    /// Ranks the uncertain writes of the values that in-flight calls need.
     pub(super) fn rank_wanted_unknown(&mut self, changes: &[u32]) {
         let mut goals = std::mem::take(&mut self.goals);
         goals.clear();
         let sight = self.spec.sight(self.state);
-        let mut shunned = false;
+        let mut needs_other_value = false;
         for slot in 0..self.open.len() {
             let at = self.open[slot];
             if at == NO_CALL || self.placed.has(slot as u32) || !self.calls[at as usize].known {
@@ -185,14 +191,14 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             if needs != NONE && needs != sight && !goals.contains(&needs) {
                 goals.push(needs);
             }
-            shunned |= self.spec.shuns(action) == sight && sight != NONE;
+            needs_other_value |= self.spec.shuns(action) == sight && sight != NONE;
         }
         let event = self.events[self.event as usize];
         let ending = &self.calls[(event >> 1) as usize];
         if !ending.known {
             goals.push(self.spec.makes(&ending.action));
         }
-        if shunned {
+        if needs_other_value {
             // A call requires a different value, so any write is a candidate.
             self.rank_all_unknown(changes);
         } else {
@@ -200,13 +206,13 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             while next < goals.len() {
                 let goal = goals[next];
                 next += 1;
-                for maker in self.lasting_makers(goal) {
-                    self.rank_or_wish(self.plan.lasting_makers[maker], &mut goals, changes);
+                for writer in self.unbounded_writers(goal) {
+                    self.rank_or_add_goal(self.plan.unbounded_writers[writer], &mut goals, changes);
                 }
                 for slot in 0..self.open.len() {
                     let at = self.open[slot];
                     if at != NO_CALL && self.spec.makes(&self.calls[at as usize].action) == goal {
-                        self.rank_or_wish(at, &mut goals, changes);
+                        self.rank_or_add_goal(at, &mut goals, changes);
                     }
                 }
             }
@@ -216,8 +222,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
 
     /// Ranks an uncertain write of a wanted value. If it needs another value first, adds that to
     /// `goals`.
-    fn rank_or_wish(&mut self, at: u32, goals: &mut Vec<Value>, changes: &[u32]) {
-        self.looked += 1;
+    fn rank_or_add_goal(&mut self, at: u32, goals: &mut Vec<Value>, changes: &[u32]) {
+        self.scanned += 1;
         let needs = self.spec.needs(&self.calls[at as usize].action);
         if needs == NONE || needs == self.spec.sight(self.state) {
             self.rank_if_available(at, 3, changes);
@@ -226,18 +232,19 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         }
     }
 
+    /// Ranks every available uncertain operation, but only one of the interchangeable writes.
     fn rank_all_unknown(&mut self, changes: &[u32]) {
         // These are in invocation order, so stop at the first that has not been invoked.
-        for next in 0..self.plan.lasting.len() {
-            let at = self.plan.lasting[next];
+        for next in 0..self.plan.unbounded.len() {
+            let at = self.plan.unbounded[next];
             if self.calls[at as usize].call >= self.event {
                 break;
             }
             self.rank_if_available(at, 3, changes);
         }
-        let idle = self.plan.idle.iter().copied();
-        let first = idle
-            .inspect(|_| self.looked += 1)
+        let unobserved_writes = self.plan.unobserved_writes.iter().copied();
+        let first = unobserved_writes
+            .inspect(|_| self.scanned += 1)
             .find(|at| !self.used[*at as usize]);
         if let Some(at) = first {
             self.rank_if_available(at, 3, changes);
@@ -249,29 +256,32 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         }
     }
 
-    /// The range of `plan.lasting_makers` that writes `value`.
-    fn lasting_makers(&self, value: Value) -> std::ops::Range<usize> {
-        match self.plan.lasting_from.as_slice() {
+    /// The range of `plan.unbounded_writers` that writes `value`.
+    fn unbounded_writers(&self, value: Value) -> std::ops::Range<usize> {
+        match self.plan.unbounded_writer_offsets.as_slice() {
             _ if value == NONE => 0..0,
             [] => 0..0,
             from => from[value as usize] as usize..from[value as usize + 1] as usize,
         }
     }
 
+    /// Whether call `at` has an unknown outcome, is in flight and has not been placed.
     pub(super) fn is_available(&self, at: u32) -> bool {
         let call = &self.calls[at as usize];
         !call.known && call.call < self.event && call.ret >= self.event && !self.used[at as usize]
     }
 
+    /// Ranks uncertain call `at` in priority class `class`, if it can be placed now. Skips it if an
+    /// identical call with the same or an earlier deadline is already ranked.
     pub(super) fn rank_if_available(&mut self, at: u32, class: u8, changes: &[u32]) {
-        self.looked += 1;
+        self.scanned += 1;
         if !self.is_available(at) {
             return;
         }
         let call = &self.calls[at as usize];
-        self.looked += self.ranked.len() as u64;
+        self.scanned += self.ranked.len() as u64;
         let twin = self.ranked.iter().any(|(_, _, twin)| {
-            *twin != PASS && {
+            *twin != EXPIRE && {
                 let twin = &self.calls[*twin as usize];
                 !twin.known && twin.action == call.action && twin.ret <= call.ret
             }

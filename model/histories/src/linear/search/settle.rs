@@ -13,48 +13,51 @@ use zabsim_collections::CompactSort;
 /// A history with some uncertain operations resolved, and its mapping to the original.
 pub(super) struct Settled<'a, A> {
     pub history: History<A>,
-    whole: &'a History<A>,
+    original: &'a History<A>,
     /// For each call, its original index and the observer that resolved it, if any.
     places: Vec<(u32, Option<u32>)>,
     /// For each event, its original position. A synthetic event maps to the event that it precedes.
     events: Vec<Position>,
 }
 
-/// A call that stays in the history. Each of its ends is an original position and a tie-breaker.
+/// A call that stays in the history.
 struct Kept {
+    /// The call's index in the original history.
     at: u32,
+    /// The call that observed its effect, if that resolved its outcome.
     by: Option<u32>,
+    /// The invocation and the completion, each as an original position and a tie-breaker.
     ends: [(Position, u32); 2],
 }
 
 impl<'a, A: Clone + PartialEq> Settled<'a, A> {
-    /// Resolves what it can. `None` if no operation can be resolved.
-    pub fn of<S: Spec<Action = A>>(spec: &S, whole: &'a History<A>) -> Option<Settled<'a, A>> {
-        let calls = whole.calls();
+    /// Resolves as many unknown outcomes as possible. `None` if no operation can be resolved.
+    pub fn of<S: Spec<Action = A>>(spec: &S, original: &'a History<A>) -> Option<Settled<'a, A>> {
+        let calls = original.calls();
         if calls.iter().all(|call| call.known) {
             return None;
         }
         let ret = |at: u32| calls[at as usize].ret;
-        let mut told = spec.settle(calls);
+        let mut resolutions = spec.settle(calls);
         // An observer that completed before the operation was invoked is a violation, which the
         // search will report.
-        told.retain(|(at, became)| match became {
+        resolutions.retain(|(at, became)| match became {
             Became::Nothing => true,
             Became::Seen { by, .. } => calls[*at as usize].call < ret(*by),
         });
-        if told.is_empty() {
+        if resolutions.is_empty() {
             return None;
         }
         let mut became: Vec<Option<Became>> = vec![None; calls.len()];
-        for (at, what) in told {
+        for (at, what) in resolutions {
             became[at as usize] = Some(what);
         }
         // The tie-breaker of original events, so that synthetic ones sort just before them.
-        const OWN: u32 = u32::MAX;
+        const ORIGINAL: u32 = u32::MAX;
         let mut kept: Vec<Kept> = Vec::new();
         let mut places: Vec<(Position, u32)> = Vec::new();
         for (at, call) in (0u32..).zip(calls) {
-            let own = [(call.call, OWN), (call.ret, OWN)];
+            let own = [(call.call, ORIGINAL), (call.ret, ORIGINAL)];
             let (by, ends) = match became[at as usize] {
                 Some(Became::Nothing) => continue,
                 // Delay the invocation only if there is no deadline, which could precede the new
@@ -94,17 +97,17 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         });
         Some(Settled {
             history: History::new(settled.collect()),
-            whole,
+            original,
             places: kept.iter().map(|kept| (kept.at, kept.by)).collect(),
             events: places.into_iter().map(|(event, _)| event).collect(),
         })
     }
 
     /// Maps an outcome back to the original history.
-    pub fn told(&self, outcome: Outcome) -> Outcome {
+    pub fn to_original(&self, outcome: Outcome) -> Outcome {
         let event = |at: Position| {
             let event = self.events.get(at as usize).copied();
-            event.unwrap_or(self.whole.span())
+            event.unwrap_or(self.original.span())
         };
         match outcome {
             Outcome::Legal(order) => {
@@ -120,7 +123,7 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
             }
             Outcome::Unknown { reached, limit, .. } => Outcome::Unknown {
                 reached: event(reached),
-                of: self.whole.span(),
+                of: self.original.span(),
                 limit,
             },
             Outcome::Illegal(Refutation::Certificate(_)) => {

@@ -1,10 +1,11 @@
 //! Derives constraints on the order of a queue's elements before the search.
 //!
-//! Among unique elements, one precedes another if its enqueue or dequeue completed before the
-//! other's was invoked, or if only it was dequeued. The history is linearizable exactly if this
-//! relation is acyclic, no element is dequeued before it is enqueued, and each empty result has an
-//! instant at which no element is certainly present (Henzinger, Sezgin and Vafeiadis,
-//! "Aspect-oriented linearizability proofs", CONCUR 2013, section 4).
+//! A unique element A precedes a unique element B in three cases: A's enqueue completed before B's
+//! was invoked, A's dequeue completed before B's was invoked, or A was dequeued and B was not. The
+//! history is linearizable exactly if this relation is acyclic, no element is dequeued before it is
+//! enqueued, and each empty result has an instant at which no element is certainly present
+//! (Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs", CONCUR 2013, section
+//! 4).
 //!
 //! Any order that satisfies these constraints works, so the search need not backtrack. Duplicate
 //! elements and dequeues with unknown outcome yield fewer constraints and are left to the search.
@@ -16,16 +17,19 @@ use zabsim_collections::CompactSort;
 /// The operations on one element and the bounds that they imply.
 #[derive(Clone, Copy, Debug)]
 struct Element {
-    /// The number of enqueues and of successful dequeues, and the index of the last of each.
+    /// The number of enqueues.
     puts: u32,
+    /// The call index of the last enqueue.
     put: u32,
+    /// The number of successful dequeues.
     takes: u32,
+    /// The call index of the last successful dequeue.
     take: u32,
     /// The first invocation of an uncertain dequeue of this element, or [`NEVER`].
-    perhaps_from: Position,
-    /// The element is certainly present from `there` until `taken_from`, which is 0 if it may be
-    /// dequeued at any time.
-    there: Position,
+    uncertain_take_from: Position,
+    /// The position from which the element is certainly present, or [`NEVER`] if there is none.
+    present_from: Position,
+    /// The earliest position at which the element may be dequeued, or 0 if there is no bound.
     taken_from: Position,
     /// The deadline for its dequeue, including the one implied by later elements, or [`NEVER`].
     taken_by: Position,
@@ -41,8 +45,8 @@ pub(super) struct QueueConstraints {
 
 impl Element {
     /// Whether the element is certainly enqueued exactly once, and dequeued at most once.
-    fn is_single(&self) -> bool {
-        self.there != NEVER
+    fn is_unique(&self) -> bool {
+        self.present_from != NEVER
     }
 
     /// Whether the element has exactly one enqueue and one successful dequeue.
@@ -54,15 +58,17 @@ impl Element {
 impl QueueConstraints {
     /// Analyzes the calls. An error holds the index of a call that cannot be linearized.
     pub fn new(calls: &[Call<QueueAction>]) -> Result<QueueConstraints, u32> {
-        let mut turns = QueueConstraints::count(calls)?;
-        let taken_at_will =
+        let mut constraints = QueueConstraints::count(calls)?;
+        let has_wildcard_dequeue =
             (calls.iter()).any(|call| !call.known && call.action == QueueAction::Dequeue(ANY));
-        turns.bound(calls, taken_at_will)?;
-        turns.order(calls)?;
-        turns.find_empty(calls)?;
-        Ok(turns)
+        constraints.compute_dequeue_bounds(calls, has_wildcard_dequeue)?;
+        constraints.compute_enqueue_bounds(calls)?;
+        constraints.check_empty_results(calls)?;
+        Ok(constraints)
     }
 
+    /// Counts the operations on each element. Fails with the index of a dequeue if an element is
+    /// dequeued more often than it is enqueued.
     fn count(calls: &[Call<QueueAction>]) -> Result<QueueConstraints, u32> {
         let elements = calls.iter().filter_map(|call| match call.action {
             QueueAction::Enqueue(element) => Some(element),
@@ -74,8 +80,8 @@ impl QueueConstraints {
             put: 0,
             takes: 0,
             take: 0,
-            perhaps_from: NEVER,
-            there: NEVER,
+            uncertain_take_from: NEVER,
+            present_from: NEVER,
             taken_from: 0,
             taken_by: NEVER,
             opens: 0,
@@ -94,7 +100,7 @@ impl QueueConstraints {
                 }
                 QueueAction::Dequeue(element) if element != ANY => {
                     let element = &mut elements[element as usize];
-                    element.perhaps_from = element.perhaps_from.min(call.call);
+                    element.uncertain_take_from = element.uncertain_take_from.min(call.call);
                 }
                 _ => {}
             }
@@ -106,7 +112,11 @@ impl QueueConstraints {
     }
 
     /// Computes when each unique element is certainly present, and the deadline for its dequeue.
-    fn bound(&mut self, calls: &[Call<QueueAction>], taken_at_will: bool) -> Result<(), u32> {
+    fn compute_dequeue_bounds(
+        &mut self,
+        calls: &[Call<QueueAction>],
+        has_wildcard_dequeue: bool,
+    ) -> Result<(), u32> {
         for element in &mut self.elements {
             let put = &calls[element.put as usize];
             if element.is_claimed() {
@@ -114,19 +124,19 @@ impl QueueConstraints {
                 if take.ret < put.call {
                     return Err(element.take);
                 }
-                element.there = put.ret.min(take.ret);
+                element.present_from = put.ret.min(take.ret);
                 element.taken_from = take.call.max(put.call);
             } else if element.puts == 1 && put.known {
-                element.there = put.ret;
-                element.taken_from = match taken_at_will {
+                element.present_from = put.ret;
+                element.taken_from = match has_wildcard_dequeue {
                     true => 0,
-                    false => element.perhaps_from.max(put.call),
+                    false => element.uncertain_take_from.max(put.call),
                 };
             }
         }
         // An element must be dequeued before any element that was enqueued after it.
         let call = |element: &Element| calls[element.put as usize].call;
-        let mut by_put: Vec<&Element> = self.singles().collect();
+        let mut by_put: Vec<&Element> = self.unique_elements().collect();
         by_put.compact_sort_by_key(|element| call(element));
         let mut taken_by = vec![(NEVER, 0); by_put.len() + 1];
         for (at, element) in by_put.iter().enumerate().rev() {
@@ -140,9 +150,9 @@ impl QueueConstraints {
         for element in self
             .elements
             .iter_mut()
-            .filter(|element| element.is_single())
+            .filter(|element| element.is_unique())
         {
-            let after = puts.partition_point(|put| *put < element.there);
+            let after = puts.partition_point(|put| *put < element.present_from);
             let (by, take) = taken_by[after];
             if by < element.taken_from {
                 return Err(take);
@@ -156,8 +166,8 @@ impl QueueConstraints {
     }
 
     /// Computes the earliest enqueue position of each unique element.
-    fn order(&mut self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
-        let mut by_take: Vec<(Position, Position)> = (self.singles())
+    fn compute_enqueue_bounds(&mut self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
+        let mut by_take: Vec<(Position, Position)> = (self.unique_elements())
             .map(|element| (element.taken_by, calls[element.put as usize].call))
             .collect();
         by_take.compact_sort();
@@ -169,11 +179,11 @@ impl QueueConstraints {
         for element in self
             .elements
             .iter_mut()
-            .filter(|element| element.is_single())
+            .filter(|element| element.is_unique())
         {
             let before = by_take.partition_point(|(by, _)| *by < element.taken_from);
             element.opens = before.checked_sub(1).map_or(0, |last| by_take[last].1);
-            if element.opens > element.there {
+            if element.opens > element.present_from {
                 return Err(element.put);
             }
         }
@@ -181,7 +191,7 @@ impl QueueConstraints {
     }
 
     /// Checks that each empty result overlaps an instant at which the queue may be empty.
-    fn find_empty(&self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
+    fn check_empty_results(&self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
         let is_empty = |call: &Call<QueueAction>| call.action == QueueAction::Empty && call.known;
         if !calls.iter().any(is_empty) {
             return Ok(());
@@ -192,18 +202,18 @@ impl QueueConstraints {
         // instants with none.
         let mut change = vec![0i32; last + 2];
         for element in self
-            .singles()
-            .filter(|element| element.there < element.taken_from)
+            .unique_elements()
+            .filter(|element| element.present_from < element.taken_from)
         {
-            change[element.there as usize] += 1;
+            change[element.present_from as usize] += 1;
             change[(element.taken_from as usize).min(last + 1)] -= 1;
         }
-        let (mut there, mut free) = (0, 0u32);
+        let (mut present, mut free) = (0, 0u32);
         let mut free_before: Vec<u32> = Vec::with_capacity(last + 2);
         for change in change {
             free_before.push(free);
-            there += change;
-            free += u32::from(there == 0);
+            present += change;
+            free += u32::from(present == 0);
         }
         let mut calls = (0u32..).zip(calls);
         let without = calls.find(|(_, call)| {
@@ -212,15 +222,16 @@ impl QueueConstraints {
         without.map_or(Ok(()), |(at, _)| Err(at))
     }
 
-    fn singles(&self) -> impl Iterator<Item = &Element> {
-        self.elements.iter().filter(|element| element.is_single())
+    fn unique_elements(&self) -> impl Iterator<Item = &Element> {
+        self.elements.iter().filter(|element| element.is_unique())
     }
 
-    fn single(&self, action: &QueueAction) -> Option<&Element> {
+    /// The element that `action` enqueues, or `None` unless it enqueues a unique element.
+    fn unique_enqueued(&self, action: &QueueAction) -> Option<&Element> {
         match action {
             QueueAction::Enqueue(element) => {
                 let element = self.elements.get(*element as usize)?;
-                element.is_single().then_some(element)
+                element.is_unique().then_some(element)
             }
             _ => None,
         }
@@ -228,12 +239,13 @@ impl QueueConstraints {
 
     /// The earliest event at which `action` can be placed.
     pub fn opens(&self, action: &QueueAction) -> Position {
-        self.single(action).map_or(0, |element| element.opens)
+        self.unique_enqueued(action)
+            .map_or(0, |element| element.opens)
     }
 
     /// Whether `first` precedes `then` in every linearization.
     pub fn comes_before(&self, first: &QueueAction, then: &QueueAction) -> bool {
-        match (self.single(first), self.single(then)) {
+        match (self.unique_enqueued(first), self.unique_enqueued(then)) {
             (Some(first), Some(then)) => first.taken_by < then.taken_from,
             _ => false,
         }
@@ -243,7 +255,7 @@ impl QueueConstraints {
     pub fn rank(&self, action: &QueueAction) -> Option<(u8, Position)> {
         match action {
             QueueAction::Dequeue(_) => Some((0, 0)),
-            action => Some((2, self.single(action)?.taken_by)),
+            action => Some((2, self.unique_enqueued(action)?.taken_by)),
         }
     }
 
@@ -253,8 +265,8 @@ impl QueueConstraints {
     }
 }
 
-/// Resolves uncertain enqueues: one took effect if its element was dequeued, and is irrelevant
-/// otherwise.
+/// Resolves enqueues with unknown outcome. An enqueue took effect if its element was dequeued, and
+/// is irrelevant otherwise.
 pub(super) fn settle(calls: &[Call<QueueAction>]) -> Vec<(u32, crate::linear::Became)> {
     use crate::linear::Became;
     let Ok(QueueConstraints { elements }) = QueueConstraints::count(calls) else {

@@ -12,14 +12,17 @@ use zabsim_collections::CompactSort;
 /// The operations on one element.
 #[derive(Clone, Copy, Debug)]
 struct Element {
+    /// The number of adds.
     adds: u32,
+    /// The call index of the last add.
     add: u32,
     is_removed: bool,
-    /// The earliest completion of a call that observed the element, or [`NEVER`], and that call.
+    /// The earliest completion of a call that observed the element, or [`NEVER`].
     seen: Position,
+    /// The index of the call that completed at `seen`.
     seen_by: u32,
     /// The earliest invocation of a call that observed the element.
-    sought: Position,
+    first_observer_invoked: Position,
 }
 
 /// The observations of all elements.
@@ -29,41 +32,45 @@ pub(super) struct SetConstraints {
 }
 
 impl SetConstraints {
-    fn count(calls: &[Call<SetAction>], contents: &Arrays) -> SetConstraints {
-        let mut sightings = SetConstraints::default();
+    fn from_calls(calls: &[Call<SetAction>], contents: &Arrays) -> SetConstraints {
+        let mut constraints = SetConstraints::default();
         for (at, call) in (0u32..).zip(calls) {
             match call.action {
                 SetAction::Add(element, new) => {
-                    let found = sightings.of(element);
+                    let found = constraints.element_mut(element);
                     (found.adds, found.add) = (found.adds + 1, at);
                     if new == Some(false) {
-                        sightings.see(element, at, call);
+                        constraints.record_observation(element, at, call);
                     }
                 }
-                SetAction::Remove(element, there) => {
-                    sightings.of(element).is_removed = true;
-                    if there == Some(true) {
-                        sightings.see(element, at, call);
+                SetAction::Remove(element, was_present) => {
+                    constraints.element_mut(element).is_removed = true;
+                    if was_present == Some(true) {
+                        constraints.record_observation(element, at, call);
                     }
                 }
-                SetAction::Contains(element, true) => sightings.see(element, at, call),
+                SetAction::Contains(element, true) => {
+                    constraints.record_observation(element, at, call)
+                }
                 SetAction::Contains(_, false) => {}
                 SetAction::Read(all) => {
-                    contents.each(all, &mut |element| sightings.see(element, at, call));
+                    contents.each(all, &mut |element| {
+                        constraints.record_observation(element, at, call)
+                    });
                 }
             }
         }
-        sightings
+        constraints
     }
 
-    fn of(&mut self, element: u32) -> &mut Element {
+    fn element_mut(&mut self, element: u32) -> &mut Element {
         const NOTHING: Element = Element {
             adds: 0,
             add: 0,
             is_removed: false,
             seen: NEVER,
             seen_by: 0,
-            sought: NEVER,
+            first_observer_invoked: NEVER,
         };
         let at = element as usize;
         if self.elements.len() <= at {
@@ -72,10 +79,10 @@ impl SetConstraints {
         &mut self.elements[at]
     }
 
-    fn see(&mut self, element: u32, at: u32, call: &Call<SetAction>) {
-        let element = self.of(element);
+    fn record_observation(&mut self, element: u32, at: u32, call: &Call<SetAction>) {
+        let element = self.element_mut(element);
         if call.known {
-            element.sought = element.sought.min(call.call);
+            element.first_observer_invoked = element.first_observer_invoked.min(call.call);
             if call.ret < element.seen {
                 (element.seen, element.seen_by) = (call.ret, at);
             }
@@ -84,10 +91,10 @@ impl SetConstraints {
 
     /// Analyzes the calls. An error holds the index of a call that cannot be linearized.
     pub fn new(calls: &[Call<SetAction>], contents: &Arrays) -> Result<SetConstraints, u32> {
-        let sightings = SetConstraints::count(calls, contents);
+        let constraints = SetConstraints::from_calls(calls, contents);
         // The position from which each element is certainly present.
-        let mut there = vec![NEVER; sightings.elements.len()];
-        for (element, there) in sightings.elements.iter().zip(&mut there) {
+        let mut present_from = vec![NEVER; constraints.elements.len()];
+        for (element, present_from) in constraints.elements.iter().zip(&mut present_from) {
             if element.seen != NEVER && element.adds == 0 {
                 return Err(element.seen_by);
             }
@@ -100,24 +107,25 @@ impl SetConstraints {
             }
             if !element.is_removed {
                 let added = if add.known { add.ret } else { NEVER };
-                *there = added.min(element.seen);
+                *present_from = added.min(element.seen);
             }
         }
-        let mut in_order: Vec<Position> = there.clone();
-        in_order.retain(|there| *there != NEVER);
+        let mut in_order: Vec<Position> = present_from.clone();
+        in_order.retain(|present_from| *present_from != NEVER);
         in_order.compact_sort();
         for (at, call) in (0u32..).zip(calls).filter(|(_, call)| call.known) {
             let misses = match call.action {
-                SetAction::Contains(element, false) => there
+                SetAction::Contains(element, false) => present_from
                     .get(element as usize)
-                    .is_some_and(|there| *there < call.call),
+                    .is_some_and(|present_from| *present_from < call.call),
                 SetAction::Read(all) => {
-                    let due = in_order.partition_point(|there| *there < call.call);
+                    let expected =
+                        in_order.partition_point(|present_from| *present_from < call.call);
                     let mut found = 0;
                     contents.each(all, &mut |element| {
-                        found += usize::from(there[element as usize] < call.call);
+                        found += usize::from(present_from[element as usize] < call.call);
                     });
-                    found < due
+                    found < expected
                 }
                 _ => false,
             };
@@ -125,32 +133,32 @@ impl SetConstraints {
                 return Err(at);
             }
         }
-        Ok(sightings)
+        Ok(constraints)
     }
 
     /// Whether the element is added exactly once and never removed.
-    pub fn stays(&self, element: u32) -> bool {
+    pub fn is_permanent(&self, element: u32) -> bool {
         (self.elements.get(element as usize))
             .is_some_and(|element| element.adds == 1 && !element.is_removed)
     }
 }
 
-/// Resolves uncertain adds: one took effect if its element was observed, and is irrelevant
-/// otherwise.
+/// Resolves adds with unknown outcome. An add took effect if its element was observed, and is
+/// irrelevant otherwise.
 pub(super) fn settle(calls: &[Call<SetAction>], contents: &Arrays) -> Vec<(u32, Became)> {
-    let sightings = SetConstraints::count(calls, contents);
+    let constraints = SetConstraints::from_calls(calls, contents);
     let additions = (0u32..).zip(calls).filter(|(_, call)| !call.known);
     let resolved = additions.filter_map(|(at, call)| {
         let SetAction::Add(element, new) = call.action else {
             return None;
         };
-        let element = &sightings.elements[element as usize];
+        let element = &constraints.elements[element as usize];
         if element.seen == NEVER {
             Some((at, Became::Nothing))
         } else {
             let alone = element.adds == 1 && new != Some(false);
             // The add can be delayed until the first observer is invoked.
-            let (by, from) = (element.seen_by, element.sought);
+            let (by, from) = (element.seen_by, element.first_observer_invoked);
             alone.then_some((at, Became::Seen { by, from }))
         }
     });
