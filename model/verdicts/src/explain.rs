@@ -30,6 +30,7 @@ mod transactions;
 /// The core of a violation, and all calls on the same object.
 pub(super) struct Violation<'a> {
     group: Group<'a>,
+    /// The conflicting calls, in completion order.
     core: Vec<CallInput<'a>>,
     /// The invocation positions of the core's calls, for fast lookup. A counter's core may have
     /// tens of thousands.
@@ -96,18 +97,18 @@ pub(super) fn for_model<'a>(
         initial,
     };
     if let Some(lock) = lock {
-        return violation.counting_lock(lock);
+        return violation.explain_counting_lock(lock);
     }
     match object {
-        Object::Register | Object::Cas | Object::Kv => violation.register(),
-        Object::Counter => violation.counter(),
-        Object::Set => violation.set(),
-        Object::Queue | Object::UnorderedQueue => violation.queue(object == Object::Queue),
-        Object::Mutex => violation.mutex(),
-        Object::OwnerlessMutex => violation.ownerless_mutex(),
-        Object::MultiRegister => violation.transactions(),
-        Object::Bank => violation.bank(),
-        Object::Etcd => violation.etcd().map(Explanation::from),
+        Object::Register | Object::Cas | Object::Kv => violation.explain_register(),
+        Object::Counter => violation.explain_counter(),
+        Object::Set => violation.explain_set(),
+        Object::Queue | Object::UnorderedQueue => violation.explain_queue(object == Object::Queue),
+        Object::Mutex => violation.explain_mutex(),
+        Object::OwnerlessMutex => violation.explain_ownerless_mutex(),
+        Object::MultiRegister => violation.explain_transactions(),
+        Object::Bank => violation.explain_bank(),
+        Object::Etcd => violation.explain_etcd().map(Explanation::from),
     }
 }
 
@@ -126,13 +127,14 @@ fn format_value(value: &Value) -> String {
 }
 
 /// Joins alternatives, as in `3, 5 or 7`.
-fn either(names: &[String]) -> String {
+fn join_with_or(names: &[String]) -> String {
     match names.split_last() {
         Some((last, others)) if !others.is_empty() => format!("{} or {last}", others.join(", ")),
         _ => names.concat(),
     }
 }
 
+/// Formats a count, as in `twice` or `5 times`.
 fn times(count: usize) -> String {
     match count {
         1 => "once".to_owned(),
@@ -142,6 +144,7 @@ fn times(count: usize) -> String {
     }
 }
 
+/// Whether `one` completed before `other` was invoked.
 fn is_before(one: &RawCall, other: &RawCall) -> bool {
     one.ret < other.call
 }
@@ -161,28 +164,28 @@ impl<'a> Violation<'a> {
 
     /// All successful calls on the object, those of the core first.
     fn succeeded(&self) -> impl Iterator<Item = CallInput<'a>> + '_ {
-        let others = self.all().filter(|call| !self.has(call));
+        let others = self.all().filter(|call| !self.is_in_core(call));
         let all = self.core.iter().copied().chain(others);
         all.filter(|call| call.fate == Fate::Ok)
     }
 
     /// A failed call of one of the operations `f` with the argument `value`.
-    fn refused(&self, f: &[&str], value: &Value) -> Option<CallInput<'a>> {
+    fn find_failed_call(&self, f: &[&str], value: &Value) -> Option<CallInput<'a>> {
         let mut calls = self.group.iter().map(|(_, call)| *call);
         calls.find(|call| {
             call.fate == Fate::Refused && f.contains(&&*call.f) && call.argument == value
         })
     }
 
-    /// Explains an observed value that no operation produced, or only a failed one. `did` and
-    /// `doing` are verb phrases such as `enqueued` and `to enqueue it`.
-    fn undone(
+    /// Explains an observed value that no successful operation produced. `saw` describes the
+    /// observation. `did` and `doing` are verb phrases such as `enqueued` and `to enqueue it`.
+    fn explain_unproduced_value(
         &self,
         saw: String,
         (f, value): (&[&str], &Value),
         [did, doing]: [&str; 2],
     ) -> Explanation<'a> {
-        match self.refused(f, value) {
+        match self.find_failed_call(f, value) {
             Some(refused) => Explanation {
                 named: vec![refused],
                 ..format!(
@@ -196,22 +199,26 @@ impl<'a> Violation<'a> {
     }
 
     /// Whether `call` is in the core.
-    fn has(&self, call: &CallInput<'_>) -> bool {
+    fn is_in_core(&self, call: &CallInput<'_>) -> bool {
         self.core_calls.contains(&call.call)
     }
 
-    /// An explanation about `calls`, which must conflict by themselves. They replace the core if
-    /// they differ from it.
-    fn about(&self, reason: String, calls: &[CallInput<'a>]) -> Explanation<'a> {
-        let is_found = calls.iter().all(|call| self.has(call)) && calls.len() >= self.core.len();
+    /// An explanation about `calls`, which must conflict by themselves. If `calls` differ from the
+    /// core, they replace it.
+    fn explanation_for(&self, reason: String, calls: &[CallInput<'a>]) -> Explanation<'a> {
+        let is_core =
+            calls.iter().all(|call| self.is_in_core(call)) && calls.len() >= self.core.len();
         Explanation {
-            instead: if is_found { Vec::new() } else { calls.to_vec() },
+            instead: if is_core { Vec::new() } else { calls.to_vec() },
             ..reason.into()
         }
     }
 
     /// The elements that these calls dequeued, each with its call.
-    fn taken(&self, known: impl Iterator<Item = CallInput<'a>>) -> Vec<(CallInput<'a>, &'a Value)> {
+    fn dequeued_elements(
+        &self,
+        known: impl Iterator<Item = CallInput<'a>>,
+    ) -> Vec<(CallInput<'a>, &'a Value)> {
         let taken = known.filter(|call| call.fate == Fate::Ok && call.f != "enqueue");
         let each = taken.flat_map(|call| match (call.f.as_str(), call.result) {
             ("drain", Value::Array(list)) => list.iter().map(|element| (call, element)).collect(),
@@ -223,15 +230,15 @@ impl<'a> Violation<'a> {
 
     /// A chain of elements whose presence covers the whole interval of `call`. `None` if there is a
     /// gap.
-    fn never_empty(&self, call: &CallInput<'a>) -> Option<Vec<&'a Value>> {
-        let all_taken = self.taken(self.all());
+    fn covering_elements(&self, call: &CallInput<'a>) -> Option<Vec<&'a Value>> {
+        let all_taken = self.dequeued_elements(self.all());
         let puts: Vec<CallInput<'a>> = self.all().filter(|put| put.f == "enqueue").collect();
         // The interval during which each element was certainly in the queue.
-        let there = puts
+        let presence = puts
             .iter()
             .filter(|put| put.fate == Fate::Ok)
             .filter_map(|put| {
-                let is_alone = puts
+                let is_unique = puts
                     .iter()
                     .filter(|other| other.argument == put.argument)
                     .count()
@@ -240,15 +247,15 @@ impl<'a> Violation<'a> {
                     .iter()
                     .filter(|(_, element)| *element == put.argument);
                 let (by, _) = taken.next()?;
-                is_alone.then_some((put.ret, by.call, put.argument))
+                is_unique.then_some((put.ret, by.call, put.argument))
             });
-        let there: Vec<(Position, Position, &'a Value)> = there.collect();
+        let presence: Vec<(Position, Position, &'a Value)> = presence.collect();
         let (mut now, mut elements) = (call.call, Vec::new());
         while now < call.ret {
-            let at_hand = there
+            let present = presence
                 .iter()
                 .filter(|(from, to, _)| *from <= now && *to > now);
-            let (_, to, element) = at_hand.max_by_key(|(_, to, _)| *to)?;
+            let (_, to, element) = present.max_by_key(|(_, to, _)| *to)?;
             elements.push(*element);
             now = *to;
         }
@@ -256,12 +263,12 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains an empty result when more elements were enqueued than can have been dequeued.
-    fn left_in(
+    fn explain_remaining_elements(
         &self,
         call: &CallInput<'a>,
         taken: &[(CallInput<'a>, &'a Value)],
     ) -> Option<Explanation<'a>> {
-        const FEW: usize = 8;
+        const LISTED_MAX: usize = 8;
         let put = self.succeeded();
         let put = put.filter(|put| put.f == "enqueue" && is_before(put, call));
         let is_taken = |put: &CallInput<'a>| {
@@ -289,11 +296,11 @@ impl<'a> Violation<'a> {
         }
         let names: Vec<String> = left.iter().map(|put| format_value(put.argument)).collect();
         let shown = left.iter().chain(&unknown_dequeues).chain([call]).copied();
-        (left.len() <= FEW).then(|| Explanation {
+        (left.len() <= LISTED_MAX).then(|| Explanation {
             shown: shown.collect(),
             ..format!(
                 "{found} no successful dequeue removed {}, and only {} had an unknown outcome",
-                either(&names),
+                join_with_or(&names),
                 match unknown_dequeues.len() {
                     1 => "one dequeue".to_owned(),
                     many => format!("{many} dequeues"),
@@ -303,14 +310,15 @@ impl<'a> Violation<'a> {
         })
     }
 
-    fn queue(&self, is_ordered: bool) -> Option<Explanation<'a>> {
+    /// Explains an impossible dequeue or empty result. Checks FIFO order only if `is_ordered`.
+    fn explain_queue(&self, is_ordered: bool) -> Option<Explanation<'a>> {
         let put = |element: &Value| {
             let calls = self.all();
             let puts = calls.filter(|call| call.f == "enqueue" && call.argument == element);
             puts.collect::<Vec<_>>()
         };
-        let all_taken = self.taken(self.all());
-        let core_taken = self.taken(self.core.iter().copied());
+        let all_taken = self.dequeued_elements(self.all());
+        let core_taken = self.dequeued_elements(self.core.iter().copied());
         for (call, element) in &core_taken {
             let puts = put(element);
             let out = all_taken
@@ -320,7 +328,7 @@ impl<'a> Violation<'a> {
             if puts.is_empty() {
                 let took = format!("{} dequeued {element}", who(call));
                 let words = ["enqueued", "to enqueue it"];
-                return Some(self.undone(took, (&["enqueue"], element), words));
+                return Some(self.explain_unproduced_value(took, (&["enqueue"], element), words));
             }
             if puts.iter().all(|put| put.call > call.ret) {
                 return Some(
@@ -341,16 +349,16 @@ impl<'a> Violation<'a> {
                 });
             }
         }
-        let saw_none = |call: &CallInput<'_>| call.f == "dequeue" && call.result.is_null();
-        if let Some(call) = self.observers().find(saw_none) {
-            if let Some(explanation) = self.left_in(&call, &all_taken) {
+        let found_empty = |call: &CallInput<'_>| call.f == "dequeue" && call.result.is_null();
+        if let Some(call) = self.observers().find(found_empty) {
+            if let Some(explanation) = self.explain_remaining_elements(&call, &all_taken) {
                 return Some(explanation);
             }
-            let elements = self.never_empty(&call)?;
-            let is_one = |by: &CallInput<'a>| match by.f.as_str() {
+            let elements = self.covering_elements(&call)?;
+            let is_involved = |by: &CallInput<'a>| match by.f.as_str() {
                 "enqueue" => elements.contains(&by.argument),
                 _ => self
-                    .taken(std::iter::once(*by))
+                    .dequeued_elements(std::iter::once(*by))
                     .iter()
                     .any(|(_, element)| elements.contains(element)),
             };
@@ -361,7 +369,7 @@ impl<'a> Violation<'a> {
             return Some(Explanation {
                 shown: self
                     .all()
-                    .filter(|by| by.call == call.call || is_one(by))
+                    .filter(|by| by.call == call.call || is_involved(by))
                     .collect(),
                 ..format!(
                     "{} found the queue empty, but it contained an element throughout the operation: {}",
@@ -380,8 +388,8 @@ impl<'a> Violation<'a> {
         };
         for (by, element) in &core_taken {
             for first in self.succeeded().filter(|call| call.f == "enqueue") {
-                let is_behind = put(element).iter().all(|put| is_before(&first, put));
-                if !is_behind || first.argument == *element {
+                let is_enqueued_later = put(element).iter().all(|put| is_before(&first, put));
+                if !is_enqueued_later || first.argument == *element {
                     continue;
                 }
                 let out = all_taken.iter().find(|(_, other)| *other == first.argument);
@@ -399,9 +407,9 @@ impl<'a> Violation<'a> {
                 );
                 let mut calls = vec![first, *by];
                 calls.extend(out.map(|(out, _)| *out).filter(|out| out.call != by.call));
-                let mut explanation = self.about(reason, &calls);
-                let spoken_of = put(element).into_iter().chain(calls);
-                explanation.named = spoken_of.filter(|call| !self.has(call)).collect();
+                let mut explanation = self.explanation_for(reason, &calls);
+                let mentioned = put(element).into_iter().chain(calls);
+                explanation.named = mentioned.filter(|call| !self.is_in_core(call)).collect();
                 return Some(explanation);
             }
         }
@@ -419,8 +427,8 @@ impl<'a> Violation<'a> {
         let mut others: Vec<&Value> = puts().map(|put| put.argument).collect();
         others.retain(|element| *element != by.result);
         let in_front = self.legal_results(Object::Queue, &by, others.into_iter().cloned());
-        const FEW: usize = 4;
-        if !(1..=FEW).contains(&in_front.len()) {
+        const LISTED_MAX: usize = 4;
+        if !(1..=LISTED_MAX).contains(&in_front.len()) {
             return None;
         }
         let names: Vec<String> = in_front.iter().map(format_value).collect();
@@ -433,23 +441,24 @@ impl<'a> Violation<'a> {
                 "{} dequeued {}, but only {} could have been at the head of the queue",
                 who(&by),
                 format_value(by.result),
-                either(&names)
+                join_with_or(&names)
             )
             .into()
         })
     }
 
-    fn etcd(&self) -> Option<String> {
+    /// Explains a response whose revision is lower than an earlier response's.
+    fn explain_etcd(&self) -> Option<String> {
         let revision = |call: &CallInput<'_>| integer(&call.result["Revision"]);
         self.observers().find_map(|call| {
-            let explanation = revision(&call)?;
+            let observed = revision(&call)?;
             let before = self
                 .all()
                 .filter(|other| other.fate == Fate::Ok && is_before(other, &call));
             let newest = before.max_by_key(revision)?;
-            let newer = revision(&newest).filter(|newer| *newer > explanation)?;
+            let newer = revision(&newest).filter(|newer| *newer > observed)?;
             Some(format!(
-                "{} observed revision {explanation}, but process {} had already observed revision {newer}",
+                "{} observed revision {observed}, but process {} had already observed revision {newer}",
                 who(&call),
                 newest.process
             ))

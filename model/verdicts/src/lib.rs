@@ -105,7 +105,7 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         mut contradiction,
     } = part;
     let place = |at: u32| places[at as usize];
-    let say = |at: u32| calls.calls[place(at) as usize].to_string();
+    let describe = |at: u32| calls.calls[place(at) as usize].to_string();
     let placed = |core: &Core| {
         let mut placed: Vec<u32> = core.calls.iter().copied().map(place).collect();
         // A drain expands to several actions but is one call.
@@ -129,16 +129,16 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         contradicting = placed(&core);
         explanation = explain::for_model(calls, object, lock, &contradicting);
     }
-    let is_over = |one: u32, two: u32| contradiction.call(one).ret < contradiction.call(two).call;
+    let precedes = |one: u32, two: u32| contradiction.call(one).ret < contradiction.call(two).call;
     let mut explanation = explanation.unwrap_or_else(|| Explanation {
         is_plain: false,
-        ..reason(&core, is_over, say).into()
+        ..generic_reason(&core, precedes, describe).into()
     });
     if !explanation.instead.is_empty() {
-        let others = LookupSet::from_iter(places_of(calls, &explanation.instead));
+        let others = LookupSet::from_iter(indexes_of(calls, &explanation.instead));
         let is_known = |at: &u32| contradiction.call(*at).known;
-        let is_one = |at: &u32| others.contains(&place(*at)) && is_known(at);
-        let others: Vec<u32> = (0..places.len() as u32).filter(is_one).collect();
+        let is_selected = |at: &u32| others.contains(&place(*at)) && is_known(at);
+        let others: Vec<u32> = (0..places.len() as u32).filter(is_selected).collect();
         core = contradiction.told_by(core, &others, effort);
         contradicting = placed(&core);
         explanation.named.append(&mut explanation.instead);
@@ -152,8 +152,8 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         .retain(|call| !called.contains(&call.call));
     Counterexample {
         part: name,
-        shown: shown(calls, &contradicting, &explanation),
-        named: places_of(calls, &explanation.named),
+        shown: calls_to_show(calls, &contradicting, &explanation),
+        named: indexes_of(calls, &explanation.named),
         is_plain: explanation.is_plain,
         reason: explanation.reason,
         steps: explanation.steps,
@@ -164,28 +164,28 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
 }
 
 /// The indexes of the calls `of` in the history.
-fn places_of(calls: &Calls, of: &[CallInput<'_>]) -> Vec<u32> {
+fn indexes_of(calls: &Calls, of: &[CallInput<'_>]) -> Vec<u32> {
     let called: LookupSet<Position> = of.iter().map(|one| one.call).collect();
-    let is_one = |at: &u32| called.contains(&calls.calls[*at as usize].call);
+    let is_selected = |at: &u32| called.contains(&calls.calls[*at as usize].call);
     match of {
         [] => Vec::new(),
-        _ => (0..calls.calls.len() as u32).filter(is_one).collect(),
+        _ => (0..calls.calls.len() as u32).filter(is_selected).collect(),
     }
 }
 
 /// Selects the calls of a counterexample to display.
-fn shown(calls: &Calls, contradicting: &[u32], explanation: &Explanation<'_>) -> Vec<u32> {
+fn calls_to_show(calls: &Calls, contradicting: &[u32], explanation: &Explanation<'_>) -> Vec<u32> {
     // For a long counterexample, show only the last calls, where the violation becomes apparent.
-    const MANY: usize = 12;
-    const LAST: usize = 6;
+    const SHOWN_IN_FULL_MAX: usize = 12;
+    const TAIL_LENGTH: usize = 6;
     let call = |at: &u32| &calls.calls[*at as usize];
     if !explanation.shown.is_empty() {
-        return places_of(calls, &explanation.shown);
+        return indexes_of(calls, &explanation.shown);
     }
     let mut shown = contradicting.to_vec();
-    if shown.len() > MANY {
+    if shown.len() > SHOWN_IN_FULL_MAX {
         shown.compact_sort_by_key(|at| call(at).ret);
-        shown.drain(..shown.len() - LAST);
+        shown.drain(..shown.len() - TAIL_LENGTH);
         shown.sort_unstable();
     }
     shown
@@ -193,7 +193,11 @@ fn shown(calls: &Calls, contradicting: &[u32], explanation: &Explanation<'_>) ->
 
 /// A model-independent explanation. It holds for the whole history, whether or not the operations
 /// outside the core took effect.
-fn reason(core: &Core, is_over: impl Fn(u32, u32) -> bool, say: impl Fn(u32) -> String) -> String {
+fn generic_reason(
+    core: &Core,
+    precedes: impl Fn(u32, u32) -> bool,
+    describe: impl Fn(u32) -> String,
+) -> String {
     let Some(certificate) = &core.certificate else {
         let when = match core.others {
             Others::AtAnyTime => "",
@@ -203,17 +207,17 @@ fn reason(core: &Core, is_over: impl Fn(u32, u32) -> bool, say: impl Fn(u32) -> 
         return match calls[..] {
             [one] => format!(
                 "[{}] is impossible, regardless of what the other operations did{when}",
-                say(one)
+                describe(one)
             ),
-            [one, two] if is_over(one, two) => format!(
+            [one, two] if precedes(one, two) => format!(
                 "[{}] cannot follow [{}], which completed before it was invoked",
-                say(two),
-                say(one)
+                describe(two),
+                describe(one)
             ),
             [one, two] => format!(
                 "neither [{}] nor [{}] can be ordered before the other",
-                say(one),
-                say(two)
+                describe(one),
+                describe(two)
             ),
             _ => format!(
                 "no order of these {} operations explains their results, regardless of what the others did{when}",
@@ -225,13 +229,13 @@ fn reason(core: &Core, is_over: impl Fn(u32, u32) -> bool, say: impl Fn(u32) -> 
         Certificate::NeverMade { observer } => {
             format!(
                 "[{}] observed a value that was never written",
-                say(observer)
+                describe(observer)
             )
         }
         Certificate::FromTheFuture { observer, maker } => format!(
             "[{}] observed a value first written by [{}], which was invoked after it returned",
-            say(observer),
-            say(maker)
+            describe(observer),
+            describe(maker)
         ),
         Certificate::Stale {
             maker,
@@ -240,7 +244,7 @@ fn reason(core: &Core, is_over: impl Fn(u32, u32) -> bool, say: impl Fn(u32) -> 
         } => {
             let (maker, after) = match maker {
                 Some(maker) => (
-                    format!("the value last written by [{}]", say(maker)),
+                    format!("the value last written by [{}]", describe(maker)),
                     "afterward ",
                 ),
                 None => (
@@ -250,14 +254,14 @@ fn reason(core: &Core, is_over: impl Fn(u32, u32) -> bool, say: impl Fn(u32) -> 
             };
             format!(
                 "stale read: [{}] observed {maker}, but {after}[{}] wrote another value and completed before the read was invoked",
-                say(observer),
-                say(change)
+                describe(observer),
+                describe(change)
             )
         }
         Certificate::Overtaken { other, observer } => format!(
             "stale read: [{}] observed the initial value, which was never rewritten, but [{}] had already read or written another value",
-            say(observer),
-            say(other)
+            describe(observer),
+            describe(other)
         ),
         Certificate::Interleaved {
             before_one,
@@ -266,10 +270,10 @@ fn reason(core: &Core, is_over: impl Fn(u32, u32) -> bool, say: impl Fn(u32) -> 
             after_two,
         } => format!(
             "two values were each written once, and neither can precede the other: [{}] returned before [{}] was invoked, and [{}] before [{}]",
-            say(before_one),
-            say(after_one),
-            say(before_two),
-            say(after_two)
+            describe(before_one),
+            describe(after_one),
+            describe(before_two),
+            describe(after_two)
         ),
     }
 }

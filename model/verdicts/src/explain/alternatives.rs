@@ -21,21 +21,25 @@ impl<'a> Violation<'a> {
         &self,
         object: Object,
         call: &CallInput<'a>,
-        answers: impl IntoIterator<Item = Value>,
+        candidates: impl IntoIterator<Item = Value>,
     ) -> Vec<Value> {
         let until = |(_, other): &&(u32, CallInput<'a>)| other.call < call.ret;
         let known = self.group.iter().filter(until).map(|(_, other)| {
-            let is_open = other.ret > call.ret;
+            let is_in_flight = other.ret > call.ret;
             RawCall {
                 key: None,
                 argument: other.argument.clone(),
-                fate: if is_open { Fate::Unknown } else { other.fate },
-                result: if is_open {
+                fate: if is_in_flight {
+                    Fate::Unknown
+                } else {
+                    other.fate
+                },
+                result: if is_in_flight {
                     Value::Null
                 } else {
                     other.result.clone()
                 },
-                ret: if is_open { NEVER } else { other.ret },
+                ret: if is_in_flight { NEVER } else { other.ret },
                 ..RawCall::clone(other)
             }
         });
@@ -45,18 +49,18 @@ impl<'a> Violation<'a> {
         };
         let initial =
             Some(self.initial).filter(|initial| object == Object::Bank && !initial.is_null());
-        let mut legal_results = |answer: &Value| {
-            calls.calls[at].result = answer.clone();
+        let mut is_legal_result = |candidate: &Value| {
+            calls.calls[at].result = candidate.clone();
             bind(&calls, object, initial).is_ok_and(|bound| is_legal(bound, CANDIDATE_EFFORT))
         };
         // If the actual result is possible, the violation lies elsewhere.
-        if legal_results(call.result) {
+        if is_legal_result(call.result) {
             return Vec::new();
         }
-        answers
+        candidates
             .into_iter()
             .take(CANDIDATES_MAX)
-            .filter(legal_results)
+            .filter(is_legal_result)
             .collect()
     }
 }

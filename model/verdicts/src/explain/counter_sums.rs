@@ -1,6 +1,6 @@
 //! Explains a counter read by listing the values that were possible.
 
-use super::{Explanation, Violation, either, is_before, who};
+use super::{Explanation, Violation, is_before, join_with_or, who};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
@@ -25,18 +25,19 @@ pub(super) struct KnownValue<'a> {
 /// The updates between a known value and a later read.
 pub(super) struct Changes<'a> {
     /// Updates that certainly took effect in that interval.
-    pub sure: Vec<(CallInput<'a>, i64)>,
+    pub certain_updates: Vec<(CallInput<'a>, i64)>,
     /// Updates that may have taken effect in that interval.
     pub possible_updates: Vec<(CallInput<'a>, i64)>,
 }
 
-/// `sure` plus each subset sum of `possible_updates`. `None` if there are too many sums.
+/// The values that result from adding any subset of `possible_updates` to `certain_updates`.
+/// Returns `None` if there are too many.
 pub(super) fn sums(
-    sure: i64,
+    certain_updates: i64,
     possible_updates: impl Iterator<Item = i64>,
 ) -> Option<BTreeSet<i64>> {
     const SUMS_MAX: usize = 10_000;
-    let mut sums = BTreeSet::from([sure]);
+    let mut sums = BTreeSet::from([certain_updates]);
     for amount in possible_updates {
         let more = sums.iter().map(|sum| sum.saturating_add(amount));
         let more: Vec<i64> = more.collect();
@@ -49,10 +50,10 @@ pub(super) fn sums(
 }
 
 /// Describes the possible values, or the gap around `read` if there are many.
-fn possible(sums: &BTreeSet<i64>, read: i64) -> String {
+fn describe_possible(sums: &BTreeSet<i64>, read: i64) -> String {
     if sums.len() <= NAMED_MAX {
         let names: Vec<String> = sums.iter().map(i64::to_string).collect();
-        return format!("only {}", either(&names));
+        return format!("only {}", join_with_or(&names));
     }
     match (sums.range(..read).next_back(), sums.range(read..).next()) {
         (Some(below), Some(above)) => format!("nothing between {below} and {above}"),
@@ -62,8 +63,13 @@ fn possible(sums: &BTreeSet<i64>, read: i64) -> String {
 }
 
 impl<'a> Violation<'a> {
-    pub(super) fn changes_since(&self, was: &KnownValue<'a>, read: &CallInput<'a>) -> Changes<'a> {
-        let (mut sure, mut possible_updates) = (Vec::new(), Vec::new());
+    /// Collects the updates that certainly or possibly took effect between `earlier` and `read`.
+    pub(super) fn changes_since(
+        &self,
+        earlier: &KnownValue<'a>,
+        read: &CallInput<'a>,
+    ) -> Changes<'a> {
+        let (mut certain_updates, mut possible_updates) = (Vec::new(), Vec::new());
         for by in self.all().filter(|by| by.f != "read") {
             let amount = integer(by.argument).unwrap_or(1);
             let amount = if by.f == "dec" {
@@ -71,20 +77,20 @@ impl<'a> Violation<'a> {
             } else {
                 amount
             };
-            let (is_begun, is_behind) = match &was.by {
+            let (may_follow, must_follow) = match &earlier.by {
                 None => (true, true),
-                Some(was) => (by.ret > was.call, is_before(was, &by)),
+                Some(earlier) => (by.ret > earlier.call, is_before(earlier, &by)),
             };
-            if !is_begun || by.call > read.ret {
+            if !may_follow || by.call > read.ret {
                 continue;
             }
-            match by.fate == Fate::Ok && is_behind && is_before(&by, read) {
-                true => sure.push((by, amount)),
+            match by.fate == Fate::Ok && must_follow && is_before(&by, read) {
+                true => certain_updates.push((by, amount)),
                 false => possible_updates.push((by, amount)),
             }
         }
         Changes {
-            sure,
+            certain_updates,
             possible_updates,
         }
     }
@@ -111,44 +117,45 @@ impl<'a> Violation<'a> {
         let mut known_values: Vec<KnownValue<'a>> = known.chain([first]).collect();
         // Try the latest values first, because they leave the fewest updates.
         known_values
-            .compact_sort_by_key(|stand| std::cmp::Reverse(stand.by.map_or(0, |by| by.ret)));
-        let changes = |stand: &KnownValue<'a>| {
+            .compact_sort_by_key(|baseline| std::cmp::Reverse(baseline.by.map_or(0, |by| by.ret)));
+        let changes = |baseline: &KnownValue<'a>| {
             let Changes {
-                sure,
+                certain_updates,
                 possible_updates,
-            } = self.changes_since(stand, read);
-            let added = sure
+            } = self.changes_since(baseline, read);
+            let added = certain_updates
                 .iter()
-                .fold(stand.amount, |sum, (_, amount)| sum.saturating_add(*amount));
+                .fold(baseline.amount, |sum, (_, amount)| {
+                    sum.saturating_add(*amount)
+                });
             let sums = sums(added, possible_updates.iter().map(|(_, amount)| *amount))?;
-            Some((*stand, sure, possible_updates, sums))
+            Some((*baseline, certain_updates, possible_updates, sums))
         };
         let by = who(read);
-        let explanation =
-            known_values
-                .iter()
-                .filter_map(changes)
-                .find(|(_, sure, possible_updates, sums)| {
-                    !sums.contains(&amount) && sure.len() + possible_updates.len() <= ADDED_MAX
-                });
-        if let Some((stand, sure, possible_updates, sums)) = explanation {
-            let possible = possible(&sums, amount);
-            let reason = match &stand.by {
+        let explanation = known_values.iter().filter_map(changes).find(
+            |(_, certain_updates, possible_updates, sums)| {
+                !sums.contains(&amount)
+                    && certain_updates.len() + possible_updates.len() <= ADDED_MAX
+            },
+        );
+        if let Some((baseline, certain_updates, possible_updates, sums)) = explanation {
+            let possible = describe_possible(&sums, amount);
+            let reason = match &baseline.by {
                 None => format!("{by} read {amount}, but the updates so far allow {possible}"),
-                Some(was) => format!(
+                Some(earlier) => format!(
                     "{by} read {amount}, but {} had already read {}, and the updates since then allow {possible}",
-                    who(was),
-                    stand.amount
+                    who(earlier),
+                    baseline.amount
                 ),
             };
             let of = |changes: Vec<(CallInput<'a>, i64)>| changes.into_iter().map(|(by, _)| by);
-            let calls: Vec<CallInput<'a>> = stand
+            let calls: Vec<CallInput<'a>> = baseline
                 .by
                 .into_iter()
-                .chain(of(sure))
+                .chain(of(certain_updates))
                 .chain([*read])
                 .collect();
-            let mut explanation = self.about(reason, &calls);
+            let mut explanation = self.explanation_for(reason, &calls);
             explanation.named.extend(of(possible_updates));
             return Some(explanation);
         }
@@ -160,11 +167,11 @@ impl<'a> Violation<'a> {
             self.legal_results(Object::Counter, read, near.into_iter().map(Value::from));
         let legal_results: BTreeSet<i64> = legal_results.iter().filter_map(integer).collect();
         (!legal_results.is_empty()).then(|| {
-            let possible = possible(&legal_results, amount);
+            let possible = describe_possible(&legal_results, amount);
             let reason =
                 format!("{by} read {amount}, but the earlier reads and updates allow {possible}");
             // Show the whole core only if it is small enough to sum by hand.
-            let before = known_values.iter().find_map(|stand| stand.by);
+            let before = known_values.iter().find_map(|baseline| baseline.by);
             let shown = match self.core.len() {
                 ..=ADDED_MAX => Vec::new(),
                 _ => before.into_iter().chain([*read]).collect(),

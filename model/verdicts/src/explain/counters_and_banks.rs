@@ -14,10 +14,10 @@ use zabsim_histories::intake::name;
 /// The number of earlier reads that a bank read is compared with.
 const READS_BEFORE: usize = 8;
 /// The maximum number of calls to display. Beyond it, only those named in the reason are shown.
-const FOLLOWED_MAX: usize = 10;
+const SHOWN_CALLS_MAX: usize = 10;
 
 impl<'a> Violation<'a> {
-    pub(super) fn counter(&self) -> Option<Explanation<'a>> {
+    pub(super) fn explain_counter(&self) -> Option<Explanation<'a>> {
         let read = |call: &CallInput<'_>| integer(call.result).filter(|_| call.f == "read");
         for call in self.observers() {
             let Some(amount) = read(&call) else { continue };
@@ -35,7 +35,7 @@ impl<'a> Violation<'a> {
             };
             let why = std::iter::once(first)
                 .chain(before)
-                .find_map(|stand| self.out_of_bounds(&call, amount, &stand));
+                .find_map(|baseline| self.out_of_bounds(&call, amount, &baseline));
             if why.is_some() {
                 return why;
             }
@@ -44,20 +44,21 @@ impl<'a> Violation<'a> {
         last.and_then(|(call, amount)| self.impossible_sum(&call, amount))
     }
 
-    /// Explains a read outside the range that the updates since `was` allow.
+    /// Explains a read outside the range that the updates since `earlier` allow.
     fn out_of_bounds(
         &self,
         call: &CallInput<'a>,
         read: i64,
-        was: &KnownValue<'a>,
+        earlier: &KnownValue<'a>,
     ) -> Option<Explanation<'a>> {
         let Changes {
-            sure,
+            certain_updates,
             possible_updates,
-        } = self.changes_since(was, call);
-        let mut done = sure;
-        let certain =
-            (done.iter()).fold(was.amount, |sum, (_, amount)| sum.saturating_add(*amount));
+        } = self.changes_since(earlier, call);
+        let mut done = certain_updates;
+        let certain = (done.iter()).fold(earlier.amount, |sum, (_, amount)| {
+            sum.saturating_add(*amount)
+        });
         let bound = |may: fn(i64) -> i64| {
             (possible_updates.iter())
                 .fold(certain, |sum, (_, amount)| sum.saturating_add(may(*amount)))
@@ -66,15 +67,15 @@ impl<'a> Violation<'a> {
         if (least..=most).contains(&read) {
             return None;
         }
-        let has = |is: fn(i64) -> bool| {
+        let has = |predicate: fn(i64) -> bool| {
             done.iter()
                 .chain(&possible_updates)
-                .any(|(_, amount)| is(*amount))
+                .any(|(_, amount)| predicate(*amount))
         };
-        let (is_added, is_taken) = (has(|amount| amount > 0), has(|amount| amount < 0));
+        let (has_increment, has_decrement) = (has(|amount| amount > 0), has(|amount| amount < 0));
         let by = who(call);
-        let since = match &was.by {
-            Some(was_read) => format!("{} had already read {}", who(was_read), was.amount),
+        let since = match &earlier.by {
+            Some(was_read) => format!("{} had already read {}", who(was_read), earlier.amount),
             None => String::new(),
         };
         // Select the fewest updates that rule out the result, largest first.
@@ -91,12 +92,12 @@ impl<'a> Violation<'a> {
             .chain(&possible_updates)
             .map(|(_, amount)| towards(*amount).min(0));
         let mut beyond = away.fold(
-            towards(was.amount.saturating_sub(read)),
+            towards(earlier.amount.saturating_sub(read)),
             i64::saturating_add,
         );
         done.compact_sort_by_key(|(_, amount)| towards(*amount));
         let mut calls = vec![*call];
-        calls.extend(was.by);
+        calls.extend(earlier.by);
         let few = calls.clone();
         while beyond <= 0 {
             let Some((by, amount)) = done.pop() else {
@@ -107,12 +108,12 @@ impl<'a> Violation<'a> {
         }
         // The bound that the selected updates imply.
         let bound = read.saturating_add(towards(beyond));
-        let reason = match (&was.by, is_low) {
-            (None, true) if !is_taken => {
+        let reason = match (&earlier.by, is_low) {
+            (None, true) if !has_decrement => {
                 let at_least = if bound < least { "at least " } else { "" };
                 format!("{by} read {read}, but {at_least}{bound} had already been added")
             }
-            (None, false) if !is_taken => {
+            (None, false) if !has_decrement => {
                 format!("{by} read {read}, but at most {bound} had been added")
             }
             (None, true) => {
@@ -121,10 +122,10 @@ impl<'a> Violation<'a> {
             (None, false) => {
                 format!("{by} read {read}, but the updates so far sum to at most {bound}")
             }
-            (Some(_), true) if !is_taken && read < was.amount => {
+            (Some(_), true) if !has_decrement && read < earlier.amount => {
                 format!("{by} read {read}, but {since}, and the counter was not decremented since")
             }
-            (Some(_), false) if !is_added && read > was.amount => {
+            (Some(_), false) if !has_increment && read > earlier.amount => {
                 format!("{by} read {read}, but {since}, and the counter was not incremented since")
             }
             (Some(_), true) => format!(
@@ -135,15 +136,15 @@ impl<'a> Violation<'a> {
             ),
         };
         // The maximum number of updates to display.
-        const MANY: usize = 12;
-        let mut explanation = self.about(reason, &calls);
-        if calls.len() > MANY {
+        const SHOWN_UPDATES_MAX: usize = 12;
+        let mut explanation = self.explanation_for(reason, &calls);
+        if calls.len() > SHOWN_UPDATES_MAX {
             explanation.shown = few;
         }
         Some(explanation)
     }
 
-    pub(super) fn bank(&self) -> Option<Explanation<'a>> {
+    pub(super) fn explain_bank(&self) -> Option<Explanation<'a>> {
         let total = |call: &CallInput<'_>| {
             let balances = call.result.as_object().filter(|_| call.f == "read")?;
             let balances: Option<Vec<i64>> = balances.values().map(integer).collect();
@@ -154,38 +155,38 @@ impl<'a> Violation<'a> {
             .filter(|call| call.fate == Fate::Ok)
             .collect::<Vec<_>>();
         first.compact_sort_by_key(|call| call.ret);
-        let (before, of_first) = first.iter().find_map(|call| Some((*call, total(call)?)))?;
+        let (before, first_total) = first.iter().find_map(|call| Some((*call, total(call)?)))?;
         // The total is invariant in every order. Compare only reads that cover the same accounts.
         let accounts = |call: &CallInput<'a>| {
             let balances = call.result.as_object();
             balances.map(|balances| balances.keys().collect::<Vec<_>>())
         };
-        let of_all = first.iter().copied().find_map(|call| {
-            let total = total(&call).filter(|total| *total != of_first)?;
+        let wrong_total = first.iter().copied().find_map(|call| {
+            let total = total(&call).filter(|total| *total != first_total)?;
             if accounts(&call) != accounts(&before) {
                 return None;
             }
             let reason = format!(
-                "{} read balances that total {total}, but {} a total of {of_first} earlier, and transfers preserve the total",
+                "{} read balances that total {total}, but {} a total of {first_total} earlier, and transfers preserve the total",
                 who(&call),
                 match call.process == before.process {
                     true => "it read".to_owned(),
                     false => format!("{} read", who(&before)),
                 }
             );
-            Some(self.about(reason, &[before, call]))
+            Some(self.explanation_for(reason, &[before, call]))
         });
-        if of_all.is_some() {
-            return of_all;
+        if wrong_total.is_some() {
+            return wrong_total;
         }
-        let unexplained = self.unexplained();
+        let unexplained = self.find_unreachable_read();
         if let Some((true, explanation)) = unexplained {
             return Some(explanation);
         }
         // A core of two calls is easier to understand than alternative balances.
         let last = self.observers().find(|call| call.result.is_object());
         let last = last.filter(|_| self.core.len() != 2);
-        if let Some(held) = last.and_then(|read| self.held_instead(&read)) {
+        if let Some(held) = last.and_then(|read| self.explain_with_possible_balances(&read)) {
             return Some(held);
         }
         let explanation = match self.core[..] {
@@ -247,33 +248,42 @@ type Balances = Vec<i64>;
 /// The transfers between two reads.
 struct Transfers<'a> {
     accounts: Vec<&'a String>,
-    due: Balances,
-    sure: Vec<(CallInput<'a>, Balances)>,
+    /// The balances of the earlier read, after applying the certain transfers.
+    expected: Balances,
+    /// The transfers that certainly took effect between the reads.
+    certain_updates: Vec<(CallInput<'a>, Balances)>,
+    /// The transfers that may have taken effect between the reads.
     possible_updates: Vec<Balances>,
 }
 
 /// The balances reachable through any subset of the optional transfers. `None` if there are too
 /// many.
-fn ways(from: &Balances, possible_updates: &[Balances]) -> Option<BTreeSet<Balances>> {
-    const WAYS_MAX: usize = 10_000;
-    let mut ways = BTreeSet::from([from.clone()]);
+fn reachable_balances(
+    from: &Balances,
+    possible_updates: &[Balances],
+) -> Option<BTreeSet<Balances>> {
+    const CANDIDATES_MAX: usize = 10_000;
+    let mut candidates = BTreeSet::from([from.clone()]);
     for transfer in possible_updates {
-        let more = ways.iter().map(|way| sum(way, transfer, 1));
+        let more = candidates
+            .iter()
+            .map(|candidate| add_scaled(candidate, transfer, 1));
         let more: Vec<Balances> = more.collect();
-        ways.extend(more);
-        if ways.len() > WAYS_MAX {
+        candidates.extend(more);
+        if candidates.len() > CANDIDATES_MAX {
             return None;
         }
     }
-    Some(ways)
+    Some(candidates)
 }
 
 /// Whether `to` is reachable from `from`. True if there are too many subsets to try.
-fn can_become(from: &Balances, to: &Balances, possible_updates: &[Balances]) -> bool {
-    ways(from, possible_updates).is_none_or(|ways| ways.contains(to))
+fn is_reachable(from: &Balances, to: &Balances, possible_updates: &[Balances]) -> bool {
+    reachable_balances(from, possible_updates).is_none_or(|candidates| candidates.contains(to))
 }
 
-fn sum(one: &Balances, other: &Balances, times: i64) -> Balances {
+/// Returns `one + times * other` for each account, saturating on overflow.
+fn add_scaled(one: &Balances, other: &Balances, times: i64) -> Balances {
     let each = one.iter().zip(other);
     each.map(|(one, other)| one.saturating_add(other.saturating_mul(times)))
         .collect()
@@ -282,7 +292,7 @@ fn sum(one: &Balances, other: &Balances, times: i64) -> Balances {
 impl<'a> Violation<'a> {
     /// Explains balances that are unreachable from an earlier read. The flag is true if the
     /// explanation identifies a missing transfer.
-    fn unexplained(&self) -> Option<(bool, Explanation<'a>)> {
+    fn find_unreachable_read(&self) -> Option<(bool, Explanation<'a>)> {
         let is_read = |call: &CallInput<'a>| call.f == "read" && call.result.is_object();
         let mut reads: Vec<CallInput<'a>> = self.succeeded().filter(is_read).collect();
         // Report the earliest incorrect read.
@@ -293,7 +303,7 @@ impl<'a> Violation<'a> {
             // reveal a transfer that both later reads omit.
             let before = reads.iter().rev().filter(|other| is_before(other, read));
             for before in before.take(READS_BEFORE) {
-                match self.lacking(before, read) {
+                match self.explain_unreachable_balances(before, read) {
                     Some((true, explanation)) => return Some((true, explanation)),
                     other => found = found.or(other),
                 }
@@ -303,8 +313,8 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains a read by listing the balances that it could have returned.
-    fn held_instead(&self, read: &CallInput<'a>) -> Option<Explanation<'a>> {
-        const FEW: usize = 2;
+    fn explain_with_possible_balances(&self, read: &CallInput<'a>) -> Option<Explanation<'a>> {
+        const LISTED_MAX: usize = 2;
         let reads = self
             .succeeded()
             .filter(|call| call.f == "read" && call.result.is_object());
@@ -313,33 +323,36 @@ impl<'a> Violation<'a> {
             .max_by_key(|other| other.ret)?;
         let Transfers {
             accounts,
-            due,
+            expected,
             possible_updates,
             ..
-        } = self.moved_since(&before, read)?;
-        let is = accounts
+        } = self.transfers_between(&before, read)?;
+        let observed = accounts
             .iter()
             .map(|account| integer(&read.result[account.as_str()]));
-        let is: Balances = is.collect::<Option<_>>()?;
-        let mut ways: Vec<Balances> = ways(&due, &possible_updates)?.into_iter().collect();
-        ways.compact_sort_by_key(|way| {
-            way.iter()
-                .zip(&is)
+        let observed: Balances = observed.collect::<Option<_>>()?;
+        let mut candidates: Vec<Balances> = reachable_balances(&expected, &possible_updates)?
+            .into_iter()
+            .collect();
+        candidates.compact_sort_by_key(|candidate| {
+            candidate
+                .iter()
+                .zip(&observed)
                 .map(|(one, other)| one.abs_diff(*other))
                 .sum::<u64>()
         });
-        let as_read = |way: Balances| -> Value {
+        let as_read = |candidate: Balances| -> Value {
             let named = accounts.iter().map(|account| (*account).clone());
             named
-                .zip(way.into_iter().map(Value::from))
+                .zip(candidate.into_iter().map(Value::from))
                 .collect::<Map<_, _>>()
                 .into()
         };
-        let held = self.legal_results(Object::Bank, read, ways.into_iter().map(as_read));
-        let nearest: Vec<String> = held.iter().take(FEW).map(format_value).collect();
+        let held = self.legal_results(Object::Bank, read, candidates.into_iter().map(as_read));
+        let nearest: Vec<String> = held.iter().take(LISTED_MAX).map(format_value).collect();
         let held = match held.len() {
             0 => return None,
-            1..=FEW => format!("the balances were {}", nearest.join(" or ")),
+            1..=LISTED_MAX => format!("the balances were {}", nearest.join(" or ")),
             _ => format!("the closest possible balances are {}", nearest[0]),
         };
         let reason = format!(
@@ -347,12 +360,16 @@ impl<'a> Violation<'a> {
             who(read),
             format_value(read.result)
         );
-        Some(self.about(reason, &[before, *read]))
+        Some(self.explanation_for(reason, &[before, *read]))
     }
 
     /// The transfers that certainly or possibly occurred between two reads, and the balances after
     /// the certain ones.
-    fn moved_since(&self, before: &CallInput<'a>, read: &CallInput<'a>) -> Option<Transfers<'a>> {
+    fn transfers_between(
+        &self,
+        before: &CallInput<'a>,
+        read: &CallInput<'a>,
+    ) -> Option<Transfers<'a>> {
         let accounts: Vec<&String> = read.result.as_object()?.keys().collect();
         let changes = |by: &CallInput<'_>| -> Option<Balances> {
             let [from, to] = ["from", "to"].map(|side| name(&by.argument[side]));
@@ -362,52 +379,59 @@ impl<'a> Violation<'a> {
             });
             Some(each.collect())
         };
-        let (mut sure, mut possible_updates) = (Vec::new(), Vec::new());
+        let (mut certain_updates, mut possible_updates) = (Vec::new(), Vec::new());
         for by in self.all().filter(|by| by.f == "transfer") {
             if is_before(&by, before) || by.call > read.ret {
                 continue;
             }
             let changes = changes(&by)?;
             match by.fate == Fate::Ok && is_before(before, &by) && is_before(&by, read) {
-                true => sure.push((by, changes)),
+                true => certain_updates.push((by, changes)),
                 false => possible_updates.push(changes),
             }
         }
-        let was = (accounts.iter()).map(|account| integer(&before.result[account.as_str()]));
-        let due = (sure.iter()).fold(was.collect::<Option<_>>()?, |due, (_, changes)| {
-            sum(&due, changes, 1)
-        });
+        let earlier = (accounts.iter()).map(|account| integer(&before.result[account.as_str()]));
+        let expected = (certain_updates.iter())
+            .fold(earlier.collect::<Option<_>>()?, |expected, (_, changes)| {
+                add_scaled(&expected, changes, 1)
+            });
         Some(Transfers {
             accounts,
-            due,
-            sure,
+            expected,
+            certain_updates,
             possible_updates,
         })
     }
 
-    fn lacking(
+    /// Explains why no transfers lead from the balances of `before` to those of `read`. The flag is
+    /// true if the explanation identifies a missing transfer.
+    fn explain_unreachable_balances(
         &self,
         before: &CallInput<'a>,
         read: &CallInput<'a>,
     ) -> Option<(bool, Explanation<'a>)> {
         let Transfers {
             accounts,
-            due,
-            sure,
+            expected,
+            certain_updates,
             possible_updates,
-        } = self.moved_since(before, read)?;
-        let is = accounts
+        } = self.transfers_between(before, read)?;
+        let observed = accounts
             .iter()
             .map(|account| integer(&read.result[account.as_str()]));
-        let is: Balances = is.collect::<Option<_>>()?;
-        if can_become(&due, &is, &possible_updates) {
+        let observed: Balances = observed.collect::<Option<_>>()?;
+        if is_reachable(&expected, &observed, &possible_updates) {
             return None;
         }
         let is_missing = |(_, changes): &&(CallInput<'a>, Balances)| {
-            can_become(&sum(&due, changes, -1), &is, &possible_updates)
+            is_reachable(
+                &add_scaled(&expected, changes, -1),
+                &observed,
+                &possible_updates,
+            )
         };
         let saw = format!("{} read {}", who(read), format_value(read.result));
-        let missing = sure.iter().find(is_missing);
+        let missing = certain_updates.iter().find(is_missing);
         let reason = match missing {
             Some((by, _)) => format!(
                 "{saw}, which omits the completed transfer by process {} of {} from {} to {}",
@@ -423,20 +447,20 @@ impl<'a> Violation<'a> {
             ),
         };
         // Include the transfers in between, so that the reader can verify the sum.
-        let moved = sure.iter().map(|(by, _)| *by);
+        let moved = certain_updates.iter().map(|(by, _)| *by);
         let calls: Vec<CallInput<'a>> = std::iter::once(*before)
             .chain(moved)
             .chain([*read])
             .collect();
         let explanation = Explanation {
             shown: match calls.len() {
-                ..=FOLLOWED_MAX => calls.clone(),
+                ..=SHOWN_CALLS_MAX => calls.clone(),
                 _ => std::iter::once(*before)
                     .chain(missing.map(|(by, _)| *by))
                     .chain([*read])
                     .collect(),
             },
-            ..self.about(reason, &calls)
+            ..self.explanation_for(reason, &calls)
         };
         Some((missing.is_some(), explanation))
     }

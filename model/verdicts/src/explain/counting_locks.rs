@@ -38,20 +38,20 @@ impl<'a> Tally<'a> {
     }
 }
 
-fn permits(count: u64) -> String {
+fn format_permits(count: u64) -> String {
     format!("{count} permit{}", if count == 1 { "" } else { "s" })
 }
 
 impl<'a> Violation<'a> {
-    pub(super) fn counting_lock(&self, lock: CountingLock) -> Option<Explanation<'a>> {
+    pub(super) fn explain_counting_lock(&self, lock: CountingLock) -> Option<Explanation<'a>> {
         (self.too_many_holders(lock))
             .or_else(|| self.too_many_releases(lock))
             .or_else(|| self.decreasing_token().filter(|_| lock.permits().is_none()))
     }
 
-    /// The calls in the order that maximizes the effect of operation `early`: it counts from its
-    /// invocation, even if its outcome is unknown. The other operation counts once it has
-    /// succeeded.
+    /// Orders the calls so that the operation named `early` takes effect as early as possible.
+    /// Those calls count from their invocation, even if their outcome is unknown. Other calls count
+    /// from their successful completion.
     fn biased_toward(&self, early: &str) -> Vec<CallInput<'a>> {
         let counted = |call: &CallInput<'a>| call.f == early || call.fate == Fate::Ok;
         let mut calls: Vec<CallInput<'a>> = self.all().filter(counted).collect();
@@ -94,7 +94,7 @@ impl<'a> Violation<'a> {
         let reason = match lock.permits() {
             Some(_) => format!(
                 "at least {} were held once the acquire of {} returned, but the semaphore has only {capacity}",
-                permits(used),
+                format_permits(used),
                 who(&last)
             ),
             None => {
@@ -135,11 +135,11 @@ impl<'a> Violation<'a> {
             ),
             (Some(_), Some(_)) => format!(
                 "{by} released {}, but acquired at most {acquired}",
-                permits(released)
+                format_permits(released)
             ),
             (Some(_), None) => format!(
                 "the release of {by} brings the total released to {}, but at most {acquired} had been acquired",
-                permits(released)
+                format_permits(released)
             ),
         };
         Some(Explanation {

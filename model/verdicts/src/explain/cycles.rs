@@ -1,11 +1,11 @@
 //! Explains a violation as a cycle in the dependency graph of transactions.
 //!
-//! The graph starts with real-time and write-read edges. Two rules add more: a reader precedes
-//! every write that follows the value it read, and a write that precedes the reader also precedes
-//! that value. See Biswas and Enea, "On the Complexity of Checking Transactional Consistency",
-//! OOPSLA 2019.
+//! The graph starts with real-time and write-read edges. Two rules add more. If R reads a value
+//! that W wrote, R precedes every write to that register that follows W. Any other write to it that
+//! precedes R also precedes W. See Biswas and Enea, "On the Complexity of Checking Transactional
+//! Consistency", OOPSLA 2019.
 
-use super::transactions::{ExternalRead, list, place, read_by, steps_by};
+use super::transactions::{ExternalRead, external_reads, list, micro_operations, place};
 use super::{Explanation, Violation, format_value, is_before, who};
 use serde_json::Value;
 use std::collections::{BTreeMap, VecDeque};
@@ -16,10 +16,10 @@ use zabsim_histories::intake::calls::steps::{Kind, is_one};
 use zabsim_histories::intake::name;
 
 /// A bit set of the transactions in the graph.
-type Set = u128;
-const TRANSACTIONS_MAX: usize = Set::BITS as usize;
+type TransactionSet = u128;
+const TRANSACTIONS_MAX: usize = TransactionSet::BITS as usize;
 /// The maximum number of edges in an explanation. Longer ones are too hard to follow.
-const FACTS_MAX: usize = 6;
+const EDGES_MAX: usize = 6;
 
 /// The reason why one transaction precedes another.
 #[derive(Clone, Copy)]
@@ -46,14 +46,16 @@ enum Dependency<'a> {
 struct Transaction<'a> {
     call: CallInput<'a>,
     reads: Vec<ExternalRead<'a>>,
-    left: Vec<(&'a Value, &'a Value)>,
+    /// The register and value of each write or append that other transactions can observe.
+    written: Vec<(&'a Value, &'a Value)>,
 }
 
 impl<'a> Transaction<'a> {
     /// The transaction's last write to `register`.
-    fn left_in(&self, register: &Value) -> Option<&'a Value> {
-        let left = self.left.iter().rev();
-        left.into_iter()
+    fn last_write_to(&self, register: &Value) -> Option<&'a Value> {
+        let written = self.written.iter().rev();
+        written
+            .into_iter()
             .find(|(at, _)| *at == register)
             .map(|(_, value)| *value)
     }
@@ -63,7 +65,7 @@ impl<'a> Transaction<'a> {
 type Writers<'a> = Lookup<(&'a Value, &'a Value), Vec<usize>>;
 
 /// An edge from an earlier to a later transaction.
-type Step = (usize, usize);
+type Edge = (usize, usize);
 
 /// The dependency graph with its transitive closure.
 struct Graph<'a> {
@@ -72,23 +74,23 @@ struct Graph<'a> {
     /// The initial values of the registers that have one.
     first: BTreeMap<String, Value>,
     /// The reason for each edge, and the number of edges that existed when it was added.
-    why: Lookup<Step, (Dependency<'a>, usize)>,
+    why: Lookup<Edge, (Dependency<'a>, usize)>,
     /// The transitive successors of each transaction.
-    after: Vec<Set>,
+    after: Vec<TransactionSet>,
 }
 
 /// The writes and appends of a transaction that others can observe.
-fn left_by<'a>(call: &CallInput<'a>) -> Vec<(&'a Value, &'a Value)> {
-    let mut left: Vec<(&'a Value, &'a Value)> = Vec::new();
-    for step in steps_by(call) {
+fn visible_writes<'a>(call: &CallInput<'a>) -> Vec<(&'a Value, &'a Value)> {
+    let mut written: Vec<(&'a Value, &'a Value)> = Vec::new();
+    for step in micro_operations(call) {
         if step.kind == Kind::Write {
-            left.retain(|(register, _)| *register != step.register);
+            written.retain(|(register, _)| *register != step.register);
         }
         if step.kind != Kind::Read {
-            left.push((step.register, step.value));
+            written.push((step.register, step.value));
         }
     }
-    left
+    written
 }
 
 impl<'a> Graph<'a> {
@@ -121,9 +123,14 @@ impl<'a> Graph<'a> {
     }
 
     /// Adds the edges implied by a read of a register, and returns whether any is new.
-    fn of_value(&mut self, reader: usize, register: &'a Value, read: &'a Value) -> bool {
+    fn add_value_read_edges(
+        &mut self,
+        reader: usize,
+        register: &'a Value,
+        read: &'a Value,
+    ) -> bool {
         let is_written = self.writers.contains_key(&(register, read));
-        let is_first = match self.first.get(&register.to_string()) {
+        let is_initial = match self.first.get(&register.to_string()) {
             // If the register has an initial value, a nil result carries no information.
             Some(_) if read.is_null() => return false,
             Some(first) => first == read,
@@ -131,14 +138,14 @@ impl<'a> Graph<'a> {
         };
         let writer = self.writer(register, read);
         // If the initial value is also written later, the source of the read is ambiguous.
-        if is_first == is_written || !is_first && writer.is_none() {
+        if is_initial == is_written || !is_initial && writer.is_none() {
             return false;
         }
         let mut is_new =
             writer.is_some_and(|writer| self.add(writer, reader, Dependency::Read(register)));
         for other in (0..self.all.len()).filter(|other| *other != reader) {
-            let left = self.all[other].left_in(register);
-            if left.is_none_or(|left| left == read) {
+            let written = self.all[other].last_write_to(register);
+            if written.is_none_or(|written| written == read) {
                 continue;
             }
             if writer.is_none_or(|writer| self.is_after(writer, other)) {
@@ -157,7 +164,7 @@ impl<'a> Graph<'a> {
     }
 
     /// Adds the edges implied by a read of an append-only list.
-    fn of_list(&mut self, reader: usize, register: &'a Value, list: &'a [Value]) {
+    fn add_list_read_edges(&mut self, reader: usize, register: &'a Value, list: &'a [Value]) {
         let mut last = None;
         for value in list {
             let Some(writer) = self.writer(register, value) else {
@@ -169,17 +176,17 @@ impl<'a> Graph<'a> {
             }
         }
         for other in (0..self.all.len()).filter(|other| *other != reader) {
-            let mut left = self.all[other].left.iter();
+            let mut written = self.all[other].written.iter();
             let is_missing =
                 |(at, value): &&(&Value, &Value)| *at == register && !list.contains(value);
-            if let Some((_, value)) = left.find(is_missing).copied() {
+            if let Some((_, value)) = written.find(is_missing).copied() {
                 self.add(reader, other, Dependency::Without(register, value));
             }
         }
     }
 
     /// The shortest path that uses only the first `known` edges.
-    fn way(&self, from: usize, to: usize, known: usize) -> Option<Vec<Step>> {
+    fn shortest_path(&self, from: usize, to: usize, known: usize) -> Option<Vec<Edge>> {
         let mut before = vec![None; self.all.len()];
         let mut next = VecDeque::from([from]);
         while let Some(at) = next.pop_front() {
@@ -193,13 +200,13 @@ impl<'a> Graph<'a> {
                 }
                 before[other] = Some(at);
                 if other == to {
-                    let mut way = vec![(at, other)];
-                    while way[way.len() - 1].0 != from {
-                        let (at, _) = way[way.len() - 1];
-                        way.push((before[at]?, at));
+                    let mut path = vec![(at, other)];
+                    while path[path.len() - 1].0 != from {
+                        let (at, _) = path[path.len() - 1];
+                        path.push((before[at]?, at));
                     }
-                    way.reverse();
-                    return Some(way);
+                    path.reverse();
+                    return Some(path);
                 }
                 next.push_back(other);
             }
@@ -208,8 +215,12 @@ impl<'a> Graph<'a> {
     }
 
     /// Describes a cycle of one anti-dependency and one real-time edge as a stale read.
-    fn stale(&self, read: Step, over: Step) -> Option<(String, [CallInput<'a>; 2])> {
-        let (reader, register, change) = match (self.why[&read].0, self.why[&over].0) {
+    fn explain_stale_read(
+        &self,
+        read: Edge,
+        real_time: Edge,
+    ) -> Option<(String, [CallInput<'a>; 2])> {
+        let (reader, register, change) = match (self.why[&read].0, self.why[&real_time].0) {
             (
                 Dependency::Overwritten { register, .. } | Dependency::Without(register, _),
                 Dependency::RealTime,
@@ -232,84 +243,87 @@ impl<'a> Graph<'a> {
             }
             _ => format!(
                 "stale read: {what}, but process {by} had already written {} and {value} was not written again",
-                format_value(change.left_in(register)?)
+                format_value(change.last_write_to(register)?)
             ),
         };
         is_before(&change.call, &reader.call).then_some((reason, [change.call, reader.call]))
     }
 
-    /// Appends the edges that justify edge `of` to `facts`, followed by that edge.
-    fn facts(&self, of: Step, facts: &mut Vec<Step>) {
-        let (why, known) = self.why[&of];
+    /// Appends the edges that justify `edge` to `facts`, followed by `edge` itself.
+    fn collect_justification(&self, edge: Edge, facts: &mut Vec<Edge>) {
+        let (why, known) = self.why[&edge];
         let from = match why {
             Dependency::Overwritten {
                 writer: Some(writer),
                 ..
-            } => Some((writer, of.1)),
-            Dependency::Replaced { reader, .. } => Some((of.0, reader)),
+            } => Some((writer, edge.1)),
+            Dependency::Replaced { reader, .. } => Some((edge.0, reader)),
             _ => None,
         };
-        let way = from
-            .and_then(|(from, to)| self.way(from, to, known))
+        let path = from
+            .and_then(|(from, to)| self.shortest_path(from, to, known))
             .unwrap_or_default();
         // A single real-time edge needs no justification.
-        let is_plain = way.len() == 1 && matches!(self.why[&way[0]].0, Dependency::RealTime);
-        for step in way.into_iter().filter(|_| !is_plain) {
-            if facts.len() <= FACTS_MAX {
-                self.facts(step, facts);
+        let is_plain = path.len() == 1 && matches!(self.why[&path[0]].0, Dependency::RealTime);
+        for step in path.into_iter().filter(|_| !is_plain) {
+            if facts.len() <= EDGES_MAX {
+                self.collect_justification(step, facts);
             }
         }
-        if !facts.contains(&of) {
-            facts.push(of);
+        if !facts.contains(&edge) {
+            facts.push(edge);
         }
     }
 
     /// The cycle with the shortest explanation: its edges, and the edges that justify them.
-    fn cycle(&self) -> Option<(Vec<Step>, Vec<Step>)> {
+    fn cycle(&self) -> Option<(Vec<Edge>, Vec<Edge>)> {
         let cycles = (0..self.all.len()).filter(|at| self.is_after(*at, *at));
         let explanation = cycles.filter_map(|at| {
-            let cycle = self.way(at, at, usize::MAX)?;
+            let cycle = self.shortest_path(at, at, usize::MAX)?;
             let mut facts = Vec::new();
-            cycle.iter().for_each(|step| self.facts(*step, &mut facts));
+            cycle
+                .iter()
+                .for_each(|step| self.collect_justification(*step, &mut facts));
             facts.retain(|fact| !cycle.contains(fact));
             Some((cycle, facts))
         });
         let least = explanation.min_by_key(|(cycle, facts)| cycle.len() + facts.len())?;
-        (least.0.len() + least.1.len() <= FACTS_MAX).then_some(least)
+        (least.0.len() + least.1.len() <= EDGES_MAX).then_some(least)
     }
 }
 
 /// Formats edges, and records which transactions were mentioned.
 struct EdgeFormatter<'s, 'a> {
-    order: &'s Graph<'a>,
+    graph: &'s Graph<'a>,
     mentioned: Vec<usize>,
 }
 
 impl EdgeFormatter<'_, '_> {
-    fn name(&mut self, at: usize) -> String {
+    /// Formats the process and line of transaction `at`, and records that it was mentioned.
+    fn mention(&mut self, at: usize) -> String {
         if !self.mentioned.contains(&at) {
             self.mentioned.push(at);
         }
-        let call = &self.order.all[at].call;
+        let call = &self.graph.all[at].call;
         format!("{} ({})", who(call), call.place())
     }
 
-    fn fact(&mut self, (first, second): Step) -> String {
-        let all = &self.order.all;
-        let left = |at: usize, register: &Value| {
+    fn format_edge(&mut self, (first, second): Edge) -> String {
+        let all = &self.graph.all;
+        let written = |at: usize, register: &Value| {
             all[at]
-                .left_in(register)
+                .last_write_to(register)
                 .map(format_value)
                 .unwrap_or_default()
         };
-        let (one, two) = (self.name(first), self.name(second));
+        let (one, two) = (self.mention(first), self.mention(second));
         let [it, other] = [first, second].map(|at| all[at].call.place());
-        let why = match self.order.why[&(first, second)].0 {
+        let why = match self.graph.why[&(first, second)].0 {
             Dependency::RealTime => format!("it completed before {other} was invoked"),
             Dependency::Read(register) => {
                 format!(
                     "{other} read its {}{}",
-                    left(first, register),
+                    written(first, register),
                     place(register)
                 )
             }
@@ -317,14 +331,14 @@ impl EdgeFormatter<'_, '_> {
                 "it read {}{}, not the {} written by {other}",
                 format_value(read),
                 place(register),
-                left(second, register)
+                written(second, register)
             ),
             Dependency::Replaced { register, reader } => format!(
                 "{} followed {it} and read the {} written by {other}{}, not the {} written by {it}",
-                self.name(reader),
-                left(second, register),
+                self.mention(reader),
+                written(second, register),
                 place(register),
-                left(first, register)
+                written(first, register)
             ),
             Dependency::Without(register, value) => {
                 format!(
@@ -335,7 +349,7 @@ impl EdgeFormatter<'_, '_> {
             }
             Dependency::ListOrder { register, reader } => format!(
                 "{} read {} with its element before the one appended by {other}",
-                self.name(reader),
+                self.mention(reader),
                 name(register)
             ),
         };
@@ -346,54 +360,59 @@ impl EdgeFormatter<'_, '_> {
 impl<'a> Violation<'a> {
     /// Explains the violation as a dependency cycle. `None` if there is no short one.
     pub(super) fn cycle(&self) -> Option<Explanation<'a>> {
-        let order = self.order()?;
-        let (mut cycle, facts) = order.cycle()?;
+        let graph = self.dependency_graph()?;
+        let (mut cycle, facts) = graph.cycle()?;
         // Rotate the cycle to the transaction that completed last, where the violation becomes
         // apparent.
-        let last = (0..cycle.len()).max_by_key(|at| order.all[cycle[*at].0].call.ret)?;
+        let last = (0..cycle.len()).max_by_key(|at| graph.all[cycle[*at].0].call.ret)?;
         cycle.rotate_left(last);
         if let ([one, two], true) = (&cycle[..], facts.is_empty()) {
-            let stale = order.stale(*one, *two).or_else(|| order.stale(*two, *one));
+            let stale = graph
+                .explain_stale_read(*one, *two)
+                .or_else(|| graph.explain_stale_read(*two, *one));
             if let Some((reason, calls)) = stale {
-                return Some(self.about(reason, &calls));
+                return Some(self.explanation_for(reason, &calls));
             }
         }
-        let mut sentences = EdgeFormatter {
-            order: &order,
+        let mut formatter = EdgeFormatter {
+            graph: &graph,
             mentioned: Vec::new(),
         };
         let reason = match cycle[..] {
             [(one, other), _] => {
-                let [one, other] = [one, other].map(|at| sentences.name(at));
+                let [one, other] = [one, other].map(|at| formatter.mention(at));
                 format!("dependency cycle: {one} must both precede and follow {other}")
             }
             _ => "dependency cycle: each operation must precede the next, and the last must precede the first".to_owned(),
         };
-        let mut steps: Vec<String> = cycle.iter().map(|step| sentences.fact(*step)).collect();
-        let follows = facts.iter().map(|fact| sentences.fact(*fact));
+        let mut steps: Vec<String> = cycle
+            .iter()
+            .map(|step| formatter.format_edge(*step))
+            .collect();
+        let follows = facts.iter().map(|fact| formatter.format_edge(*fact));
         steps.extend(follows.map(|fact| format!("this follows because {fact}")));
-        let calls = sentences.mentioned.iter().map(|at| order.all[*at].call);
+        let calls = formatter.mentioned.iter().map(|at| graph.all[*at].call);
         let calls: Vec<CallInput<'a>> = calls.collect();
         Some(Explanation {
             steps,
-            ..self.about(reason, &calls)
+            ..self.explanation_for(reason, &calls)
         })
     }
 
     /// Builds the dependency graph of the transactions nearest to the core.
-    fn order(&self) -> Option<Graph<'a>> {
+    fn dependency_graph(&self) -> Option<Graph<'a>> {
         let last = self.core.last()?.call;
         let mut calls: Vec<CallInput<'a>> = self.all().collect();
-        let mut left: Lookup<(&'a Value, &'a Value), Vec<CallInput<'a>>> = Lookup::default();
+        let mut written: Lookup<(&'a Value, &'a Value), Vec<CallInput<'a>>> = Lookup::default();
         for call in &calls {
-            for one in left_by(call) {
-                left.entry(one).or_default().push(*call);
+            for one in visible_writes(call) {
+                written.entry(one).or_default().push(*call);
             }
         }
-        calls.compact_sort_by_key(|call| (!self.has(call), call.call.abs_diff(last)));
+        calls.compact_sort_by_key(|call| (!self.is_in_core(call), call.call.abs_diff(last)));
         calls.truncate(TRANSACTIONS_MAX);
         let reads = |call: &CallInput<'a>| match call.fate {
-            Fate::Ok => read_by(*call),
+            Fate::Ok => external_reads(*call),
             _ => Vec::new(),
         };
         // A transaction with unknown outcome took effect if its write was observed.
@@ -409,16 +428,16 @@ impl<'a> Violation<'a> {
             );
         }
         calls.retain(|call| {
-            let is_seen = |one: &(&Value, &Value)| seen.contains(one) && left[one].len() == 1;
-            call.fate == Fate::Ok || left_by(call).iter().any(is_seen)
+            let is_seen = |one: &(&Value, &Value)| seen.contains(one) && written[one].len() == 1;
+            call.fate == Fate::Ok || visible_writes(call).iter().any(is_seen)
         });
         let place = |call: &CallInput<'a>| calls.iter().position(|other| other.call == call.call);
-        let writers = left.into_any_order().map(|(left, by)| {
+        let writers = written.into_any_order().map(|(written, by)| {
             // If a writer is outside the graph, treat the writer as unknown.
             let places: Option<Vec<usize>> = by.iter().map(place).collect();
-            (left, places.unwrap_or_default())
+            (written, places.unwrap_or_default())
         });
-        let mut order = Graph {
+        let mut graph = Graph {
             writers: writers.collect(),
             first: match self.core.first()? {
                 call if is_one(call.argument) => self.first_values()?,
@@ -429,7 +448,7 @@ impl<'a> Violation<'a> {
                 .map(|call| Transaction {
                     call: *call,
                     reads: reads(call),
-                    left: left_by(call),
+                    written: visible_writes(call),
                 })
                 .collect(),
             why: Lookup::default(),
@@ -437,33 +456,33 @@ impl<'a> Violation<'a> {
         for first in 0..calls.len() {
             for second in 0..calls.len() {
                 if is_before(&calls[first], &calls[second]) {
-                    order.add(first, second, Dependency::RealTime);
+                    graph.add(first, second, Dependency::RealTime);
                 }
             }
         }
         let mut values: Vec<(usize, &'a Value, &'a Value)> = Vec::new();
         // Cache whether a register is a list, because deciding that scans the whole history.
         let mut lists: Lookup<(&'a Value, bool, bool), bool> = Lookup::default();
-        for reader in 0..order.all.len() {
-            for seen in order.all[reader].reads.clone() {
+        for reader in 0..graph.all.len() {
+            for seen in graph.all[reader].reads.clone() {
                 let kind = (seen.register, seen.value.is_array(), seen.value.is_null());
-                let is_list = || self.listed(&seen).is_some();
+                let is_list = || self.as_list_read(&seen).is_some();
                 match *lists.entry(kind).or_insert_with(is_list) {
                     false => values.push((reader, seen.register, seen.value)),
-                    true => order.of_list(reader, seen.register, list(seen.value)),
+                    true => graph.add_list_read_edges(reader, seen.register, list(seen.value)),
                 }
             }
         }
-        let has_cycle = |order: &Graph<'_>| (0..order.all.len()).any(|at| order.is_after(at, at));
-        while !has_cycle(&order) {
+        let has_cycle = |graph: &Graph<'_>| (0..graph.all.len()).any(|at| graph.is_after(at, at));
+        while !has_cycle(&graph) {
             let mut is_new = false;
             for (reader, register, value) in &values {
-                is_new |= order.of_value(*reader, register, value);
+                is_new |= graph.add_value_read_edges(*reader, register, value);
             }
             if !is_new {
                 break;
             }
         }
-        Some(order)
+        Some(graph)
     }
 }

@@ -17,16 +17,16 @@ pub(super) struct ListRead<'a> {
     pub elements: Vec<String>,
 }
 
-/// A reason, and the calls that it involves.
-pub(super) type Wrong<'a> = (String, Vec<CallInput<'a>>);
+/// The description of an anomaly, and the calls that it involves.
+pub(super) type Anomaly<'a> = (String, Vec<CallInput<'a>>);
 
 /// The calls that appended `element`.
 fn writers<'s, 'a>(
     appended: &'s [(CallInput<'a>, String)],
     element: &'s String,
 ) -> impl Iterator<Item = &'s CallInput<'a>> {
-    let of_it = appended.iter().filter(move |(_, other)| other == element);
-    of_it.map(|(by, _)| by)
+    let matching = appended.iter().filter(move |(_, other)| other == element);
+    matching.map(|(by, _)| by)
 }
 
 /// Splits `text` into pieces from `known`. `None` if the split is ambiguous.
@@ -40,23 +40,23 @@ pub(super) fn pieces<'t>(
     let lengths: BTreeSet<usize> = known.iter().map(|piece| piece.len()).collect();
     // For each offset, the number of splits that reach it (capped at 2) and the length of the last
     // piece.
-    let mut ways = vec![(0_u8, 0_usize); text.len() + 1];
-    ways[0] = (1, 0);
+    let mut splits = vec![(0_u8, 0_usize); text.len() + 1];
+    splits[0] = (1, 0);
     for at in 0..text.len() {
-        let (here, _) = ways[at];
+        let (here, _) = splits[at];
         for length in lengths.iter().filter(|length| here > 0 && **length > 0) {
             if text
                 .get(at..at + length)
                 .is_some_and(|piece| known.contains(piece))
             {
-                let there = &mut ways[at + length];
+                let there = &mut splits[at + length];
                 *there = (there.0.saturating_add(here).min(2), *length);
             }
         }
     }
-    match ways[text.len()].0 {
+    match splits[text.len()].0 {
         0 => {
-            let reached = ways.iter().rposition(|(count, _)| *count > 0);
+            let reached = splits.iter().rposition(|(count, _)| *count > 0);
             return Err(&text[..reached.unwrap_or(0)]);
         }
         1 => {}
@@ -64,7 +64,7 @@ pub(super) fn pieces<'t>(
     }
     let (mut found, mut at) = (Vec::new(), text.len());
     while at > 0 {
-        let begin = at - ways[at].1;
+        let begin = at - splits[at].1;
         found.push(&text[begin..at]);
         at = begin;
     }
@@ -74,7 +74,7 @@ pub(super) fn pieces<'t>(
 
 impl<'a> ListRead<'a> {
     /// Finds an element that was never appended, or is duplicated, missing or out of order.
-    pub fn wrong(&self, appended: &[(CallInput<'a>, String)]) -> Option<Wrong<'a>> {
+    pub fn find_anomaly(&self, appended: &[(CallInput<'a>, String)]) -> Option<Anomaly<'a>> {
         let (by, shown, place) = (who(&self.by), &self.shown, &self.place);
         let alone = |reason: String| Some((reason, vec![self.by]));
         let of = |element| writers(appended, element);
@@ -111,7 +111,7 @@ impl<'a> ListRead<'a> {
             );
             return Some((reason, vec![*writer, self.by]));
         }
-        if let Some(why) = self.parted(appended) {
+        if let Some(why) = self.find_missing_predecessor(appended) {
             return Some(why);
         }
         // The last-invoked append among the elements so far.
@@ -136,9 +136,13 @@ impl<'a> ListRead<'a> {
         None
     }
 
-    /// Finds an element that is present without one appended earlier or in the same transaction.
-    fn parted(&self, appended: &[(CallInput<'a>, String)]) -> Option<Wrong<'a>> {
-        let is_there = |element: &String| self.elements.contains(element);
+    /// Finds a missing element that was appended before a present element, or in the same
+    /// transaction as a present element.
+    fn find_missing_predecessor(
+        &self,
+        appended: &[(CallInput<'a>, String)],
+    ) -> Option<Anomaly<'a>> {
+        let is_present = |element: &String| self.elements.contains(element);
         let last = (self.elements.iter()).filter_map(|element| {
             Some((
                 writers(appended, element).map(|writer| writer.call).min()?,
@@ -148,7 +152,7 @@ impl<'a> ListRead<'a> {
         let (called, last) = last.max()?;
         let by = who(&self.by);
         let place = &self.place;
-        (appended.iter()).filter(|(_, element)| !is_there(element)).find_map(|(writer, element)| {
+        (appended.iter()).filter(|(_, element)| !is_present(element)).find_map(|(writer, element)| {
             if writer.fate == Fate::Ok && writer.ret < called {
                 let reason = format!(
                     "{by} read {last}{place} without {element}, but process {} finished appending {element} before the append of {last} was invoked",
@@ -157,7 +161,7 @@ impl<'a> ListRead<'a> {
                 return Some((reason, vec![*writer, self.by]));
             }
             let others = appended.iter().filter(|(by, other)| by.call == writer.call && other != element);
-            let with = others.map(|(_, other)| other).find(|other| is_there(other) && writers(appended, other).count() == 1)?;
+            let with = others.map(|(_, other)| other).find(|other| is_present(other) && writers(appended, other).count() == 1)?;
             let reason = format!(
                 "{by} read {with}{place}, but not {element}, which process {} had appended in the same transaction",
                 writer.process
@@ -168,19 +172,19 @@ impl<'a> ListRead<'a> {
 
     /// Compares two reads of a list. One must be a prefix of the other, and the later one must not
     /// be shorter.
-    pub fn against(&self, other: &ListRead<'a>) -> Option<Wrong<'a>> {
+    pub fn find_conflict_with(&self, other: &ListRead<'a>) -> Option<Anomaly<'a>> {
         let (one, two) = (&self.elements, &other.elements);
-        let [by, whose] = [self, other].map(|listed| who(&listed.by));
+        let [by, other_reader] = [self, other].map(|listed| who(&listed.by));
         let both = vec![other.by, self.by];
         if is_before(&other.by, &self.by) && !one.starts_with(two) {
             let reason = format!(
-                "{by} read {}{}, but {whose} had already read {}, and appended elements are never removed",
+                "{by} read {}{}, but {other_reader} had already read {}, and appended elements are never removed",
                 self.shown, self.place, other.shown
             );
             return Some((reason, both));
         }
         let reason = format!(
-            "{by} read {}{} and {whose} read {}, and neither is a prefix of the other",
+            "{by} read {}{} and {other_reader} read {}, and neither is a prefix of the other",
             self.shown, self.place, other.shown
         );
         (!one.starts_with(two) && !two.starts_with(one)).then_some((reason, both))

@@ -16,17 +16,18 @@ fn pairs_of<'c, 'a>(
 }
 
 impl<'a> Violation<'a> {
-    fn known(&self, f: &'static str) -> Vec<CallInput<'a>> {
+    fn successful_core_calls(&self, f: &'static str) -> Vec<CallInput<'a>> {
         let known = |call: &&CallInput<'a>| call.f == f && call.fate == Fate::Ok;
         self.core.iter().filter(known).copied().collect()
     }
 
-    pub(super) fn mutex(&self) -> Option<Explanation<'a>> {
+    /// Explains a violation of a mutex that only its holder may release.
+    pub(super) fn explain_mutex(&self) -> Option<Explanation<'a>> {
         let of_process = |f: &'static str, process: i64| {
             self.all()
                 .filter(move |call| call.f == f && call.process == process)
         };
-        let released = self.known("release");
+        let released = self.successful_core_calls("release");
         for release in &released {
             if of_process("acquire", release.process).all(|acquire| acquire.call > release.ret) {
                 return Some(self.release_by_non_holder(release));
@@ -43,17 +44,17 @@ impl<'a> Violation<'a> {
                 format!("{who} released the lock twice without acquiring it in between").into(),
             );
         }
-        if let Some(explanation) = self.tokens() {
+        if let Some(explanation) = self.non_increasing_token() {
             return Some(explanation);
         }
-        let acquired = self.known("acquire");
+        let acquired = self.successful_core_calls("acquire");
         // A release that was invoked before the second acquire returned may have taken effect in
         // time.
-        let still_had = |(first, second): &(CallInput<'a>, CallInput<'a>)| {
+        let is_still_held = |(first, second): &(CallInput<'a>, CallInput<'a>)| {
             let mut releases = of_process("release", first.process);
             releases.all(|release| release.call < first.ret || release.call > second.ret)
         };
-        let (first, second) = pairs_of(&acquired).find(still_had)?;
+        let (first, second) = pairs_of(&acquired).find(is_still_held)?;
         let released =
             of_process("release", first.process).find(|release| release.call > first.ret);
         let refused = self.group.iter().map(|(_, call)| *call).find(|call| {
@@ -81,13 +82,13 @@ impl<'a> Violation<'a> {
         };
         let late = released.filter(|release| release.call > second.ret);
         let calls: Vec<CallInput<'a>> = [first, second].into_iter().chain(late).collect();
-        Some(self.about(format!("{holders}: {why}"), &calls))
+        Some(self.explanation_for(format!("{holders}: {why}"), &calls))
     }
 
     /// Explains a release by a process that had not acquired the lock.
     fn release_by_non_holder(&self, release: &CallInput<'a>) -> Explanation<'a> {
         let by = who(release);
-        let is_over = |acquire: &CallInput<'a>| {
+        let is_released = |acquire: &CallInput<'a>| {
             let mut releases = self.all().filter(|other| other.f == "release");
             releases.any(|other| {
                 other.process == acquire.process
@@ -99,7 +100,7 @@ impl<'a> Violation<'a> {
             call.f == "acquire" && call.fate == Fate::Ok && is_before(call, release)
         });
         let holder = acquired
-            .filter(|acquire| !is_over(acquire))
+            .filter(|acquire| !is_released(acquire))
             .max_by_key(|call| call.ret);
         match holder {
             Some(holder) => Explanation {
@@ -111,16 +112,17 @@ impl<'a> Violation<'a> {
     }
 
     /// Finds a fencing token that does not exceed an earlier one, preferably in the core.
-    fn tokens(&self) -> Option<Explanation<'a>> {
+    fn non_increasing_token(&self) -> Option<Explanation<'a>> {
         let token = |call: &CallInput<'_>| call.token();
-        let is_back = |(first, second): &(CallInput<'a>, CallInput<'a>)| {
+        let is_not_increasing = |(first, second): &(CallInput<'a>, CallInput<'a>)| {
             is_before(first, second) && token(first).is_some() && token(second) <= token(first)
         };
         let succeeded = self.succeeded().filter(|call| call.f == "acquire");
         let mut all: Vec<CallInput<'a>> = succeeded.take(PATTERN_SEARCH_CALLS_MAX).collect();
         all.compact_sort_by_key(|call| call.ret);
-        let (first, second) = (pairs_of(&self.known("acquire")).find(is_back))
-            .or_else(|| pairs_of(&all).find(is_back))?;
+        let (first, second) = (pairs_of(&self.successful_core_calls("acquire"))
+            .find(is_not_increasing))
+        .or_else(|| pairs_of(&all).find(is_not_increasing))?;
         let reason = format!(
             "{} received fencing token {}, but {} had already received {}",
             who(&second),
@@ -128,18 +130,21 @@ impl<'a> Violation<'a> {
             who(&first),
             token(&first)?
         );
-        Some(self.about(reason, &[first, second]))
+        Some(self.explanation_for(reason, &[first, second]))
     }
 
     /// Explains a violation of an ownerless mutex, where acquisitions and releases must alternate.
-    pub(super) fn ownerless_mutex(&self) -> Option<Explanation<'a>> {
-        if let Some(explanation) = self.tokens() {
+    pub(super) fn explain_ownerless_mutex(&self) -> Option<Explanation<'a>> {
+        if let Some(explanation) = self.non_increasing_token() {
             return Some(explanation);
         }
-        let (acquired, released) = (self.known("acquire"), self.known("release"));
+        let (acquired, released) = (
+            self.successful_core_calls("acquire"),
+            self.successful_core_calls("release"),
+        );
         let end = |calls: &[CallInput<'a>]| calls.iter().map(|call| call.ret).max();
         if let Some(end) = end(&released) {
-            let before = self.within("acquire", 0, end).len();
+            let before = self.calls_between("acquire", 0, end).len();
             if before < released.len() {
                 return Some(match (&released[..], before) {
                     ([release], _) => format!(
@@ -166,7 +171,7 @@ impl<'a> Violation<'a> {
             let (Some(begin), Some(end)) = (begin, end(all)) else {
                 continue;
             };
-            let between = self.within(other, begin, end);
+            let between = self.calls_between(other, begin, end);
             if between.len() + 1 >= all.len() {
                 continue;
             }
@@ -185,7 +190,7 @@ impl<'a> Violation<'a> {
                 times(all.len()),
                 times(between.len())
             );
-            return Some(match last_two(all, &between) {
+            return Some(match last_unmatched_pair(all, &between) {
                 Some([first, second]) if all.len() > 3 => {
                     let both = match (did, first.process == second.process) {
                         ("acquired", true) => format!("{} holds the lock twice", who(&first)),
@@ -211,7 +216,7 @@ impl<'a> Violation<'a> {
     }
 
     /// The calls of operation `f` that may have taken effect between two positions.
-    fn within(&self, f: &'static str, begin: Position, end: Position) -> Vec<CallInput<'a>> {
+    fn calls_between(&self, f: &'static str, begin: Position, end: Position) -> Vec<CallInput<'a>> {
         let all = self.all();
         all.filter(|call| call.f == f && call.ret > begin && call.call < end)
             .collect()
@@ -220,7 +225,10 @@ impl<'a> Violation<'a> {
 
 /// If `all` has exactly two more calls than `between`, returns the two that must follow the last
 /// call of `between`.
-fn last_two<'a>(all: &[CallInput<'a>], between: &[CallInput<'a>]) -> Option<[CallInput<'a>; 2]> {
+fn last_unmatched_pair<'a>(
+    all: &[CallInput<'a>],
+    between: &[CallInput<'a>],
+) -> Option<[CallInput<'a>; 2]> {
     let last = *between.iter().max_by_key(|call| call.call)?;
     let is_last = |other: &CallInput<'_>| other.call == last.call || is_before(other, &last);
     let after = all.iter().filter(|call| call.ret > last.call);

@@ -1,7 +1,7 @@
 //! Explains violations of registers and of strings that are appended to.
 
 use super::lists::{ListRead, pieces};
-use super::transactions::{place, read_by};
+use super::transactions::{external_reads, place};
 use super::{
     Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, format_value, is_before, times, who,
 };
@@ -13,7 +13,7 @@ use zabsim_histories::intake::brief;
 use zabsim_histories::intake::calls::Fate;
 use zabsim_histories::linear::Position;
 
-/// A change of value that the core observed but did not make.
+/// A change of value that the core's calls observed, but that none of them wrote.
 struct Change<'v> {
     from: &'v Value,
     to: &'v Value,
@@ -22,71 +22,74 @@ struct Change<'v> {
 }
 
 /// The expected value of a `cas`. `None` for other operations.
-fn replaced<'a>(call: &CallInput<'a>) -> Option<&'a Value> {
+fn cas_expected_value<'a>(call: &CallInput<'a>) -> Option<&'a Value> {
     let values = call.argument.as_array().filter(|_| call.f == "cas")?;
     values.iter().nth_back(1)
 }
 
 /// Formats the last characters of a string.
 fn brief_end(text: &str) -> String {
-    const LETTERS: usize = 20;
-    match text.char_indices().nth_back(LETTERS) {
+    const CHARS_MAX: usize = 20;
+    match text.char_indices().nth_back(CHARS_MAX) {
         None => Value::from(text).to_string(),
         Some((begin, _)) => format!("…{}", Value::from(&text[begin..])),
     }
 }
 
 impl<'a> Violation<'a> {
-    pub(super) fn register(&self) -> Option<Explanation<'a>> {
+    pub(super) fn explain_register(&self) -> Option<Explanation<'a>> {
         let writes = |call: &CallInput<'a>| match call.f.as_str() {
             "write" | "put" => Some(call.argument),
             "cas" => call.argument.as_array()?.last(),
             _ => None,
         };
         if self.all().any(|call| call.f == "append") {
-            return self.appended();
+            return self.explain_appends();
         }
         if let Some(cas) = self.core.last().filter(|call| call.is_cas_mismatch()) {
-            let expected = format_value(replaced(cas)?);
+            let expected = format_value(cas_expected_value(cas)?);
             let reason = format!(
                 "the cas of {} returned false, but the register held the expected value {expected}",
                 who(cas)
             );
             return Some(reason.into());
         }
-        let looks = |call: &CallInput<'a>| matches!(call.f.as_str(), "read" | "get");
+        let is_read = |call: &CallInput<'a>| matches!(call.f.as_str(), "read" | "get");
         let written = self.all().filter_map(|call| Some((call, writes(&call)?)));
         let written: Vec<(CallInput<'a>, &'a Value)> = written.collect();
-        let read = self.succeeded().filter(looks);
+        let read = self.succeeded().filter(is_read);
         let read: Vec<(CallInput<'a>, &'a Value)> = read.map(|call| (call, call.result)).collect();
         let stale = |call: CallInput<'a>| {
             let (verb, seen) = match call.f.as_str() {
                 "read" | "get" => ("read", call.result),
-                "cas" => ("replaced", replaced(&call)?),
+                "cas" => ("replaced", cas_expected_value(&call)?),
                 _ => return None,
             };
-            self.stale(call, verb, (None, self.initial), seen, &written, &read)
+            self.explain_stale_read(call, verb, (None, self.initial), seen, &written, &read)
         };
         // Prefer a simple stale read, even if the search found a different violation first.
         let is_short = self.group.len() <= PATTERN_SEARCH_CALLS_MAX;
         let elsewhere = || self.succeeded().filter(|_| is_short).find_map(stale);
         (self.observers().find_map(stale))
-            .or_else(|| self.replaced_again(&written))
+            .or_else(|| self.replaced_too_often(&written))
             .or_else(elsewhere)
-            .or_else(|| self.differing(&written, &read))
-            .or_else(|| self.between())
+            .or_else(|| self.conflicting_reads(&written, &read))
+            .or_else(|| self.intervening_value())
             .or_else(|| self.cycle())
-            .or_else(|| self.changes(&writes))
+            .or_else(|| self.impossible_value_sequence(&writes))
     }
 
     /// Finds a value that `cas` replaced more often than it was written.
-    fn replaced_again(&self, written: &[(CallInput<'a>, &'a Value)]) -> Option<Explanation<'a>> {
+    fn replaced_too_often(
+        &self,
+        written: &[(CallInput<'a>, &'a Value)],
+    ) -> Option<Explanation<'a>> {
         let is_kept = |call: &CallInput<'a>, value: &Value| {
-            replaced(call) == Some(value)
+            cas_expected_value(call) == Some(value)
                 && call.argument.as_array().and_then(|values| values.last()) == Some(value)
         };
         let replacing: Vec<(CallInput<'a>, &'a Value)> = (self.succeeded())
-            .filter_map(|call| Some((call, replaced(&call)?)))
+            .filter_map(|call| Some((call, cas_expected_value(&call)?)))
             .filter(|(call, value)| !is_kept(call, value))
             .collect();
         replacing
@@ -112,14 +115,14 @@ impl<'a> Violation<'a> {
                     format_value(value),
                     times(count)
                 );
-                let mut explanation = self.about(reason, &all);
+                let mut explanation = self.explanation_for(reason, &all);
                 explanation.named.extend(writers);
                 Some(explanation)
             })
     }
 
     /// Finds concurrent reads of different values with no possible write between them.
-    fn differing(
+    fn conflicting_reads(
         &self,
         written: &[(CallInput<'a>, &'a Value)],
         read: &[(CallInput<'a>, &'a Value)],
@@ -129,7 +132,7 @@ impl<'a> Violation<'a> {
             is_before(then, first)
                 || writers.any(|(by, _)| by.ret > first.call && by.call < then.ret)
         };
-        let of_core = read.iter().filter(|(by, _)| self.has(by));
+        let of_core = read.iter().filter(|(by, _)| self.is_in_core(by));
         of_core.into_iter().find_map(|one| {
             let is_other = |two: &&(CallInput<'a>, &'a Value)| {
                 one.1 != two.1
@@ -146,7 +149,7 @@ impl<'a> Violation<'a> {
                 who(&two.0),
                 format_value(two.1)
             );
-            let mut explanation = self.about(reason, &[one.0, two.0]);
+            let mut explanation = self.explanation_for(reason, &[one.0, two.0]);
             // Mention the writer of each value if it is unique.
             for (_, value) in [one, two] {
                 let mut writers = written.iter().filter(|(_, other)| other == value);
@@ -159,13 +162,13 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains a sequence of observed values that needs more writes than the history has.
-    fn changes(
+    fn impossible_value_sequence(
         &self,
         writes: &dyn Fn(&CallInput<'a>) -> Option<&'a Value>,
     ) -> Option<Explanation<'a>> {
         let core = &self.core;
-        let in_turn = core.windows(2).all(|two| is_before(&two[0], &two[1]));
-        if !in_turn || core.iter().any(|call| call.fate != Fate::Ok) {
+        let is_sequential = core.windows(2).all(|two| is_before(&two[0], &two[1]));
+        if !is_sequential || core.iter().any(|call| call.fate != Fate::Ok) {
             return None;
         }
         let mut held: Vec<&Value> = Vec::new();
@@ -173,7 +176,7 @@ impl<'a> Violation<'a> {
         for (at, call) in core.iter().enumerate() {
             let seen = match call.f.as_str() {
                 "read" | "get" => Some(call.result),
-                _ => replaced(call),
+                _ => cas_expected_value(call),
             };
             let from = held.last().copied().unwrap_or(&Value::Null);
             if let Some(to) = seen.filter(|to| *to != from) {
@@ -195,11 +198,11 @@ impl<'a> Violation<'a> {
                 && core.iter().all(|call| call.call != by.call)
         };
         let may_make = |by: &CallInput<'a>, change: &Change<'_>| {
-            let is_there = |from: &Value| {
+            let is_present = |from: &Value| {
                 let is_written = || self.all().any(|other| wrote(&other, from, change));
                 from != to && (from == change.from || is_written())
             };
-            wrote(by, to, change) && replaced(by).is_none_or(is_there)
+            wrote(by, to, change) && cas_expected_value(by).is_none_or(is_present)
         };
         let writers = |changes: &[Change<'_>]| {
             let all = self.all();
@@ -238,9 +241,13 @@ impl<'a> Violation<'a> {
                 .all()
                 .filter(|by| writes(by).is_some() && by.ret > begin && by.call < end);
             let near: Vec<CallInput<'a>> = near.collect();
-            const FEW: usize = 12;
+            const NEARBY_WRITES_MAX: usize = 12;
             return Some(Explanation {
-                named: if near.len() > FEW { Vec::new() } else { near },
+                named: if near.len() > NEARBY_WRITES_MAX {
+                    Vec::new()
+                } else {
+                    near
+                },
                 ..format!("{was}, and no order of the other operations explains that sequence")
                     .into()
             });
@@ -249,7 +256,7 @@ impl<'a> Violation<'a> {
         if writers.is_empty() {
             return Some(format!("{was}, but no process could have written {to}{when}").into());
         }
-        const NAMED: usize = 3;
+        const NAMED_WRITERS_MAX: usize = 3;
         let mut names = writers
             .iter()
             .map(|by| format!("{} ({})", who(by), by.place()));
@@ -258,7 +265,7 @@ impl<'a> Violation<'a> {
                 "one operation could have written it in that interval: {}",
                 names.next()?
             ),
-            few @ ..=NAMED => {
+            few @ ..=NAMED_WRITERS_MAX => {
                 let names = names.collect::<Vec<String>>().join(" and ");
                 format!("{few} operations could have written it in that interval: {names}")
             }
@@ -275,9 +282,9 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains a read of a string by treating its appended pieces as list elements.
-    fn appended(&self) -> Option<Explanation<'a>> {
+    fn explain_appends(&self) -> Option<Explanation<'a>> {
         if self.all().any(|call| call.f == "put") {
-            return self.shortened().map(Explanation::from);
+            return self.lost_text().map(Explanation::from);
         }
         let appends = self.all().filter(|call| call.f == "append");
         let appended: Vec<(CallInput<'a>, &'a str)> = appends
@@ -290,7 +297,7 @@ impl<'a> Violation<'a> {
             let text = call.result.as_str().unwrap_or_default();
             let elements = match pieces(text, &known) {
                 Ok(Some(pieces)) => pieces.into_iter().map(quoted).collect(),
-                Ok(None) => return self.shortened().map(Explanation::from),
+                Ok(None) => return self.lost_text().map(Explanation::from),
                 Err(good) => {
                     let rest = brief(&text[good.len()..].into());
                     let after = match good {
@@ -313,13 +320,13 @@ impl<'a> Violation<'a> {
         let later = |at: usize| reads[at + 1..].iter();
         let mut pairs =
             (reads.iter().enumerate()).flat_map(|(at, one)| later(at).map(move |two| (one, two)));
-        let wrong = (reads.iter().find_map(|read| read.wrong(&appended)))
-            .or_else(|| pairs.find_map(|(one, two)| one.against(two)));
-        wrong.map(|(reason, calls)| self.about(reason, &calls))
+        let wrong = (reads.iter().find_map(|read| read.find_anomaly(&appended)))
+            .or_else(|| pairs.find_map(|(one, two)| one.find_conflict_with(two)));
+        wrong.map(|(reason, calls)| self.explanation_for(reason, &calls))
     }
 
     /// Finds text that disappeared although no `put` can have replaced it.
-    fn shortened(&self) -> Option<String> {
+    fn lost_text(&self) -> Option<String> {
         self.observers().find_map(|call| {
             let seen = call.result.as_str().filter(|_| call.f == "get")?;
             self.core.iter().find_map(|before| {
@@ -329,7 +336,7 @@ impl<'a> Violation<'a> {
                 if !is_before(before, &call) || self.all().any(|put| replaces(&put)) {
                     return None;
                 }
-                let (did, part, is_there) = match before.f.as_str() {
+                let (did, part, is_present) = match before.f.as_str() {
                     "get" => {
                         let part = before.result.as_str()?;
                         ("read", part, seen.starts_with(part))
@@ -340,7 +347,7 @@ impl<'a> Violation<'a> {
                     }
                     _ => return None,
                 };
-                (!is_there && before.fate == Fate::Ok).then(|| {
+                (!is_present && before.fate == Fate::Ok).then(|| {
                     format!(
                         "{} read {}, but process {} had already {did} {}, and no put removed it",
                         who(&call),
@@ -354,7 +361,8 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains why `call` cannot have observed `seen`, given all writes and reads of the register.
-    pub(super) fn stale(
+    /// `first` is the initial value, and `verb` describes the observation, as in `read`.
+    pub(super) fn explain_stale_read(
         &self,
         call: CallInput<'a>,
         verb: &str,
@@ -370,26 +378,26 @@ impl<'a> Violation<'a> {
             .filter(|(by, value)| *value == seen && is_other(by))
             .map(|(by, _)| *by)
             .collect();
-        let was_first = seen == first;
-        if writers.is_empty() && !was_first {
+        let is_initial = seen == first;
+        if writers.is_empty() && !is_initial {
             let saw = format!("{who} {verb} {held}");
             let words = ["wrote", "to write it"];
-            return Some(self.undone(saw, (&["write", "put"], seen), words));
+            return Some(self.explain_unproduced_value(saw, (&["write", "put"], seen), words));
         }
-        if !writers.is_empty() && !was_first && writers.iter().all(|writer| writer.call > call.ret)
+        if !writers.is_empty() && !is_initial && writers.iter().all(|writer| writer.call > call.ret)
         {
             return Some(format!("{who} {verb} {held} before it was written").into());
         }
         // A write with unknown outcome took effect if its value was observed.
         let sees = |by: &CallInput<'a>| {
             let register = register.unwrap_or(&Value::Null);
-            let mut reads = read_by(*by).into_iter();
+            let mut reads = external_reads(*by).into_iter();
             reads.any(|read| read.register == register && read.value == seen)
         };
-        let is_once = writers.len() == 1 && !was_first;
+        let is_once = writers.len() == 1 && !is_initial;
         let witness = LazyCell::new(|| self.succeeded().filter(sees).min_by_key(|by| by.ret));
-        // Whether `by` shows that the value was overwritten for good before `call` was invoked.
-        let is_gone = |by: &CallInput<'a>| {
+        // Whether `by` shows that the value was permanently overwritten before `call` was invoked.
+        let proves_overwritten = |by: &CallInput<'a>| {
             let is_seen = || sees(by) || witness.is_some_and(|witness| is_before(&witness, by));
             let is_over = |writer: &CallInput<'_>| {
                 is_before(writer, by)
@@ -404,14 +412,14 @@ impl<'a> Violation<'a> {
             (false, written, "written"),
             (false, read, "read"),
         ];
-        let mut others = others.into_iter().flat_map(|(is_found, all, did)| {
+        let mut others = others.into_iter().flat_map(|(in_core, all, did)| {
             let others = all
                 .iter()
-                .filter(move |(by, value)| self.has(by) == is_found && *value != seen);
+                .filter(move |(by, value)| self.is_in_core(by) == in_core && *value != seen);
             others.map(move |(by, value)| (*by, did, *value))
         });
-        let (by, did, value) = others.find(|(by, ..)| is_gone(by))?;
-        let from = match was_first && !seen.is_null() {
+        let (by, did, value) = others.find(|(by, ..)| proves_overwritten(by))?;
+        let from = match is_initial && !seen.is_null() {
             true => " (the initial value)",
             false => "",
         };
@@ -425,6 +433,6 @@ impl<'a> Violation<'a> {
         let is_written = writers.iter().all(|writer| is_before(writer, &by));
         let witness = (!is_written && !sees(&by)).then(|| *witness).flatten();
         let calls: Vec<CallInput<'a>> = witness.into_iter().chain([by, call]).collect();
-        Some(self.about(reason, &calls))
+        Some(self.explanation_for(reason, &calls))
     }
 }

@@ -5,20 +5,20 @@ use serde_json::Value;
 use zabsim_histories::intake::CallInput;
 
 impl<'a> Violation<'a> {
-    pub(super) fn set(&self) -> Option<Explanation<'a>> {
+    pub(super) fn explain_set(&self) -> Option<Explanation<'a>> {
         let wrong = self.observers().find_map(|call| {
-            let elements = self.elements();
+            let elements = self.core_elements();
             elements
                 .into_iter()
-                .find_map(|element| self.of_element(&call, element))
+                .find_map(|element| self.explain_membership(&call, element))
         });
         wrong
-            .or_else(|| self.overtaken())
-            .or_else(|| self.crossed().map(Explanation::from))
+            .or_else(|| self.missing_earlier_add())
+            .or_else(|| self.incomparable_reads().map(Explanation::from))
     }
 
     /// The elements that the core's calls read or modified.
-    fn elements(&self) -> Vec<&'a Value> {
+    fn core_elements(&self) -> Vec<&'a Value> {
         let mut elements: Vec<&'a Value> = Vec::new();
         for call in &self.core {
             match (call.f.as_str(), call.result) {
@@ -31,7 +31,7 @@ impl<'a> Violation<'a> {
     }
 
     /// The calls of operation `f` on `element` that may have taken effect.
-    fn changed(
+    fn updates_of(
         &self,
         f: &'static str,
         element: &'a Value,
@@ -41,42 +41,58 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains why `call` cannot have observed the presence or absence of `element`.
-    fn of_element(&self, call: &CallInput<'a>, element: &'a Value) -> Option<Explanation<'a>> {
-        let there = saw(call, element)?;
+    fn explain_membership(
+        &self,
+        call: &CallInput<'a>,
+        element: &'a Value,
+    ) -> Option<Explanation<'a>> {
+        let is_present = observed_membership(call, element)?;
         let (shown, by) = (format_value(element), who(call));
-        let (makes, again) = if there {
+        let (required_update, again) = if is_present {
             ("add", "added again")
         } else {
             ("remove", "removed afterward")
         };
-        if there && self.changed("add", element).all(|add| add.call > call.ret) {
+        if is_present
+            && self
+                .updates_of("add", element)
+                .all(|add| add.call > call.ret)
+        {
             let saw = format!("{by} observed {shown}");
-            return Some(self.undone(saw, (&["add"], element), ["had added", "to add it"]));
+            return Some(self.explain_unproduced_value(
+                saw,
+                (&["add"], element),
+                ["had added", "to add it"],
+            ));
         }
         // An earlier call established the opposite, and no update can have reversed it in between.
-        let is_otherwise = |other: &CallInput<'a>| {
+        let shows_opposite = |other: &CallInput<'a>| {
             let is_over =
                 |writer: CallInput<'a>| is_before(&writer, other) || writer.call > call.ret;
             let found = match other.f.as_str() {
                 "add" if other.argument == element => Some(true),
                 "remove" if other.argument == element => Some(false),
-                _ => saw(other, element),
+                _ => observed_membership(other, element),
             };
             is_before(other, call)
-                && found == Some(!there)
-                && self.changed(makes, element).all(is_over)
+                && found == Some(!is_present)
+                && self.updates_of(required_update, element).all(is_over)
         };
-        let other = self.succeeded().find(is_otherwise)?;
-        let did = match (other.f.as_str(), there) {
+        let other = self.succeeded().find(shows_opposite)?;
+        let did = match (other.f.as_str(), is_present) {
             ("add", _) => "added it",
             ("remove", _) => "removed it",
             (_, false) => "observed it",
             (_, true) => "found it missing",
         };
-        let saw = if there { "observed" } else { "did not observe" };
+        let saw = if is_present {
+            "observed"
+        } else {
+            "did not observe"
+        };
         // Do not mention removals if the element is never removed.
-        let unchanged = match self.changed(makes, element).next() {
-            None if !there => String::new(),
+        let unchanged = match self.updates_of(required_update, element).next() {
+            None if !is_present => String::new(),
             _ => format!(", and it was not {again}"),
         };
         let subject = match other.process == call.process {
@@ -84,14 +100,14 @@ impl<'a> Violation<'a> {
             false => who(&other),
         };
         let reason = format!("{by} {saw} {shown}, but {subject} had already {did}{unchanged}");
-        Some(self.about(reason, &[other, *call]))
+        Some(self.explanation_for(reason, &[other, *call]))
     }
 
     /// Finds a read that contains an element but not one that was added earlier.
-    fn overtaken(&self) -> Option<Explanation<'a>> {
+    fn missing_earlier_add(&self) -> Option<Explanation<'a>> {
         self.observers().find_map(|call| {
             let seen = call.result.as_array().filter(|_| call.f == "read")?;
-            let begun = |element: &'a Value| self.changed("add", element).map(|add| add.call).min();
+            let begun = |element: &'a Value| self.updates_of("add", element).map(|add| add.call).min();
             let (begun, last) = seen
                 .iter()
                 .filter_map(|element| Some((begun(element)?, element)))
@@ -100,10 +116,10 @@ impl<'a> Violation<'a> {
                 add.f == "add"
                     && add.ret < begun
                     && !seen.contains(add.argument)
-                    && self.changed("remove", add.argument).next().is_none()
+                    && self.updates_of("remove", add.argument).next().is_none()
             };
             let add = self.succeeded().find(is_missing)?;
-            let latest: Vec<CallInput<'a>> = self.changed("add", last).collect();
+            let latest: Vec<CallInput<'a>> = self.updates_of("add", last).collect();
             let (last, missing) = (format_value(last), format_value(add.argument));
             let reason = format!(
                 "{} observed {last} without {missing}, but process {} finished adding {missing} before the add of {last} was invoked",
@@ -112,20 +128,21 @@ impl<'a> Violation<'a> {
             );
             Some(Explanation {
                 named: latest,
-                ..self.about(reason, &[add, call])
+                ..self.explanation_for(reason, &[add, call])
             })
         })
     }
 
     /// Finds two reads that each contain an element that the other lacks, with no removals.
-    fn crossed(&self) -> Option<String> {
-        let stays = |element: &'a Value| self.changed("remove", element).next().is_none();
+    fn incomparable_reads(&self) -> Option<String> {
+        let is_never_removed =
+            |element: &'a Value| self.updates_of("remove", element).next().is_none();
         let only = |one: &CallInput<'a>, two: &CallInput<'a>| {
-            let mut elements = self.elements().into_iter();
+            let mut elements = self.core_elements().into_iter();
             elements.find(|element| {
-                saw(one, element) == Some(true)
-                    && saw(two, element) == Some(false)
-                    && stays(element)
+                observed_membership(one, element) == Some(true)
+                    && observed_membership(two, element) == Some(false)
+                    && is_never_removed(element)
             })
         };
         let pairs = (self.core.iter().enumerate())
@@ -146,10 +163,10 @@ impl<'a> Violation<'a> {
 }
 
 /// Whether `call` found `element` present. `None` if the call does not observe it.
-fn saw(call: &CallInput<'_>, element: &Value) -> Option<bool> {
+fn observed_membership(call: &CallInput<'_>, element: &Value) -> Option<bool> {
     match (call.f.as_str(), call.result) {
         ("read", Value::Array(all)) => Some(all.contains(element)),
-        ("contains", Value::Bool(there)) if call.argument == element => Some(*there),
+        ("contains", Value::Bool(is_present)) if call.argument == element => Some(*is_present),
         _ => None,
     }
 }

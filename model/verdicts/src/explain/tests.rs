@@ -8,24 +8,24 @@ use zabsim_histories::intake::held_at_first;
 use zabsim_histories::intake::source::Source;
 use zabsim_histories::linear::Effort;
 
-fn read(text: &str) -> Calls {
-    let mut source = Source::new(text.as_bytes()).expect("bytes");
-    let mut entries = Entries::new(&mut source).expect("entries");
+fn parse_calls(text: &str) -> Calls {
+    let mut source = Source::new(text.as_bytes()).expect("the input is text");
+    let mut entries = Entries::new(&mut source).expect("the format is recognized");
     let mut calls = Calls::default();
     while let Some(entry) = entries.read_next().expect("an entry") {
-        calls.push(entry).expect("in order");
+        calls.push(entry).expect("completions match invocations");
     }
     calls
 }
 
 fn verdict(object: Object, calls: &Calls) -> Verdict {
-    let bound = bind(calls, object, None).expect("of that object");
+    let bound = bind(calls, object, None).expect("the model supports the operations");
     decide(calls, bound, Effort::default())
 }
 
 /// The explanation for a non-linearizable history.
 fn reason(object: Object, text: &str) -> String {
-    match verdict(object, &read(text)) {
+    match verdict(object, &parse_calls(text)) {
         Verdict::Illegal(why) if why.steps.is_empty() => why.reason,
         Verdict::Illegal(why) => format!("{}: {}", why.reason, why.steps.join("; ")),
         other => panic!("{text}{other:?}"),
@@ -54,7 +54,7 @@ fn impossible_changes_are_explained() {
 }
 
 #[test]
-fn what_was_appended_stays() {
+fn a_lost_append_is_explained() {
     let keyed = |rest: &str| format!("{{:process 0, :type {rest}, :key \"k\"}}\n");
     let text = [
         keyed(":invoke, :f :append, :value \"a\""),
@@ -70,21 +70,21 @@ fn what_was_appended_stays() {
 /// Expands operations separated by semicolons. `3 release` is an invocation, `3. release` its
 /// completion and `3x release` its failure. `3! release` is a complete operation, and `3? write 1`
 /// never completes.
-fn entries(text: &str) -> String {
+fn expand_shorthand(text: &str) -> String {
     let each = text.split(';').map(|entry| {
         let words: Vec<&str> = entry.split_whitespace().collect();
         let (process, rest) = words.split_first().expect("a process");
         let value = rest[1..].join(" ");
-        let (asked, returned) = value.split_once("-> ").unwrap_or((&value, &value));
-        let [asked, returned] =
-            [asked, returned].map(|value| if value.is_empty() { "nil" } else { value });
+        let (argument, returned) = value.split_once("-> ").unwrap_or((&value, &value));
+        let [argument, returned] =
+            [argument, returned].map(|value| if value.is_empty() { "nil" } else { value });
         let line = |process: &str, kind: &str, value: &str| {
             format!("{process} :{kind} :{} {value}\n", rest[0])
         };
         if let Some(process) = process.strip_suffix('!') {
-            line(process, "invoke", asked) + &line(process, "ok", returned)
+            line(process, "invoke", argument) + &line(process, "ok", returned)
         } else if let Some(process) = process.strip_suffix('?') {
-            line(process, "invoke", asked)
+            line(process, "invoke", argument)
         } else {
             let end = process.trim_start_matches(|digit: char| digit.is_ascii_digit());
             let kind = match end {
@@ -100,7 +100,11 @@ fn entries(text: &str) -> String {
 
 #[track_caller]
 fn assert_explains(object: Object, history: &str, sentence: &str) {
-    assert_eq!(reason(object, &entries(history)), sentence, "{history}");
+    assert_eq!(
+        reason(object, &expand_shorthand(history)),
+        sentence,
+        "{history}"
+    );
 }
 
 #[test]
@@ -137,7 +141,7 @@ fn unwritten_values_are_reported() {
 }
 
 #[test]
-fn transactions_are_seen_whole_and_one_after_another() {
+fn atomicity_and_isolation_anomalies_are_explained() {
     let assert_explains =
         |history: &str, sentence| assert_explains(Object::MultiRegister, history, sentence);
     assert_explains(
@@ -187,7 +191,7 @@ fn mutually_missed_updates_are_explained() {
 }
 
 #[test]
-fn a_queue_is_never_empty_while_one_element_follows_another() {
+fn overlapping_elements_rule_out_an_empty_result() {
     assert_explains(
         Object::Queue,
         "0! enqueue 1; 1 dequeue; 0! enqueue 2; 2! dequeue -> 1; 1. dequeue nil; 2! dequeue -> 2",
@@ -238,7 +242,7 @@ fn a_process_that_released_in_time_is_not_a_holder() {
 }
 
 #[test]
-fn a_value_is_replaced_once_each_time_that_it_is_written() {
+fn two_cas_operations_cannot_replace_one_write() {
     assert_explains(
         Object::Cas,
         "0! write 0; 1 cas [0 3]; 2 cas [0 4]; 1. cas [0 3]; 2. cas [0 4]",
@@ -325,7 +329,7 @@ fn dependency_cycles_are_explained_edge_by_edge() {
 
 /// A write with unknown outcome is observed and then overwritten.
 #[test]
-fn a_value_that_was_seen_and_replaced_is_gone() {
+fn an_observed_and_overwritten_value_cannot_return() {
     assert_explains(
         Object::MultiRegister,
         "9? txn [[:w :x 1]]; 1! txn [[:r :x nil] [:w :x 2]] -> [[:r :x 1] [:w :x 2]]; 2! txn [[:r :x nil]] -> [[:r :x 1]]",
@@ -355,10 +359,10 @@ fn possible_results_are_listed() {
 /// The key is displayed before the operation instead of inside a pair.
 #[test]
 fn keys_are_distinguished_from_values() {
-    let mut calls = read(&entries(
+    let mut calls = parse_calls(&expand_shorthand(
         "0! write [7 1]; 1! read [7 nil] -> [7 2]; 1! cas [7 [1 2]]",
     ));
-    zabsim_histories::intake::part_keys(&mut calls, Object::Cas).expect("each has one");
+    zabsim_histories::intake::part_keys(&mut calls, Object::Cas).expect("every call has a key");
     let words: Vec<String> = calls.calls.iter().map(|call| call.words()).collect();
     assert_eq!(
         words,
@@ -391,7 +395,10 @@ fn a_missing_update_is_reported_despite_earlier_reads() {
 fn a_list_without_appends_is_empty() {
     for seen in ["[]", "nil"] {
         let history = format!("0! txn [[:append :y 1]]; 0! txn [[:r :x nil]] -> [[:r :x {seen}]]");
-        let found = verdict(Object::MultiRegister, &read(&entries(&history)));
+        let found = verdict(
+            Object::MultiRegister,
+            &parse_calls(&expand_shorthand(&history)),
+        );
         assert!(matches!(found, Verdict::Legal { .. }), "{found:?}");
     }
     assert_explains(
@@ -405,13 +412,13 @@ fn a_list_without_appends_is_empty() {
 #[test]
 fn assumed_initial_values_are_reported() {
     let read_first = "3! txn [[:r :x nil]] -> [[:r :x 7]]; 4! txn [[:w :x 7]]";
-    let calls = read(&entries(read_first));
+    let calls = parse_calls(&expand_shorthand(read_first));
     assert!(matches!(
         verdict(Object::MultiRegister, &calls),
         Verdict::Legal { .. }
     ));
     assert_eq!(held_at_first(&calls), [("\"x\"".to_owned(), 7.into())]);
-    let calls = read(&entries(
+    let calls = parse_calls(&expand_shorthand(
         "4! txn [[:w :x 7]]; 3! txn [[:r :x nil]] -> [[:r :x 7]]",
     ));
     assert_eq!(held_at_first(&calls), []);
@@ -419,7 +426,7 @@ fn assumed_initial_values_are_reported() {
 
 /// The displayed calls are those in the explanation, even if the search found another core.
 #[test]
-fn the_operations_of_the_sentence_are_shown() {
+fn the_calls_in_the_explanation_are_displayed() {
     for (object, history, sentence, shown) in [
         (
             Object::MultiRegister,
@@ -447,8 +454,9 @@ fn the_operations_of_the_sentence_are_shown() {
         ),
     ] {
         assert_explains(object, history, sentence);
-        let Verdict::Illegal(why) = verdict(object, &read(&entries(history))) else {
-            panic!("{history} is wrong");
+        let Verdict::Illegal(why) = verdict(object, &parse_calls(&expand_shorthand(history)))
+        else {
+            panic!("{history} must not be linearizable");
         };
         let mut all = [why.shown, why.named].concat();
         all.sort_unstable();

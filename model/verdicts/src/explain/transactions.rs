@@ -1,7 +1,7 @@
 //! Explains anomalies of transactions, such as aborted, intermediate and fractured reads, lost
 //! updates and write skew.
 
-use super::lists::{ListRead, Wrong};
+use super::lists::{Anomaly, ListRead};
 use super::{Explanation, Violation, format_value, is_before, who};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -29,55 +29,61 @@ pub(super) fn place(register: &Value) -> String {
     }
 }
 
+/// The elements of a list. Any other value, such as nil, counts as an empty list.
 pub(super) fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 impl<'a> Violation<'a> {
-    pub(super) fn transactions(&self) -> Option<Explanation<'a>> {
+    pub(super) fn explain_transactions(&self) -> Option<Explanation<'a>> {
         // Prefer a simple anomaly near the core, even if the search found a different violation
         // first.
-        const NEAR: usize = 200;
+        const NEARBY_CALLS_MAX: usize = 200;
         let last = self.core.last()?.call;
         let mut near: Vec<CallInput<'a>> = self.succeeded().collect();
         near.compact_sort_by_key(|call| call.call.abs_diff(last));
-        near.truncate(NEAR);
+        near.truncate(NEARBY_CALLS_MAX);
         (self
-            .plain(self.observers())
-            .or_else(|| self.plain(near.into_iter())))
-        .or_else(|| self.between())
+            .simple_anomaly(self.observers())
+            .or_else(|| self.simple_anomaly(near.into_iter())))
+        .or_else(|| self.intervening_value())
         .or_else(|| self.cycle())
     }
 
     /// Finds an anomaly that involves one or two of these transactions.
-    fn plain(&self, observers: impl Iterator<Item = CallInput<'a>>) -> Option<Explanation<'a>> {
+    fn simple_anomaly(
+        &self,
+        observers: impl Iterator<Item = CallInput<'a>>,
+    ) -> Option<Explanation<'a>> {
         let (mut reads, mut own) = (Vec::new(), None);
         for call in observers {
-            let seen = read_by(call);
+            let seen = external_reads(call);
             own = own.or_else(|| Some((internal_inconsistency(&call)?, call)));
             reads.extend(seen);
         }
         // Try the simplest anomalies first.
         let unwritten = reads
             .iter()
-            .find_map(|seen| Some((self.unwritten(seen)?, seen.by)));
+            .find_map(|seen| Some((self.explain_unwritten_value(seen)?, seen.by)));
         if let Some((why, by)) = unwritten.or(own) {
-            return Some(self.about(why, &[by]));
+            return Some(self.explanation_for(why, &[by]));
         }
         // Try nil reads last, because their meaning depends on the initial value.
         reads.compact_sort_by_key(|seen| seen.value.is_null());
-        let all_read: Vec<ExternalRead<'a>> = self.succeeded().flat_map(read_by).collect();
-        let wrong = reads.iter().find_map(|seen| match self.listed(seen) {
-            Some(listed) => self.explanation(listed.wrong(&self.appended_to(seen.register))),
+        let all_read: Vec<ExternalRead<'a>> = self.succeeded().flat_map(external_reads).collect();
+        let wrong = reads.iter().find_map(|seen| match self.as_list_read(seen) {
+            Some(listed) => {
+                self.explain_anomaly(listed.find_anomaly(&self.appended_to(seen.register)))
+            }
             None => {
                 let written = self.written_to(seen.register);
                 let others = all_read.iter();
                 let read = others.filter(|other| other.register == seen.register && other.own == 0);
                 let read: Vec<(CallInput<'a>, &'a Value)> =
                     read.map(|other| (other.by, other.value)).collect();
-                let first = self.first_in(seen.register);
+                let first = self.initial_value_of(seen.register);
                 let place = (Some(seen.register), &first);
-                self.stale(seen.by, "read", place, seen.value, &written, &read)
+                self.explain_stale_read(seen.by, "read", place, seen.value, &written, &read)
             }
         });
         let pairs = || {
@@ -88,9 +94,10 @@ impl<'a> Violation<'a> {
         wrong
             .or_else(|| {
                 let mut lists = pairs().filter(|(one, two)| one.register == two.register);
-                self.explanation(
-                    lists.find_map(|(one, two)| self.listed(one)?.against(&self.listed(two)?)),
-                )
+                self.explain_anomaly(lists.find_map(|(one, two)| {
+                    self.as_list_read(one)?
+                        .find_conflict_with(&self.as_list_read(two)?)
+                }))
             })
             .or_else(|| {
                 let fractured_read = reads
@@ -103,33 +110,36 @@ impl<'a> Violation<'a> {
     }
 
     /// The specified or inferred initial value of `register`.
-    pub(super) fn first_in(&self, register: &Value) -> Value {
+    pub(super) fn initial_value_of(&self, register: &Value) -> Value {
         let mut first = self.first_values().unwrap_or_default();
         first.remove(&register.to_string()).unwrap_or_default()
     }
 
+    /// The initial value of each register, keyed by its JSON text. Returns `None` if a transaction
+    /// is malformed.
     pub(super) fn first_values(&self) -> Option<BTreeMap<String, Value>> {
         let nothing = Map::new();
         let initial = self.initial.as_object().unwrap_or(&nothing);
         first_values(&self.group, initial).ok()
     }
 
-    fn explanation(&self, wrong: Option<Wrong<'a>>) -> Option<Explanation<'a>> {
-        wrong.map(|(reason, calls)| self.about(reason, &calls))
+    fn explain_anomaly(&self, wrong: Option<Anomaly<'a>>) -> Option<Explanation<'a>> {
+        wrong.map(|(reason, calls)| self.explanation_for(reason, &calls))
     }
 
-    /// Explains a read of a value that was never written, aborted or intermediate.
-    fn unwritten(&self, seen: &ExternalRead<'a>) -> Option<String> {
+    /// Explains a read of a value that no transaction wrote, an aborted read, or an intermediate
+    /// read.
+    fn explain_unwritten_value(&self, seen: &ExternalRead<'a>) -> Option<String> {
         let steps = self.steps_of(seen.register);
-        let is_list = self.listed(seen).is_some();
+        let is_list = self.as_list_read(seen).is_some();
         let (values, verb) = match is_list {
             true => (list(seen.value), "appended"),
             false => (std::slice::from_ref(seen.value), "wrote"),
         };
         let (by, register) = (who(&seen.by), name(seen.register));
         values.iter().filter(|value| !value.is_null()).find_map(|value| {
-            let is_it = |step: &Step<'_>| step.kind != Kind::Read && step.value == value;
-            let Some((writer, _)) = steps.iter().find(|(_, step)| is_it(step)) else {
+            let writes_value = |step: &Step<'_>| step.kind != Kind::Read && step.value == value;
+            let Some((writer, _)) = steps.iter().find(|(_, step)| writes_value(step)) else {
                 if let Some(writer) = self.aborted_writer(seen, value) {
                     return Some(format!(
                         "aborted read: {by} read {} in {register}, which only a failed transaction {verb} ({}, {})",
@@ -142,14 +152,14 @@ impl<'a> Violation<'a> {
                 // also read it.
                 let read_it = |(call, step): &(CallInput<'_>, Step<'_>)| step.value == value && call.call != seen.by.call;
                 let is_known = self.initial.is_object() || steps.iter().any(read_it);
-                if !is_list && is_known && *value == self.first_in(seen.register) {
+                if !is_list && is_known && *value == self.initial_value_of(seen.register) {
                     return None;
                 }
                 return Some(format!("{by} read {} in {register}, which no process {verb}", format_value(value)));
             };
             let written = self.written_to(seen.register);
-            let is_left = is_list || written.iter().any(|(_, left)| *left == value);
-            (!is_left).then(|| {
+            let is_final_write = is_list || written.iter().any(|(_, left)| *left == value);
+            (!is_final_write).then(|| {
                 format!(
                     "intermediate read: {by} read {} in {register}, which process {} overwrote in the transaction that wrote it",
                     format_value(value),
@@ -162,19 +172,19 @@ impl<'a> Violation<'a> {
     /// A failed transaction that tried to write or append `value` before the read returned. `None`
     /// if there is none, or if `value` is also the register's initial value.
     fn aborted_writer(&self, seen: &ExternalRead<'a>, value: &Value) -> Option<CallInput<'a>> {
-        let is_it = |step: &Step<'_>| {
+        let writes_value = |step: &Step<'_>| {
             step.kind != Kind::Read && step.register == seen.register && step.value == value
         };
         let mut calls = self.group.iter().map(|(_, call)| *call);
-        let writer =
-            calls.find(|call| call.call < seen.by.ret && aborted_steps(call).iter().any(is_it));
-        writer.filter(|_| *value != self.first_in(seen.register))
+        let writer = calls
+            .find(|call| call.call < seen.by.ret && aborted_steps(call).iter().any(writes_value));
+        writer.filter(|_| *value != self.initial_value_of(seen.register))
     }
 
     /// All micro-operations on `register` that may have taken effect, each with its transaction.
     fn steps_of(&self, register: &Value) -> Vec<(CallInput<'a>, Step<'a>)> {
         let steps = self.all().flat_map(|by| {
-            let steps = steps_by(&by);
+            let steps = micro_operations(&by);
             steps.into_iter().map(move |step| (by, step))
         });
         steps
@@ -194,6 +204,7 @@ impl<'a> Violation<'a> {
         written
     }
 
+    /// The appends to `register`, each with its formatted element.
     fn appended_to(&self, register: &Value) -> Vec<(CallInput<'a>, String)> {
         let steps = self.steps_of(register).into_iter();
         steps
@@ -203,7 +214,7 @@ impl<'a> Violation<'a> {
     }
 
     /// The read as a list. `None` unless the register is append-only.
-    pub(super) fn listed(&self, seen: &ExternalRead<'a>) -> Option<ListRead<'a>> {
+    pub(super) fn as_list_read(&self, seen: &ExternalRead<'a>) -> Option<ListRead<'a>> {
         let steps = self.steps_of(seen.register);
         let is = |kind: Kind| steps.iter().any(|(_, step)| step.kind == kind);
         let is_list = seen.value.is_array() || seen.value.is_null() && is(Kind::Append);
@@ -233,7 +244,7 @@ impl<'a> Violation<'a> {
                 name(seen.register),
                 name(missed.register)
             );
-            Some(self.about(reason, &[writer, seen.by]))
+            Some(self.explanation_for(reason, &[writer, seen.by]))
         })
     }
 
@@ -243,7 +254,7 @@ impl<'a> Violation<'a> {
             [writer] if writer.call != seen.by.call => Some(writer),
             _ => None,
         };
-        if self.listed(seen).is_none() {
+        if self.as_list_read(seen).is_none() {
             let written = self.written_to(seen.register).into_iter();
             let same = written.filter(|(_, value)| *value == seen.value);
             return alone(same.map(|(by, _)| by).collect())
@@ -261,16 +272,15 @@ impl<'a> Violation<'a> {
 
     /// Whether the read certainly precedes `writer`'s update of the register.
     fn misses(&self, seen: &ExternalRead<'a>, writer: &CallInput<'a>) -> bool {
-        let is_of_maker = |by: &CallInput<'_>| by.call == writer.call;
-        if self.listed(seen).is_some() {
+        let is_writer = |by: &CallInput<'_>| by.call == writer.call;
+        if self.as_list_read(seen).is_some() {
             let appended = self.appended_to(seen.register);
             let elements: Vec<String> = list(seen.value).iter().map(format_value).collect();
             return (appended.iter())
-                .any(|(by, element)| is_of_maker(by) && !elements.contains(element));
+                .any(|(by, element)| is_writer(by) && !elements.contains(element));
         }
         let written = self.written_to(seen.register);
-        let is_changed =
-            (written.iter()).any(|(by, value)| is_of_maker(by) && *value != seen.value);
+        let is_changed = (written.iter()).any(|(by, value)| is_writer(by) && *value != seen.value);
         let is_over = |by: &CallInput<'_>| is_before(by, writer) || by.call > seen.by.ret;
         let mut same = written.iter().filter(|(_, value)| *value == seen.value);
         is_changed && same.all(|(by, _)| is_over(by))
@@ -293,7 +303,7 @@ impl<'a> Violation<'a> {
                 name(one.register),
                 name(two.register)
             );
-            self.about(reason, &[one.by, two.by])
+            self.explanation_for(reason, &[one.by, two.by])
         })
     }
 
@@ -316,8 +326,8 @@ impl<'a> Violation<'a> {
             .iter()
             .filter(|(_, value)| *value == one.value)
             .count();
-        let is_there_once = writers <= usize::from(!one.value.is_null());
-        (changes(&one.by) && changes(&two.by) && is_there_once).then(|| {
+        let is_unique_version = writers <= usize::from(!one.value.is_null());
+        (changes(&one.by) && changes(&two.by) && is_unique_version).then(|| {
             let reason = format!(
                 "lost update: {} and {} both read {} in {} and then modified it",
                 who(&one.by),
@@ -325,13 +335,13 @@ impl<'a> Violation<'a> {
                 format_value(one.value),
                 name(one.register)
             );
-            self.about(reason, &[one.by, two.by])
+            self.explanation_for(reason, &[one.by, two.by])
         })
     }
 }
 
 /// The micro-operations of a call. Operations on a single register use null as its name.
-pub(super) fn steps_by<'a>(call: &CallInput<'a>) -> Vec<Step<'a>> {
+pub(super) fn micro_operations<'a>(call: &CallInput<'a>) -> Vec<Step<'a>> {
     const NAMELESS: &Value = &Value::Null;
     let step = |kind: Kind, value: &'a Value| Step {
         kind,
@@ -351,8 +361,8 @@ pub(super) fn steps_by<'a>(call: &CallInput<'a>) -> Vec<Step<'a>> {
 }
 
 /// The reads of a transaction, except those that follow its own write to the register.
-pub(super) fn read_by(call: CallInput<'_>) -> Vec<ExternalRead<'_>> {
-    let steps = steps_by(&call);
+pub(super) fn external_reads(call: CallInput<'_>) -> Vec<ExternalRead<'_>> {
+    let steps = micro_operations(&call);
     let mut seen = Vec::new();
     for (at, step) in steps.iter().enumerate() {
         let own = changes_before(&steps, at);
@@ -378,7 +388,7 @@ fn changes_before<'s, 'a>(steps: &'s [Step<'a>], at: usize) -> Vec<&'s Step<'a>>
 
 /// Finds an internal inconsistency: a read that contradicts the transaction's earlier steps.
 fn internal_inconsistency(call: &CallInput<'_>) -> Option<String> {
-    let steps = steps_by(call);
+    let steps = micro_operations(call);
     let reads = steps
         .iter()
         .enumerate()
