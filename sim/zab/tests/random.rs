@@ -25,7 +25,7 @@ impl Drop for Case {
     }
 }
 
-fn ensemble(seed: u64) -> Bus {
+fn random_ensemble(seed: u64) -> Bus {
     let mut rng = common::Rng(seed ^ 0x5eed);
     let voters = if seed.is_multiple_of(2) { 3 } else { 5 };
     let mut quorum = QuorumConfig::majority((1..=voters).map(PeerId));
@@ -55,14 +55,14 @@ fn ensemble(seed: u64) -> Bus {
     bus
 }
 
-fn reconfigures(seed: u64) -> bool {
+fn uses_reconfiguration(seed: u64) -> bool {
     seed % 4 == 1
 }
 
 /// Generates a random configuration of voters and observers. If a disk may be wiped, the other
 /// voters must still form a quorum.
 fn random_configuration(bus: &mut Bus, seed: u64) -> Option<QuorumConfig> {
-    let least = if seed.is_multiple_of(5) { 3 } else { 1 };
+    let min_voters = if seed.is_multiple_of(5) { 3 } else { 1 };
     for _ in 0..20 {
         let mut quorum = QuorumConfig::majority([]);
         for id in bus.ids() {
@@ -70,13 +70,13 @@ fn random_configuration(bus: &mut Bus, seed: u64) -> Option<QuorumConfig> {
             let blank = peer.is_none_or(|peer| peer.is_blank());
             match bus.rng.below(4) {
                 0 => {}
-                _ if least > 1 && blank => {}
+                _ if min_voters > 1 && blank => {}
                 1 => drop(quorum.observers.insert(id)),
                 _ => drop(quorum.voters.insert(id)),
             }
         }
-        if quorum.voters.len() >= least {
-            if least == 1 && bus.rng.one_in(4) {
+        if quorum.voters.len() >= min_voters {
+            if min_voters == 1 && bus.rng.one_in(4) {
                 let (a, b) = quorum.voters.iter().partition(|id| id.0 % 2 == 0);
                 let weights = quorum
                     .voters
@@ -93,9 +93,11 @@ fn random_configuration(bus: &mut Bus, seed: u64) -> Option<QuorumConfig> {
     None
 }
 
+/// Runs one seed with faults, then checks that the ensemble recovers. Returns the number of
+/// occurrences of each kind of event.
 fn run(seed: u64) -> BTreeMap<String, u64> {
     let case = Case(seed);
-    let mut bus = ensemble(seed);
+    let mut bus = random_ensemble(seed);
     if std::env::var("ZAB_ALOUD").is_ok() {
         bus.verbose = true;
         bus.transcript = Some(Vec::new());
@@ -116,7 +118,7 @@ fn run(seed: u64) -> BTreeMap<String, u64> {
             let quorum = bus.rng.one_in(2);
             bus.sync_at(id, quorum);
         }
-        if reconfigures(seed)
+        if uses_reconfiguration(seed)
             && bus.rng.one_in(150)
             && let Some(quorum) = random_configuration(&mut bus, seed)
         {
@@ -158,10 +160,11 @@ fn run(seed: u64) -> BTreeMap<String, u64> {
 #[test]
 fn ensembles_agree_and_lose_nothing_under_random_faults() {
     if let Ok(seed) = std::env::var("ZAB_SEED") {
-        run(seed.parse().expect("a number"));
+        run(seed.parse().expect("ZAB_SEED is a number"));
         return;
     }
-    let cases = std::env::var("ZAB_CASES").map_or(300, |n| n.parse().expect("a number"));
+    let cases =
+        std::env::var("ZAB_CASES").map_or(300, |n| n.parse().expect("ZAB_CASES is a number"));
     let mut seen = BTreeMap::new();
     for seed in 0..cases {
         for (what, times) in run(seed) {

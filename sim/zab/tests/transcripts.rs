@@ -13,11 +13,11 @@ use zab::{
     Config, Epoch, Message, PeerId, PeerSet, PeerState, QuorumConfig, QuorumRule, Txn, Zxid,
 };
 
-const SECOND: u64 = 1_000_000;
+const SECOND_US: u64 = 1_000_000;
 
 /// Returns three serving servers, with s3 leading epoch 1 and `txns` transactions committed
 /// everywhere. The transcript starts after that.
-fn three(txns: u32, adjust: impl Fn(&mut Config)) -> Bus {
+fn three_servers(txns: u32, adjust: impl Fn(&mut Config)) -> Bus {
     let mut bus = Bus::majority(0, 3, adjust);
     bus.start_all();
     bus.settle();
@@ -46,13 +46,13 @@ fn strand_a_proposal_on_s3(bus: &mut Bus, txns: u32) {
     for _ in 0..txns {
         bus.propose_at(s(3));
     }
-    bus.run_until(10 * SECOND, "s2 leads without s3", |bus| {
+    bus.run_until(10 * SECOND_US, "s2 leads without s3", |bus| {
         bus.nodes[&s(2)].leads()
     });
-    bus.run_until(10 * SECOND, "s3 steps down", |bus| {
+    bus.run_until(10 * SECOND_US, "s3 steps down", |bus| {
         !bus.nodes[&s(3)].leads()
     });
-    bus.run_for(SECOND);
+    bus.run_for(SECOND_US);
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn first_boot_of_three() {
 
 #[test]
 fn empty_diff_for_a_follower_that_missed_nothing() {
-    let mut bus = three(2, |_| {});
+    let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     bus.start(s(1));
     bus.settle();
@@ -76,7 +76,7 @@ fn empty_diff_for_a_follower_that_missed_nothing() {
 
 #[test]
 fn diff_for_a_follower_that_missed_a_tail() {
-    let mut bus = three(2, |_| {});
+    let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     commit(&mut bus, 2);
     bus.take_transcript();
@@ -87,7 +87,7 @@ fn diff_for_a_follower_that_missed_a_tail() {
 
 #[test]
 fn diff_from_the_log_on_disk() {
-    let mut bus = three(2, |config| {
+    let mut bus = three_servers(2, |config| {
         config.commit_log_count = 1;
         config.disk_diff_bytes_max = 10_000;
     });
@@ -101,7 +101,7 @@ fn diff_from_the_log_on_disk() {
 
 #[test]
 fn snap_for_a_follower_that_missed_more_than_memory_holds() {
-    let mut bus = three(2, |config| config.commit_log_count = 1);
+    let mut bus = three_servers(2, |config| config.commit_log_count = 1);
     bus.crash(s(1));
     commit(&mut bus, 3);
     bus.take_transcript();
@@ -112,7 +112,7 @@ fn snap_for_a_follower_that_missed_more_than_memory_holds() {
 
 #[test]
 fn trunc_for_an_uncommitted_tail() {
-    let mut bus = three(1, |_| {});
+    let mut bus = three_servers(1, |_| {});
     strand_a_proposal_on_s3(&mut bus, 2);
     bus.take_transcript();
     bus.partitions.clear();
@@ -122,7 +122,7 @@ fn trunc_for_an_uncommitted_tail() {
 
 #[test]
 fn trunc_and_diff_for_a_diverged_tail() {
-    let mut bus = three(1, |_| {});
+    let mut bus = three_servers(1, |_| {});
     strand_a_proposal_on_s3(&mut bus, 2);
     commit(&mut bus, 1);
     bus.take_transcript();
@@ -133,14 +133,14 @@ fn trunc_and_diff_for_a_diverged_tail() {
 
 #[test]
 fn proposals_and_commits_arrive_during_synchronization() {
-    let mut bus = three(1, |_| {});
+    let mut bus = three_servers(1, |_| {});
     bus.crash(s(1));
     commit(&mut bus, 1);
     bus.take_transcript();
     bus.start(s(1));
     // One proposal precedes the leader's decision. The others arrive while the history is being
     // sent, logged and acknowledged.
-    bus.run_until(SECOND, "s1 has responded", |bus| {
+    bus.run_until(SECOND_US, "s1 has responded", |bus| {
         bus.nodes[&s(1)].peer().waiting_for().starts_with("DIFF")
     });
     for _ in 0..4 {
@@ -158,7 +158,7 @@ fn an_observer_joins_and_learns_by_inform() {
     let mut bus = Bus::new(0, [1, 2, 3].map(|id| config(id, &quorum)));
     bus.start(s(1));
     bus.start(s(2));
-    bus.run_until(SECOND, "s2 leads", |bus| bus.nodes[&s(2)].leads());
+    bus.run_until(SECOND_US, "s2 leads", |bus| bus.nodes[&s(2)].leads());
     commit(&mut bus, 1);
     bus.transcript = Some(Vec::new());
     bus.start(s(3));
@@ -171,7 +171,7 @@ fn an_observer_joins_and_learns_by_inform() {
 
 #[test]
 fn a_blank_disk_joins_and_counts_only_when_the_leader_has_proven_itself() {
-    let mut bus = three(2, |_| {});
+    let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     bus.wipe(s(1));
     bus.start(s(1));
@@ -183,12 +183,12 @@ fn a_blank_disk_joins_and_counts_only_when_the_leader_has_proven_itself() {
 
 #[test]
 fn a_blank_disk_makes_no_quorum() {
-    let mut bus = three(2, |_| {});
+    let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     bus.crash(s(2));
     bus.wipe(s(1));
     bus.start(s(1));
-    bus.run_for(20 * SECOND);
+    bus.run_for(20 * SECOND_US);
     assert!(
         !bus.nodes.values().any(|node| node.serves()),
         "s2 may have a newer history"
@@ -200,16 +200,16 @@ fn a_blank_disk_makes_no_quorum() {
 
 #[test]
 fn failover() {
-    let mut bus = three(1, |_| {});
+    let mut bus = three_servers(1, |_| {});
     bus.crash(s(3));
-    bus.run_until(10 * SECOND, "s2 leads", |bus| bus.nodes[&s(2)].leads());
+    bus.run_until(10 * SECOND_US, "s2 leads", |bus| bus.nodes[&s(2)].leads());
     commit(&mut bus, 1);
     assert_snapshot!(bus.take_transcript());
 }
 
 #[test]
 fn counter_rollover_ends_the_epoch() {
-    let mut bus = three(1, |config| config.counter_max = 2);
+    let mut bus = three_servers(1, |config| config.counter_max = 2);
     assert_eq!(bus.nodes[&s(3)].peer().proposals_left(), 1);
     commit(&mut bus, 1);
     bus.settle();
@@ -219,11 +219,11 @@ fn counter_rollover_ends_the_epoch() {
 
 #[test]
 fn sync_with_and_without_a_quorum_proof() {
-    let mut bus = three(1, |_| {});
+    let mut bus = three_servers(1, |_| {});
     bus.propose();
     bus.sync_at(s(1), false);
     bus.sync_at(s(3), true);
-    bus.run_for(SECOND / 50);
+    bus.run_for(SECOND_US / 50);
     assert_eq!(bus.oracle.barriers_passed, 1);
     assert_snapshot!(bus.take_transcript());
 }
@@ -234,7 +234,7 @@ fn promised_epoch_2() -> Solo {
     let link = solo.follow(3, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(2) });
     solo.input(zab::Input::LinkBroken { link });
-    solo.text();
+    solo.take_transcript();
     solo
 }
 
@@ -244,7 +244,7 @@ fn epoch_rule_a_higher_epoch_is_accepted_on_disk_first() {
     let link = solo.follow(2, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(3) });
     assert_eq!(solo.peer.accepted_epoch(), Epoch(3));
-    assert_snapshot!(solo.text());
+    assert_snapshot!(solo.take_transcript());
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn epoch_rule_the_same_epoch_is_answered_without_counting() {
     let mut solo = promised_epoch_2();
     let link = solo.follow(2, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(2) });
-    assert_snapshot!(solo.text());
+    assert_snapshot!(solo.take_transcript());
 }
 
 #[test]
@@ -261,12 +261,12 @@ fn epoch_rule_a_lower_epoch_is_refused() {
     let link = solo.follow(2, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(1) });
     assert_eq!(solo.peer.accepted_epoch(), Epoch(2));
-    assert_snapshot!(solo.text());
+    assert_snapshot!(solo.take_transcript());
 }
 
 /// A follower must not acknowledge a history whose end is missing.
 #[test]
-fn newleader_before_all_that_diff_promised_is_illegal() {
+fn newleader_after_an_incomplete_diff_is_illegal() {
     let follower_receives = |messages: &[Message]| {
         let mut solo = Solo::new(|_| {});
         let link = solo.follow(3, 0);
@@ -289,7 +289,7 @@ fn newleader_before_all_that_diff_promised_is_illegal() {
         let mut solo = follower_receives(&history[..short]);
         let expected_error = "the DIFF ended before its announced zxid";
         assert!(
-            solo.text().contains(expected_error),
+            solo.take_transcript().contains(expected_error),
             "after {short} messages"
         );
         assert_eq!(solo.peer.current_epoch(), Epoch(0));
@@ -305,7 +305,7 @@ fn newleader_history_then_epoch_then_acknowledgements() {
     let mut solo = Solo::new(|_| {});
     let link = solo.follow(3, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(2) });
-    solo.text();
+    solo.take_transcript();
     let txns: Vec<Arc<Txn>> = [(1, 1, Zxid::ZERO), (1, 2, z(1, 1)), (2, 1, z(1, 2))]
         .map(|(epoch, counter, prev)| Arc::new(Txn::new(z(epoch, counter), prev, b"x")))
         .into();
@@ -319,7 +319,7 @@ fn newleader_history_then_epoch_then_acknowledgements() {
     solo.receive(link, Message::Commit { zxid: z(2, 1) });
     solo.receive(link, Message::UpToDate);
     assert_eq!(solo.peer.last_committed(), z(2, 1));
-    assert_snapshot!(solo.text());
+    assert_snapshot!(solo.take_transcript());
 }
 
 fn z(epoch: u32, counter: u32) -> Zxid {
@@ -327,14 +327,14 @@ fn z(epoch: u32, counter: u32) -> Zxid {
 }
 
 /// Returns s1 as the elected leader, with links from s2 and s3, which the test plays.
-fn leading() -> (Solo, [zab::LinkId; 2]) {
+fn elected_leader() -> (Solo, [zab::LinkId; 2]) {
     let mut solo = Solo::new(|_| {});
     solo.lead();
     let links = [solo.open(2, false), solo.open(3, false)];
     (solo, links)
 }
 
-fn info(accepted: u32, blank: bool) -> Message {
+fn follower_info(accepted: u32, blank: bool) -> Message {
     Message::LearnerInfo {
         accepted: Epoch(accepted),
         observer: false,
@@ -353,8 +353,8 @@ fn ack_epoch(current: Option<u32>, last: Zxid) -> Message {
 
 #[test]
 fn repeated_ackepoch_does_not_count() {
-    let (mut solo, [s2, s3]) = leading();
-    solo.receive(s2, info(4, false));
+    let (mut solo, [s2, s3]) = elected_leader();
+    solo.receive(s2, follower_info(4, false));
     assert_eq!(solo.peer.accepted_epoch(), Epoch(5));
     solo.receive(s2, ack_epoch(None, Zxid::ZERO));
     assert_eq!(
@@ -362,7 +362,7 @@ fn repeated_ackepoch_does_not_count() {
         Epoch(0),
         "s1 alone is not a quorum"
     );
-    solo.receive(s3, info(0, false));
+    solo.receive(s3, follower_info(0, false));
     solo.receive(s3, ack_epoch(Some(0), Zxid::ZERO));
     assert_eq!(solo.peer.current_epoch(), Epoch(5));
     // s2 is synchronized like any other learner, and its ACK of NEWLEADER counts.
@@ -372,8 +372,8 @@ fn repeated_ackepoch_does_not_count() {
 
 #[test]
 fn epoch_exhaustion_is_fatal() {
-    let (mut solo, [s2, _]) = leading();
-    let effects = solo.receive(s2, info(u32::MAX, false));
+    let (mut solo, [s2, _]) = elected_leader();
+    let effects = solo.receive(s2, follower_info(u32::MAX, false));
     let Some(zab::Effect::Fatal { reason }) = effects.last() else {
         panic!("{effects:?}");
     };
@@ -383,14 +383,14 @@ fn epoch_exhaustion_is_fatal() {
 
 #[test]
 fn blank_server_counts_toward_no_quorum() {
-    let (mut solo, [s2, s3]) = leading();
-    solo.receive(s2, info(0, true));
+    let (mut solo, [s2, s3]) = elected_leader();
+    solo.receive(s2, follower_info(0, true));
     assert_eq!(
         solo.peer.accepted_epoch(),
         Epoch(0),
         "no quorum has sent FOLLOWERINFO"
     );
-    solo.receive(s3, info(0, false));
+    solo.receive(s3, follower_info(0, false));
     solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
     assert_eq!(
         solo.peer.current_epoch(),
@@ -407,40 +407,40 @@ fn blank_server_counts_toward_no_quorum() {
     solo.receive(s3, Message::AckNewLeader { epoch: Epoch(1) });
     assert_eq!(solo.peer.role().phase, zab::Phase::Broadcast);
     // Only s3's pong proves the leadership. The blank server's own pong does not.
-    solo.text();
+    solo.take_transcript();
     solo.receive(s2, Message::Pong { round: 1 });
-    assert!(!solo.text().contains("UPTODATE"));
+    assert!(!solo.take_transcript().contains("UPTODATE"));
     solo.receive(s3, Message::Pong { round: 1 });
-    assert!(solo.text().contains("s1 → s2  UPTODATE"));
+    assert!(solo.take_transcript().contains("s1 → s2  UPTODATE"));
 }
 
 #[test]
 fn learner_ahead_of_an_unestablished_leader_is_dropped() {
-    let (mut solo, [s2, s3]) = leading();
-    solo.receive(s2, info(1, false));
+    let (mut solo, [s2, s3]) = elected_leader();
+    solo.receive(s2, follower_info(1, false));
     solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
     assert_eq!(solo.peer.role().phase, zab::Phase::Synchronization);
     // A quorum has promised the epoch, but it is not established yet.
-    solo.receive(s3, info(1, false));
-    solo.text();
+    solo.receive(s3, follower_info(1, false));
+    solo.take_transcript();
     solo.receive(s3, ack_epoch(Some(1), z(1, 1)));
-    assert!(solo.text().contains("* ahead-of-leader"));
+    assert!(solo.take_transcript().contains("* ahead-of-leader"));
 }
 
 #[test]
 fn proposal_ack_before_newleader_ack_is_illegal() {
-    let (mut solo, [s2, _]) = leading();
-    solo.receive(s2, info(0, false));
+    let (mut solo, [s2, _]) = elected_leader();
+    solo.receive(s2, follower_info(0, false));
     solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
-    solo.text();
+    solo.take_transcript();
     solo.receive(s2, Message::Ack { zxid: z(1, 1) });
-    assert!(solo.text().contains("refuses ACK"));
+    assert!(solo.take_transcript().contains("refuses ACK"));
 }
 
 #[test]
 fn acks_are_discarded_with_their_link() {
-    let (mut solo, [s2, _]) = leading();
-    solo.receive(s2, info(0, false));
+    let (mut solo, [s2, _]) = elected_leader();
+    solo.receive(s2, follower_info(0, false));
     solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
     solo.receive(s2, Message::AckNewLeader { epoch: Epoch(1) });
     solo.disk_is_stuck = true;
@@ -456,22 +456,22 @@ fn acks_are_discarded_with_their_link() {
     // s2 has logged both proposals and s1 neither. Then s2 reconnects and is truncated to the
     // commit point.
     solo.receive(s2, Message::Ack { zxid: z(1, 2) });
-    let again = solo.open(2, false);
-    solo.receive(again, info(1, false));
-    solo.receive(again, ack_epoch(None, z(1, 2)));
-    assert!(solo.text().contains("TRUNC to ⟨0,0⟩"));
+    let new_link = solo.open(2, false);
+    solo.receive(new_link, follower_info(1, false));
+    solo.receive(new_link, ack_epoch(None, z(1, 2)));
+    assert!(solo.take_transcript().contains("TRUNC to ⟨0,0⟩"));
     solo.release_disk();
     assert_eq!(
         solo.peer.last_committed(),
         Zxid::ZERO,
         "s2 has nothing on disk any more"
     );
-    solo.receive(again, Message::AckNewLeader { epoch: Epoch(1) });
-    solo.receive(again, Message::Ack { zxid: z(1, 1) });
+    solo.receive(new_link, Message::AckNewLeader { epoch: Epoch(1) });
+    solo.receive(new_link, Message::Ack { zxid: z(1, 1) });
     assert_eq!(solo.peer.last_committed(), z(1, 1));
 }
 
-fn votes(ids: impl IntoIterator<Item = u8>) -> QuorumConfig {
+fn majority_of(ids: impl IntoIterator<Item = u8>) -> QuorumConfig {
     QuorumConfig::majority(ids.into_iter().map(PeerId))
 }
 
@@ -484,21 +484,26 @@ fn two_servers_join() {
     commit(&mut bus, 1);
     bus.settle();
     bus.transcript = Some(Vec::new());
-    bus.reconfigure(votes(1..=5)).expect("both follow");
+    bus.reconfigure(majority_of(1..=5))
+        .expect("the new voters are synchronized");
     bus.settle();
     commit(&mut bus, 1);
     bus.settle();
     assert_snapshot!(bus.take_transcript());
     for node in bus.nodes.values() {
-        assert_eq!(node.peer().membership().active().quorum(), &votes(1..=5));
+        assert_eq!(
+            node.peer().membership().active().quorum(),
+            &majority_of(1..=5)
+        );
     }
 }
 
 /// A removed leader commits the reconfiguration and designates its successor, without an election.
 #[test]
 fn removed_leader_hands_over() {
-    let mut bus = three(1, |_| {});
-    bus.reconfigure(votes([1, 2])).expect("both follow");
+    let mut bus = three_servers(1, |_| {});
+    bus.reconfigure(majority_of([1, 2]))
+        .expect("the new voters are synchronized");
     bus.settle();
     commit(&mut bus, 1);
     bus.settle();
@@ -516,17 +521,18 @@ fn the_leader_is_lost_between_proposal_and_activation() {
     bus.settle();
     commit(&mut bus, 1);
     bus.settle();
-    bus.reconfigure(votes([2, 4, 5])).expect("all follow");
+    bus.reconfigure(majority_of([2, 4, 5]))
+        .expect("the new voters are synchronized");
     let logged = |bus: &Bus| {
         [1, 2, 4].iter().all(|id| {
             let membership = bus.nodes[&s(*id)].peer().membership();
             membership.pending().is_some()
         })
     };
-    bus.run_until(SECOND, "the followers have it", logged);
+    bus.run_until(SECOND_US, "the followers log the reconfiguration", logged);
     bus.crash(s(3));
     bus.transcript = Some(Vec::new());
-    bus.run_until(10 * SECOND, "the other servers continue", |bus| {
+    bus.run_until(10 * SECOND_US, "the other servers continue", |bus| {
         bus.nodes.values().any(|node| node.leads())
     });
     bus.start(s(3));
@@ -534,14 +540,15 @@ fn the_leader_is_lost_between_proposal_and_activation() {
     assert_snapshot!(bus.take_transcript());
     for node in bus.nodes.values() {
         let membership = node.peer().membership();
-        assert_eq!(membership.active().quorum(), &votes([2, 4, 5]));
+        assert_eq!(membership.active().quorum(), &majority_of([2, 4, 5]));
         assert_eq!(membership.pending(), None);
     }
 }
 
-/// Returns two groups of two voters, both of which a quorum needs. `a[0]` has weight 2.
-fn in_pairs(a: [u8; 2], b: [u8; 2]) -> QuorumConfig {
-    let mut quorum = votes([a, b].concat());
+/// Returns a configuration with two groups of two voters. A quorum needs both groups. `a[0]` has
+/// weight 2.
+fn two_groups(a: [u8; 2], b: [u8; 2]) -> QuorumConfig {
+    let mut quorum = majority_of([a, b].concat());
     quorum.rule = QuorumRule::Hierarchical {
         groups: [a, b].map(|pair| pair.map(s).into()).into(),
         weights: [(s(a[0]), 2)].into(),
@@ -549,12 +556,12 @@ fn in_pairs(a: [u8; 2], b: [u8; 2]) -> QuorumConfig {
     quorum
 }
 
-/// With hierarchical quorums too, a quorum of only the old or only the new configuration can
-/// neither commit nor elect a leader that could.
+/// A hierarchical reconfiguration stays pending until quorums of both the old and the new
+/// configuration are running.
 #[test]
 fn hierarchical_reconfiguration_needs_both_quorums() {
     // The old configuration needs s1, s3 and s4. The new one needs s5, s2 and s3.
-    let (old, new) = (in_pairs([1, 2], [3, 4]), in_pairs([5, 4], [2, 3]));
+    let (old, new) = (two_groups([1, 2], [3, 4]), two_groups([5, 4], [2, 3]));
     let quorum = |config: &QuorumConfig, ids: &[u8]| {
         config.is_quorum(ids.iter().map(|id| s(*id)).collect::<PeerSet>())
     };
@@ -571,12 +578,17 @@ fn hierarchical_reconfiguration_needs_both_quorums() {
         bus.settle();
         commit(&mut bus, 1);
         bus.settle();
-        assert!(bus.nodes[&s(4)].leads(), "the highest id that votes");
-        let zxid = bus.reconfigure(new.clone()).expect("all follow");
+        assert!(
+            bus.nodes[&s(4)].leads(),
+            "the voter with the highest ID leads"
+        );
+        let zxid = bus
+            .reconfigure(new.clone())
+            .expect("the new voters are synchronized");
         if let Some(id) = down {
             bus.crash(s(id));
         }
-        bus.run_for(20 * SECOND);
+        bus.run_for(20 * SECOND_US);
         let membership = bus.nodes[&s(4)].peer().membership();
         let in_force = membership.active().version() == zxid;
         assert_eq!(in_force, by_old && by_new, "without {down:?}");
@@ -596,15 +608,16 @@ fn hierarchical_reconfiguration_needs_both_quorums() {
 #[test]
 fn reconfiguration_is_refused_if_in_progress_or_without_a_quorum() {
     use zab::ReconfigureRefusal::{InProgress, NoQuorum, NotLeading};
-    let mut bus = three(0, |_| {});
+    let mut bus = three_servers(0, |_| {});
     let refusal = |bus: &mut Bus, ids: &[u8]| {
-        let voters = votes(ids.iter().copied());
+        let voters = majority_of(ids.iter().copied());
         bus.reconfigure(voters)
             .expect_err("the reconfiguration is rejected")
     };
     assert_eq!(refusal(&mut bus, &[1, 4, 5]), NoQuorum);
-    let not_leading = bus.nodes[&s(1)].peer().may_reconfigure(&votes([1]));
+    let not_leading = bus.nodes[&s(1)].peer().may_reconfigure(&majority_of([1]));
     assert_eq!(not_leading, Err(NotLeading));
-    bus.reconfigure(votes([1, 2])).expect("both follow");
+    bus.reconfigure(majority_of([1, 2]))
+        .expect("the new voters are synchronized");
     assert_eq!(refusal(&mut bus, &[1, 2, 3]), InProgress);
 }

@@ -1,5 +1,5 @@
-//! Dynamic reconfiguration: the configurations by which a peer counts quorums (`QuorumPeer`'s
-//! quorum verifier and last seen quorum verifier).
+//! Dynamic reconfiguration: the configurations that define a peer's quorums (`QuorumPeer`'s quorum
+//! verifier and last seen quorum verifier).
 //!
 //! A reconfiguration is a transaction. Its configuration is *pending* on a peer from when the peer
 //! logs it until the peer learns that it is committed. During that time, every quorum (of epoch
@@ -20,8 +20,8 @@
 //! Differs from ZooKeeper, which writes the pending configuration to a separate `.next` file that
 //! can disagree with the log after a TRUNC or a crash. Here the pending configuration is the last
 //! reconfiguration in the on-disk history (snapshot and log), so truncating the history removes it.
-//! The log cannot record that its last reconfiguration is committed, so the `configuration` file
-//! does. Losing that file is harmless: the peer needs both quorums again.
+//! The `configuration` file records that the last reconfiguration is committed, because the log
+//! does not store commits. Losing that file is harmless: the peer needs both quorums again.
 //!
 //! Source: Shraer, Reed, Malkhi, Junqueira, "Dynamic Reconfiguration of Primary/Backup Clusters"
 //! (USENIX ATC 2012).
@@ -38,19 +38,19 @@ pub struct Configuration {
     version: Zxid,
     quorum: QuorumConfig,
     /// The voters as a bit set, for fast majority checks. `None` for hierarchical quorums.
-    majority_of: Option<PeerSet>,
+    majority_voters: Option<PeerSet>,
 }
 
 impl Configuration {
     /// Returns the configuration that transaction `version` creates. The initial configuration has
     /// version zero.
     pub fn new(version: Zxid, quorum: QuorumConfig) -> Configuration {
-        let majority_of = matches!(quorum.rule, QuorumRule::Majority)
+        let majority_voters = matches!(quorum.rule, QuorumRule::Majority)
             .then(|| quorum.voters.iter().copied().collect());
         Configuration {
             version,
             quorum,
-            majority_of,
+            majority_voters,
         }
     }
 
@@ -66,7 +66,7 @@ impl Configuration {
 
     /// Whether `set` is a quorum of this configuration.
     pub fn is_quorum(&self, set: PeerSet) -> bool {
-        match self.majority_of {
+        match self.majority_voters {
             Some(voters) => set.intersection(voters).len() > voters.len() / 2,
             None => self.quorum.is_quorum(set),
         }
@@ -74,20 +74,20 @@ impl Configuration {
 
     /// Appends the on-disk encoding to `bytes`. All integers are little-endian.
     pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
-        fn put(bytes: &mut Vec<u8>, peers: &BTreeSet<PeerId>) {
+        fn write_peers(bytes: &mut Vec<u8>, peers: &BTreeSet<PeerId>) {
             bytes.push(u8::try_from(peers.len()).expect("at most 127 servers"));
             bytes.extend(peers.iter().map(|id| id.0));
         }
         bytes.extend_from_slice(&self.version.0.to_le_bytes());
-        put(bytes, &self.quorum.voters);
-        put(bytes, &self.quorum.observers);
+        write_peers(bytes, &self.quorum.voters);
+        write_peers(bytes, &self.quorum.observers);
         match &self.quorum.rule {
             QuorumRule::Majority => bytes.push(0),
             QuorumRule::Hierarchical { groups, weights } => {
                 bytes.push(1);
                 bytes.push(u8::try_from(groups.len()).expect("at most one group for each server"));
                 for group in groups {
-                    put(bytes, group);
+                    write_peers(bytes, group);
                 }
                 bytes.push(u8::try_from(weights.len()).expect("at most 127 servers"));
                 for (id, weight) in weights {
@@ -103,16 +103,18 @@ impl Configuration {
     pub(crate) fn decode(bytes: &[u8]) -> Option<(Configuration, &[u8])> {
         let mut rest = Cursor(bytes);
         let version = Zxid(u64::from_le_bytes(rest.take()?));
-        let voters = rest.peers()?;
-        let observers = rest.peers()?;
-        let rule = match rest.byte()? {
+        let voters = rest.read_peers()?;
+        let observers = rest.read_peers()?;
+        let rule = match rest.read_byte()? {
             0 => QuorumRule::Majority,
             1 => {
-                let count = rest.byte()?;
-                let groups = (0..count).map(|_| rest.peers()).collect::<Option<_>>()?;
-                let count = rest.byte()?;
+                let count = rest.read_byte()?;
+                let groups = (0..count)
+                    .map(|_| rest.read_peers())
+                    .collect::<Option<_>>()?;
+                let count = rest.read_byte()?;
                 let weight = |rest: &mut Cursor<'_>| {
-                    Some((PeerId(rest.byte()?), u32::from_le_bytes(rest.take()?)))
+                    Some((PeerId(rest.read_byte()?), u32::from_le_bytes(rest.take()?)))
                 };
                 let weights: Option<BTreeMap<_, _>> =
                     (0..count).map(|_| weight(&mut rest)).collect();
@@ -143,13 +145,14 @@ impl Cursor<'_> {
         Some(*taken)
     }
 
-    fn byte(&mut self) -> Option<u8> {
+    fn read_byte(&mut self) -> Option<u8> {
         self.take::<1>().map(|[byte]| byte)
     }
 
-    fn peers(&mut self) -> Option<BTreeSet<PeerId>> {
-        let count = self.byte()?;
-        (0..count).map(|_| self.byte().map(PeerId)).collect()
+    /// Reads a one-byte count, followed by that many server IDs.
+    fn read_peers(&mut self) -> Option<BTreeSet<PeerId>> {
+        let count = self.read_byte()?;
+        (0..count).map(|_| self.read_byte().map(PeerId)).collect()
     }
 }
 
@@ -205,7 +208,8 @@ impl Membership {
 
     /// Whether `id` is a voter in the active or the pending configuration.
     pub fn is_voter(&self, id: PeerId) -> bool {
-        self.configurations().any(|one| one.quorum.is_voter(id))
+        self.configurations()
+            .any(|config| config.quorum.is_voter(id))
     }
 
     /// Whether `id` is an observer that the pending configuration does not promote to voter.
@@ -215,12 +219,15 @@ impl Membership {
 
     /// Whether `id` has a nonzero weight in the active or the pending configuration.
     pub(crate) fn has_weight(&self, id: PeerId) -> bool {
-        self.configurations().any(|one| one.quorum.weight(id) > 0)
+        self.configurations()
+            .any(|config| config.quorum.weight(id) > 0)
     }
 
     /// Returns the voters of the active and the pending configuration.
     pub(crate) fn voters(&self) -> BTreeSet<PeerId> {
-        let voters = self.configurations().flat_map(|one| &one.quorum.voters);
+        let voters = self
+            .configurations()
+            .flat_map(|config| &config.quorum.voters);
         voters.copied().collect()
     }
 
@@ -252,12 +259,14 @@ impl Membership {
         known
     }
 
+    /// Appends the active configuration to `bytes`, followed by the pending one, if any.
     pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
         for config in self.configurations() {
             config.encode(bytes);
         }
     }
 
+    /// Decodes the output of `encode`. Returns `None` if `bytes` is malformed.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Membership> {
         let (active, rest) = Configuration::decode(bytes)?;
         let pending = match rest {
@@ -314,6 +323,7 @@ mod tests {
         ids.iter().map(|id| PeerId(*id)).collect()
     }
 
+    /// Returns a membership that is changing from servers 1, 2, 3 to 3, 4, 5 at zxid ⟨1,5⟩.
     fn joint() -> Membership {
         let mut membership = Membership::initial(QuorumConfig::majority([1, 2, 3].map(PeerId)));
         membership.propose(majority(5, &[3, 4, 5]));

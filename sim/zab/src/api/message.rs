@@ -91,7 +91,7 @@ pub enum Message {
         /// ZooKeeper: the leader sends SNAP instead of a TRUNC below this point.
         floor: Zxid,
     },
-    /// DIFF: the transactions that the learner lacks follow.
+    /// DIFF: the next messages carry the transactions that the learner lacks.
     Diff {
         /// The leader's last committed zxid at the synchronization point.
         to: Zxid,
@@ -175,7 +175,8 @@ pub enum Message {
         /// Whether the leader must first confirm its leadership by pinging a quorum.
         quorum: bool,
     },
-    /// SYNC response. It follows, on the same link, the commits that the request waited for.
+    /// SYNC response. The leader sends it after the commits that the request waited for, on the
+    /// same link.
     Synced {
         /// The ID of the `Sync` request.
         id: SyncId,

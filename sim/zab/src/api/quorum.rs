@@ -42,11 +42,11 @@ impl PeerSet {
 
     /// Removes a peer. Returns whether it was present.
     pub const fn remove(&mut self, id: PeerId) -> bool {
-        let was = self.contains(id);
-        if was {
+        let was_present = self.contains(id);
+        if was_present {
             self.0 &= !(1 << id.0);
         }
-        was
+        was_present
     }
 
     /// Whether a peer is in the set.
@@ -127,8 +127,8 @@ pub struct QuorumConfig {
 pub enum QuorumRule {
     /// More than half of the voters.
     Majority,
-    /// A majority of the groups with nonzero weight, each represented by more than half of its
-    /// weight. A single group gives a weighted majority.
+    /// A set must hold more than half of the weight in more than half of the groups. Groups with a
+    /// total weight of zero are ignored. A single group gives a weighted majority.
     Hierarchical {
         /// The groups of voters. Every voter must be in exactly one.
         groups: Vec<BTreeSet<PeerId>>,
@@ -199,7 +199,7 @@ impl QuorumConfig {
                 counted > self.voters.len() / 2
             }
             QuorumRule::Hierarchical { groups, .. } => {
-                let (mut weighted_groups, mut won) = (0usize, 0usize);
+                let (mut weighted_groups, mut groups_with_majority) = (0usize, 0usize);
                 for group in groups {
                     let (mut total, mut counted) = (0u64, 0u64);
                     for id in group {
@@ -208,9 +208,9 @@ impl QuorumConfig {
                         counted += if set.contains(*id) { weight } else { 0 };
                     }
                     weighted_groups += usize::from(total > 0);
-                    won += usize::from(counted > total / 2);
+                    groups_with_majority += usize::from(counted > total / 2);
                 }
-                won > weighted_groups / 2
+                groups_with_majority > weighted_groups / 2
             }
         }
     }
@@ -248,7 +248,7 @@ mod tests {
         ids.iter().map(|id| PeerId(*id)).collect()
     }
 
-    fn ensemble(groups: &[&[u8]], weights: &[(u8, u32)]) -> QuorumConfig {
+    fn hierarchical(groups: &[&[u8]], weights: &[(u8, u32)]) -> QuorumConfig {
         let groups: Vec<BTreeSet<PeerId>> = groups
             .iter()
             .map(|group| group.iter().map(|id| PeerId(*id)).collect())
@@ -280,20 +280,20 @@ mod tests {
 
     #[test]
     fn groups_need_more_than_half_of_their_weight_and_more_than_half_of_the_groups() {
-        let nine = ensemble(&[&[1, 2, 3], &[4, 5, 6], &[7, 8, 9]], &[]);
+        let nine = hierarchical(&[&[1, 2, 3], &[4, 5, 6], &[7, 8, 9]], &[]);
         assert!(nine.is_quorum(peers(&[1, 2, 4, 5])), "four of nine suffice");
         assert!(
             !nine.is_quorum(peers(&[1, 2, 3, 4, 7])),
             "a majority of only one group"
         );
-        let weighted = ensemble(&[&[1, 2, 3]], &[(1, 3), (2, 1), (3, 1)]);
+        let weighted = hierarchical(&[&[1, 2, 3]], &[(1, 3), (2, 1), (3, 1)]);
         assert!(weighted.is_quorum(peers(&[1])), "3 of 5");
         assert!(!weighted.is_quorum(peers(&[2, 3])), "2 of 5");
     }
 
     #[test]
     fn zero_weight_group_is_ignored() {
-        let config = ensemble(&[&[1, 2, 3], &[4, 5]], &[(4, 0), (5, 0)]);
+        let config = hierarchical(&[&[1, 2, 3], &[4, 5]], &[(4, 0), (5, 0)]);
         assert_eq!(config.validate(), Ok(()));
         assert!(config.is_quorum(peers(&[1, 2])));
         assert!(!config.is_quorum(peers(&[1, 4, 5])));
@@ -306,9 +306,9 @@ mod tests {
         let configs = [
             QuorumConfig::majority([1, 2, 3, 4, 5].map(PeerId)),
             QuorumConfig::majority([1, 2, 3, 4].map(PeerId)),
-            ensemble(&[&[1, 2, 3], &[4, 5, 6]], &[]),
-            ensemble(&[&[1, 2], &[3, 4], &[5]], &[(1, 2), (2, 0)]),
-            ensemble(&[&[1, 2, 3, 4, 5]], &[(1, 4), (5, 2)]),
+            hierarchical(&[&[1, 2, 3], &[4, 5, 6]], &[]),
+            hierarchical(&[&[1, 2], &[3, 4], &[5]], &[(1, 2), (2, 0)]),
+            hierarchical(&[&[1, 2, 3, 4, 5]], &[(1, 4), (5, 2)]),
         ];
         for config in &configs {
             config.validate().unwrap();
@@ -336,12 +336,12 @@ mod tests {
         let mut both = QuorumConfig::majority([PeerId(1)]);
         both.observers.insert(PeerId(1));
         assert!(error(&both).contains("both a voter and an observer"));
-        let mut twice = ensemble(&[&[1, 2], &[2, 3]], &[]);
-        assert!(error(&twice).contains("s2 is in 2 groups"));
-        twice = ensemble(&[&[1, 2]], &[(1, 0), (2, 0)]);
-        assert!(error(&twice).contains("weight 0"));
-        twice = ensemble(&[&[1, 2]], &[(9, 1)]);
-        assert!(error(&twice).contains("s9 has a weight"));
+        let mut invalid = hierarchical(&[&[1, 2], &[2, 3]], &[]);
+        assert!(error(&invalid).contains("s2 is in 2 groups"));
+        invalid = hierarchical(&[&[1, 2]], &[(1, 0), (2, 0)]);
+        assert!(error(&invalid).contains("weight 0"));
+        invalid = hierarchical(&[&[1, 2]], &[(9, 1)]);
+        assert!(error(&invalid).contains("s9 has a weight"));
     }
 
     #[test]

@@ -24,6 +24,7 @@ fn config(id: u8, quorum: &QuorumConfig) -> Config {
     }
 }
 
+/// Returns a vote for server `id`. `zxid` is an epoch and a counter.
 fn vote(id: u8, epoch: u32, zxid: (u32, u32)) -> Vote {
     Vote {
         leader: PeerId(id),
@@ -35,12 +36,14 @@ fn vote(id: u8, epoch: u32, zxid: (u32, u32)) -> Vote {
 /// A simulated network of peers, with their timers and in-flight notifications.
 struct Bus {
     now: Time,
+    /// Orders the notifications that arrive at the same time.
     seq: u64,
     peers: BTreeMap<PeerId, Election>,
     timers: BTreeMap<PeerId, Time>,
+    /// In-flight notifications with their sender and receiver, by arrival time and `seq`.
     queue: BTreeMap<(Time, u64), (PeerId, PeerId, Notification)>,
     /// Decides whether a notification is lost, given the time, the sender and the receiver.
-    lose: fn(Time, u8, u8) -> bool,
+    is_lost: fn(Time, u8, u8) -> bool,
     transcript: String,
 }
 
@@ -55,12 +58,12 @@ impl Bus {
                 .collect(),
             timers: BTreeMap::new(),
             queue: BTreeMap::new(),
-            lose: |_, _, _| false,
+            is_lost: |_, _, _| false,
             transcript: String::new(),
         }
     }
 
-    fn line(&mut self, text: &str) {
+    fn record_line(&mut self, text: &str) {
         writeln!(self.transcript, "{:>6} {text}", self.now.0 / 1000).unwrap();
     }
 
@@ -70,7 +73,7 @@ impl Bus {
 
     fn start_as(&mut self, candidate: Vote, may_vote: bool) {
         let id = candidate.leader;
-        self.line(&format!("{id} looks"));
+        self.record_line(&format!("{id} looks"));
         let mut out = Vec::new();
         let now = self.now;
         let configs = self.peer(id.0).configs.clone();
@@ -90,14 +93,14 @@ impl Bus {
                     to,
                     notification: n,
                 } => {
-                    let lost = (self.lose)(self.now, from.0, to.0);
+                    let lost = (self.is_lost)(self.now, from.0, to.0);
                     let (state, v) = (format!("{:?}", n.state).to_lowercase(), n.vote);
                     let vote = match v.leader {
                         NO_CANDIDATE => "nobody".to_string(),
                         leader => format!("{leader} (epoch {}, {})", v.peer_epoch, v.zxid),
                     };
                     let lost_note = if lost { "  LOST" } else { "" };
-                    self.line(&format!(
+                    self.record_line(&format!(
                         "{from}>{to} {state}, round {}: {vote}{lost_note}",
                         n.round
                     ));
@@ -111,7 +114,7 @@ impl Bus {
                     self.timers.insert(from, at);
                 }
                 Effect::Note(Note::ElectionRound { round }) => {
-                    self.line(&format!("{from} is in round {round}"));
+                    self.record_line(&format!("{from} is in round {round}"));
                 }
                 Effect::Note(_) => {}
                 other => panic!("unexpected effect {other:?}"),
@@ -153,7 +156,7 @@ impl Bus {
             if let Some(elected) = elected {
                 self.timers.remove(&id);
                 let v = elected.vote;
-                self.line(&format!(
+                self.record_line(&format!(
                     "{id} ELECTS {} (epoch {}, {})",
                     v.leader, v.peer_epoch, v.zxid
                 ));
@@ -163,30 +166,32 @@ impl Bus {
         }
     }
 
-    fn kill(&mut self, id: u8) {
-        self.line(&format!("s{id} dies"));
+    fn crash(&mut self, id: u8) {
+        self.record_line(&format!("s{id} dies"));
         self.peers.remove(&PeerId(id));
         self.timers.remove(&PeerId(id));
     }
 
+    /// Formats each peer's state and candidate, as in `s1 Following s3, s3 Leading s3`.
     fn states(&self) -> String {
         let states = self.peers.iter();
-        let words = states.map(|(id, peer)| format!("{id} {:?} {}", peer.state, peer.vote.leader));
-        words.collect::<Vec<_>>().join(", ")
+        let descriptions =
+            states.map(|(id, peer)| format!("{id} {:?} {}", peer.state, peer.vote.leader));
+        descriptions.collect::<Vec<_>>().join(", ")
     }
 }
 
-fn three() -> QuorumConfig {
+fn three_voters() -> QuorumConfig {
     QuorumConfig::majority([1, 2, 3].map(PeerId))
 }
 
-fn five() -> QuorumConfig {
+fn five_voters() -> QuorumConfig {
     QuorumConfig::majority([1, 2, 3, 4, 5].map(PeerId))
 }
 
 #[test]
 fn first_election_of_three() {
-    let mut bus = Bus::new(&three());
+    let mut bus = Bus::new(&three_voters());
     for id in 1..=3 {
         bus.start(vote(id, 0, (0, 0)));
     }
@@ -200,7 +205,7 @@ fn first_election_of_three() {
 
 #[test]
 fn epoch_beats_zxid_and_zxid_beats_id() {
-    let mut bus = Bus::new(&five());
+    let mut bus = Bus::new(&five_voters());
     bus.start(vote(1, 3, (2, 1)));
     bus.start(vote(2, 3, (2, 7)));
     bus.start(vote(3, 2, (2, 9)));
@@ -214,8 +219,8 @@ fn epoch_beats_zxid_and_zxid_beats_id() {
 /// All notifications to and from the best candidate are lost until the first retry at 200 ms.
 #[test]
 fn lost_notifications_are_sent_again() {
-    let mut bus = Bus::new(&three());
-    bus.lose = |now, from, to| now.0 < 200_000 && (from == 3 || to == 3);
+    let mut bus = Bus::new(&three_voters());
+    bus.is_lost = |now, from, to| now.0 < 200_000 && (from == 3 || to == 3);
     for id in 1..=3 {
         bus.start(vote(id, 1, (1, u32::from(id))));
     }
@@ -229,7 +234,7 @@ fn lost_notifications_are_sent_again() {
 
 #[test]
 fn resend_backoff_doubles_up_to_its_limit() {
-    let mut bus = Bus::new(&three());
+    let mut bus = Bus::new(&three_voters());
     bus.peers.retain(|id, _| id.0 == 1);
     bus.start(vote(1, 1, (1, 1)));
     bus.run(200_000);
@@ -247,7 +252,7 @@ fn resend_backoff_doubles_up_to_its_limit() {
 /// (ZOOKEEPER-1732).
 #[test]
 fn a_joiner_finds_the_established_leader() {
-    let mut bus = Bus::new(&five());
+    let mut bus = Bus::new(&five_voters());
     for (id, state, round, zxid) in [
         (1, PeerState::Following, 7, (4, 9)),
         (2, PeerState::Following, 4, (4, 2)),
@@ -271,7 +276,7 @@ fn a_joiner_finds_the_established_leader() {
 
 #[test]
 fn lagging_peer_learns_the_round() {
-    let mut bus = Bus::new(&three());
+    let mut bus = Bus::new(&three_voters());
     bus.peer(2).round = 4;
     bus.start(vote(2, 1, (1, 5)));
     bus.start(vote(1, 1, (1, 8)));
@@ -288,13 +293,13 @@ fn lagging_peer_learns_the_round() {
 /// reports alone (ZOOKEEPER-480).
 #[test]
 fn crashed_leader_is_not_joined() {
-    let mut bus = Bus::new(&five());
+    let mut bus = Bus::new(&five_voters());
     for id in 1..=5 {
         bus.start(vote(id, 0, (0, 0)));
     }
     bus.run(231);
     assert!(bus.states().contains("s5 Leading s5"), "{}", bus.states());
-    bus.kill(5);
+    bus.crash(5);
     bus.start(vote(1, 0, (0, 0)));
     bus.run(700);
     assert!(bus.states().starts_with("s1 Looking"), "{}", bus.states());
@@ -310,7 +315,7 @@ fn crashed_leader_is_not_joined() {
 /// A better vote during the finalize wait restarts the wait, and the better candidate wins.
 #[test]
 fn a_better_vote_stops_the_finalize_wait() {
-    let mut bus = Bus::new(&three());
+    let mut bus = Bus::new(&three_voters());
     bus.start(vote(1, 1, (1, 1)));
     bus.start(vote(2, 1, (1, 1)));
     bus.run(150);
@@ -326,7 +331,7 @@ fn a_better_vote_stops_the_finalize_wait() {
 /// A late starter with a higher round and a worse vote does not disrupt a quorum's agreement.
 #[test]
 fn worse_vote_of_a_higher_round_does_not_restart_the_election() {
-    let mut bus = Bus::new(&three());
+    let mut bus = Bus::new(&three_voters());
     bus.peer(1).round = 8;
     bus.start(vote(2, 1, (1, 1)));
     bus.start(vote(3, 1, (1, 1)));
@@ -347,7 +352,7 @@ fn worse_vote_of_a_higher_round_does_not_restart_the_election() {
 /// Blank servers and observers learn the outcome, but their votes do not count.
 #[test]
 fn listeners_follow_and_never_count() {
-    let mut quorum = three();
+    let mut quorum = three_voters();
     quorum.observers.insert(PeerId(4));
     let mut bus = Bus::new(&quorum);
     bus.start_as(vote(3, 0, (0, 0)), false);
@@ -369,7 +374,7 @@ fn listeners_follow_and_never_count() {
 
 #[test]
 fn a_blank_peer_is_never_elected_by_its_former_followers() {
-    let mut bus = Bus::new(&three());
+    let mut bus = Bus::new(&three_voters());
     for id in [1, 2] {
         let peer = bus.peer(id);
         peer.vote = vote(3, 1, (1, 1));
@@ -386,7 +391,7 @@ fn a_blank_peer_is_never_elected_by_its_former_followers() {
 
 #[test]
 fn weight_zero_never_wins() {
-    let mut quorum = three();
+    let mut quorum = three_voters();
     quorum.rule = crate::QuorumRule::Hierarchical {
         groups: vec![quorum.voters.clone()],
         weights: [(PeerId(3), 0)].into(),
@@ -415,7 +420,7 @@ fn an_ensemble_of_one_elects_itself() {
 /// withdrawn.
 #[test]
 fn peer_between_roles_does_not_respond() {
-    let mut bus = Bus::new(&three());
+    let mut bus = Bus::new(&three_voters());
     bus.peer(2).vote = vote(3, 1, (1, 1));
     bus.peer(2).set_state(PeerState::Following);
     bus.peer(2).set_state(PeerState::Looking);
@@ -428,9 +433,9 @@ fn peer_between_roles_does_not_respond() {
 #[test]
 fn lossy_elections_end() {
     for salt in 0..200u64 {
-        let mut bus = Bus::new(&five());
+        let mut bus = Bus::new(&five_voters());
         bus.seq = salt << 32;
-        bus.lose = |now, from, to| {
+        bus.is_lost = |now, from, to| {
             let mut h =
                 now.0.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ u64::from(from) << 8 ^ u64::from(to);
             h = (h ^ h >> 29).wrapping_mul(0xBF58_476D_1CE4_E5B9);

@@ -16,7 +16,8 @@ fn txn(counter: u32) -> Txn {
     )
 }
 
-fn expect(last: bool) -> SegmentSpec {
+/// Describes the test segment. Unless it is the `last` one, its successor starts at ⟨1,5⟩.
+fn spec(last: bool) -> SegmentSpec {
     SegmentSpec {
         generation: 3,
         first: FIRST,
@@ -43,13 +44,13 @@ fn segment() -> (Vec<u8>, Vec<usize>) {
 }
 
 fn tail_of(bytes: &[u8]) -> Zxid {
-    scan(bytes, &expect(true)).unwrap().tail
+    scan(bytes, &spec(true)).unwrap().tail
 }
 
 #[test]
 fn segment_round_trips() {
     let (bytes, _) = segment();
-    let read = scan(&bytes, &expect(false)).unwrap();
+    let read = scan(&bytes, &spec(false)).unwrap();
     let written: Vec<Arc<Txn>> = (1..=4).map(|counter| Arc::new(txn(counter))).collect();
     assert_eq!((read.txns, read.tail), (written, zxid(4)));
     assert_eq!((read.len, read.torn), (bytes.len() as u64, 0));
@@ -57,7 +58,7 @@ fn segment_round_trips() {
         &bytes,
         &SegmentSpec {
             after: zxid(3),
-            ..expect(false)
+            ..spec(false)
         },
     )
     .unwrap();
@@ -72,7 +73,7 @@ fn torn_tail_is_truncated_to_the_last_complete_record() {
         .map(|c| offsets[c - 1] + txn(c as u32).record.len())
         .collect();
     for len in 0..bytes.len() {
-        let read = scan(&bytes[..len], &expect(true)).unwrap();
+        let read = scan(&bytes[..len], &spec(true)).unwrap();
         let whole = ends.iter().filter(|end| **end <= len).count();
         assert_eq!(read.txns.len(), whole, "cut at {len}");
         assert_eq!(read.tail, zxid(whole as u32));
@@ -83,14 +84,14 @@ fn torn_tail_is_truncated_to_the_last_complete_record() {
 #[test]
 fn a_segment_with_a_successor_is_never_torn() {
     let (bytes, offsets) = segment();
-    let error = scan(&bytes[..bytes.len() - 1], &expect(false)).unwrap_err();
+    let error = scan(&bytes[..bytes.len() - 1], &spec(false)).unwrap_err();
     assert!(
         error.starts_with("log.3.100000001, offset 183: found 36 of 37 bytes of a record"),
         "{error}"
     );
     assert!(error.contains("a later segment says"), "{error}");
-    assert!(scan(&[], &expect(false)).is_err());
-    let error = scan(&bytes[..offsets[3] - MARK_LEN], &expect(false)).unwrap_err();
+    assert!(scan(&[], &spec(false)).is_err());
+    let error = scan(&bytes[..offsets[3] - MARK_LEN], &spec(false)).unwrap_err();
     assert!(
         error.contains("found it to end at ⟨1,3⟩, expected it to end right before ⟨1,5⟩"),
         "{error}"
@@ -103,9 +104,9 @@ fn damage_below_a_mark_is_refused() {
     let (bytes, offsets) = segment();
     let last_mark = offsets[3] - MARK_LEN;
     for at in 0..last_mark {
-        let mut rotten = bytes.clone();
-        rotten[at] ^= 0x10;
-        let error = scan(&rotten, &expect(true)).unwrap_err();
+        let mut corrupted = bytes.clone();
+        corrupted[at] ^= 0x10;
+        let error = scan(&corrupted, &spec(true)).unwrap_err();
         assert!(
             error.contains("offset") && error.contains("expected"),
             "{error}"
@@ -126,13 +127,13 @@ fn unsynced_hole_before_a_valid_record_is_truncated() {
     let hole = bytes.len();
     bytes.resize(hole + txn(3).record.len(), 0);
     bytes.extend_from_slice(&txn(4).record);
-    let read = scan(&bytes, &expect(true)).unwrap();
+    let read = scan(&bytes, &spec(true)).unwrap();
     assert_eq!((read.tail, read.len), (zxid(2), hole as u64));
     assert_eq!(read.torn, (bytes.len() - hole) as u64);
     // With a later mark that declares them durable, the same bytes are corruption.
     let at = bytes.len() as u64;
     put_mark(&mut bytes, at, at);
-    let error = scan(&bytes, &expect(true)).unwrap_err();
+    let error = scan(&bytes, &spec(true)).unwrap_err();
     assert!(
         error.contains(&format!(
             "offset {hole}: found 00000000 where a frame begins"
@@ -165,7 +166,7 @@ fn a_missing_record_is_refused() {
     bytes.extend_from_slice(&txn(1).record);
     let at = bytes.len();
     bytes.extend_from_slice(&txn(3).record);
-    let error = scan(&bytes, &expect(true)).unwrap_err();
+    let error = scan(&bytes, &spec(true)).unwrap_err();
     let expected = format!(
         "log.3.100000001, offset {at}: found ⟨1,3⟩ after ⟨1,2⟩, expected the successor of ⟨1,1⟩: \
          a transaction is missing"
@@ -174,11 +175,11 @@ fn a_missing_record_is_refused() {
 }
 
 #[test]
-fn another_segment_under_this_name_is_refused() {
+fn header_that_disagrees_with_the_file_name_is_rejected() {
     let (bytes, _) = segment();
     let other = SegmentSpec {
         generation: 4,
-        ..expect(true)
+        ..spec(true)
     };
     let error = scan(&bytes, &other).unwrap_err();
     assert!(
@@ -200,9 +201,9 @@ fn zxids_follow_each_other_within_an_epoch_and_across() {
 #[test]
 fn the_end_of_a_record_is_found() {
     let (bytes, offsets) = segment();
-    let end = end_of(&bytes, &expect(true), zxid(2)).unwrap();
+    let end = end_of(&bytes, &spec(true), zxid(2)).unwrap();
     assert_eq!(end as usize, offsets[2] - MARK_LEN);
     assert_eq!(tail_of(&bytes[..end as usize]), zxid(2));
-    let error = end_of(&bytes, &expect(true), zxid(9)).unwrap_err();
+    let error = end_of(&bytes, &spec(true), zxid(9)).unwrap_err();
     assert_eq!(error, "log.3.100000001: ⟨1,9⟩ is not in it");
 }

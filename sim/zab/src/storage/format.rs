@@ -18,22 +18,23 @@
 //! An empty membership chunk means the initial configuration.
 
 use crate::api::membership::{Configuration, Membership};
-use crate::log::{check_seal, seal, u32_at, u64_at};
+use crate::log::{u32_at, u64_at, verify_checksum, write_checksum};
 use crate::{Epoch, FileName, Payload, Zxid};
 use std::sync::Arc;
 
-const SMALL: u32 = u32::from_le_bytes(*b"ZEPO");
-const SNAPSHOT: u32 = u32::from_le_bytes(*b"ZSNP");
-const END: u32 = u32::from_le_bytes(*b"ZEND");
+const SMALL_FILE_MAGIC: u32 = u32::from_le_bytes(*b"ZEPO");
+const SNAPSHOT_MAGIC: u32 = u32::from_le_bytes(*b"ZSNP");
+const TRAILER_MAGIC: u32 = u32::from_le_bytes(*b"ZEND");
 const VERSION: u32 = 1;
 const SMALL_LEN: usize = 16;
-const SNAPSHOT_HEADER: usize = 24;
-const CHUNK_HEADER: usize = 8;
-const TRAILER: usize = 16;
+const SNAPSHOT_HEADER_LEN: usize = 24;
+const CHUNK_HEADER_LEN: usize = 8;
+const TRAILER_LEN: usize = 16;
 /// Trailer flag: the log contained the snapshot's own transaction when the snapshot was taken.
 /// Neither truncation nor purging removes that record, so a missing log means data loss.
 const HAS_LOG: u32 = 1;
 
+/// Returns the tag that identifies a metadata file, so that a misdirected read is detected.
 fn kind_of(file: FileName) -> u32 {
     match file {
         FileName::AcceptedEpoch => 1,
@@ -48,7 +49,7 @@ fn kind_of(file: FileName) -> u32 {
 pub(super) fn configuration_file(config: &Configuration) -> Payload {
     let mut bytes = small_file(FileName::Configuration, Epoch(0)).to_vec();
     config.encode(&mut bytes);
-    seal(&mut bytes);
+    write_checksum(&mut bytes);
     bytes.into()
 }
 
@@ -70,24 +71,25 @@ pub(super) fn parse_configuration(bytes: &[u8]) -> Result<Arc<Configuration>, St
     }
 }
 
+/// Verifies a metadata file's magic number, kind and checksum.
 fn check_small(file: FileName, bytes: &[u8]) -> Result<(), String> {
-    let whole = || {
-        if u32_at(bytes, 0) != SMALL || u32_at(bytes, 8) != kind_of(file) {
+    let verify = || {
+        if u32_at(bytes, 0) != SMALL_FILE_MAGIC || u32_at(bytes, 8) != kind_of(file) {
             return Err("another file's content".to_string());
         }
-        check_seal(bytes)
+        verify_checksum(bytes)
     };
-    whole().map_err(|found| format!("{file}, offset 0: found {found}"))
+    verify().map_err(|found| format!("{file}, offset 0: found {found}"))
 }
 
 /// Encodes an epoch file or, with epoch 0, the `initialized` marker.
 pub(super) fn small_file(file: FileName, epoch: Epoch) -> Payload {
     let mut bytes = Vec::with_capacity(SMALL_LEN);
-    bytes.extend_from_slice(&SMALL.to_le_bytes());
+    bytes.extend_from_slice(&SMALL_FILE_MAGIC.to_le_bytes());
     bytes.extend_from_slice(&[0; 4]);
     bytes.extend_from_slice(&kind_of(file).to_le_bytes());
     bytes.extend_from_slice(&epoch.0.to_le_bytes());
-    seal(&mut bytes);
+    write_checksum(&mut bytes);
     bytes.into()
 }
 
@@ -107,19 +109,19 @@ pub(super) fn snapshot_header(
     zxid: Zxid,
     membership: Option<&Membership>,
 ) -> Payload {
-    let mut bytes = Vec::with_capacity(SNAPSHOT_HEADER);
-    bytes.extend_from_slice(&SNAPSHOT.to_le_bytes());
+    let mut bytes = Vec::with_capacity(SNAPSHOT_HEADER_LEN);
+    bytes.extend_from_slice(&SNAPSHOT_MAGIC.to_le_bytes());
     bytes.extend_from_slice(&[0; 4]);
     bytes.extend_from_slice(&VERSION.to_le_bytes());
     bytes.extend_from_slice(&generation.to_le_bytes());
     bytes.extend_from_slice(&zxid.0.to_le_bytes());
-    seal(&mut bytes);
-    let mut piece = Vec::new();
+    write_checksum(&mut bytes);
+    let mut chunk = Vec::new();
     if let Some(membership) = membership {
-        membership.encode(&mut piece);
+        membership.encode(&mut chunk);
     }
-    bytes.extend_from_slice(&chunk_header((generation, zxid), &piece));
-    bytes.extend_from_slice(&piece);
+    bytes.extend_from_slice(&chunk_header((generation, zxid), &chunk));
+    bytes.extend_from_slice(&chunk);
     bytes.into()
 }
 
@@ -133,7 +135,7 @@ fn checksum((generation, zxid): (u32, Zxid), part: &[u8]) -> u32 {
 }
 
 /// Verifies that `found` is the checksum of `part` in the given snapshot.
-fn check(snapshot: (u32, Zxid), found: u32, part: &[u8]) -> Result<(), String> {
+fn verify_salted_checksum(snapshot: (u32, Zxid), found: u32, part: &[u8]) -> Result<(), String> {
     let sum = checksum(snapshot, part);
     if found == sum {
         return Ok(());
@@ -142,18 +144,18 @@ fn check(snapshot: (u32, Zxid), found: u32, part: &[u8]) -> Result<(), String> {
 }
 
 /// Encodes the length and checksum that precede a chunk. `snapshot` is the generation and zxid.
-pub(super) fn chunk_header(snapshot: (u32, Zxid), piece: &[u8]) -> Payload {
-    let len = u32::try_from(piece.len()).expect("a chunk is smaller than 4 GiB");
-    let mut bytes = [0; CHUNK_HEADER];
+pub(super) fn chunk_header(snapshot: (u32, Zxid), chunk: &[u8]) -> Payload {
+    let len = u32::try_from(chunk.len()).expect("a chunk is smaller than 4 GiB");
+    let mut bytes = [0; CHUNK_HEADER_LEN];
     bytes[..4].copy_from_slice(&len.to_le_bytes());
-    bytes[4..].copy_from_slice(&checksum(snapshot, piece).to_le_bytes());
+    bytes[4..].copy_from_slice(&checksum(snapshot, chunk).to_le_bytes());
     bytes.as_slice().into()
 }
 
 /// Encodes a snapshot's trailer. `snapshot` is the generation and zxid.
 pub(super) fn snapshot_trailer(snapshot: (u32, Zxid), pieces: u32, has_log: bool) -> Payload {
-    let mut bytes = Vec::with_capacity(TRAILER);
-    bytes.extend_from_slice(&END.to_le_bytes());
+    let mut bytes = Vec::with_capacity(TRAILER_LEN);
+    bytes.extend_from_slice(&TRAILER_MAGIC.to_le_bytes());
     bytes.extend_from_slice(&[0; 4]);
     bytes.extend_from_slice(&pieces.to_le_bytes());
     bytes.extend_from_slice(&(if has_log { HAS_LOG } else { 0 }).to_le_bytes());
@@ -191,34 +193,35 @@ pub(super) fn parse_snapshot(
 ) -> Result<Snapshot, String> {
     let file = FileName::Snapshot { generation, zxid };
     let at_offset = |at: usize, what: String| format!("{file}, offset {at}: {what}");
-    if bytes.len() < SNAPSHOT_HEADER + TRAILER {
+    if bytes.len() < SNAPSHOT_HEADER_LEN + TRAILER_LEN {
         let found = bytes.len();
         return Err(at_offset(
             0,
             format!("found {found} bytes, expected a snapshot"),
         ));
     }
-    let header = &bytes[..SNAPSHOT_HEADER];
-    check_seal(header).map_err(|found| at_offset(0, format!("found {found}")))?;
+    let header = &bytes[..SNAPSHOT_HEADER_LEN];
+    verify_checksum(header).map_err(|found| at_offset(0, format!("found {found}")))?;
     let found = (
         u32_at(header, 0),
         u32_at(header, 8),
         u32_at(header, 12),
         u64_at(header, 16),
     );
-    if found != (SNAPSHOT, VERSION, generation, zxid.0) {
+    if found != (SNAPSHOT_MAGIC, VERSION, generation, zxid.0) {
         return Err(at_offset(0, "found another file's header".into()));
     }
-    let end = bytes.len() - TRAILER;
+    let end = bytes.len() - TRAILER_LEN;
     let trailer = &bytes[end..];
     let snapshot = (generation, zxid);
-    check(snapshot, u32_at(trailer, 4), &trailer[8..]).map_err(|what| at_offset(end, what))?;
-    if u32_at(trailer, 0) != END {
+    verify_salted_checksum(snapshot, u32_at(trailer, 4), &trailer[8..])
+        .map_err(|what| at_offset(end, what))?;
+    if u32_at(trailer, 0) != TRAILER_MAGIC {
         return Err(at_offset(end, "found no trailer, expected one".into()));
     }
     let pieces = parse_chunks(snapshot, &bytes[..end]);
     let mut chunks = pieces.map_err(|(at, what)| at_offset(at, what))?;
-    let at = SNAPSHOT_HEADER;
+    let at = SNAPSHOT_HEADER_LEN;
     if chunks.is_empty() {
         return Err(at_offset(
             at,
@@ -227,8 +230,8 @@ pub(super) fn parse_snapshot(
     }
     let membership = match &chunks.remove(0)[..] {
         [] => None,
-        piece => Some(
-            Membership::decode(piece)
+        chunk => Some(
+            Membership::decode(chunk)
                 .ok_or_else(|| at_offset(at, "found no configurations, expected some".into()))?,
         ),
     };
@@ -246,22 +249,24 @@ pub(super) fn parse_snapshot(
     })
 }
 
+/// Decodes the chunks after the header. An error holds the byte offset and the problem.
 fn parse_chunks(snapshot: (u32, Zxid), bytes: &[u8]) -> Result<Vec<Payload>, (usize, String)> {
     let mut chunks = Vec::new();
-    let mut at = SNAPSHOT_HEADER;
+    let mut at = SNAPSHOT_HEADER_LEN;
     while at < bytes.len() {
-        if bytes.len() - at < CHUNK_HEADER {
+        if bytes.len() - at < CHUNK_HEADER_LEN {
             return Err((at, format!("found {} bytes of a piece", bytes.len() - at)));
         }
-        let from = at + CHUNK_HEADER;
+        let from = at + CHUNK_HEADER_LEN;
         let len = u32_at(bytes, at) as usize;
         if bytes.len() - from < len {
             let found = bytes.len() - from;
             return Err((at, format!("found {found} of {len} bytes of a piece")));
         }
-        let piece = &bytes[from..from + len];
-        check(snapshot, u32_at(bytes, at + 4), piece).map_err(|what| (at, what))?;
-        chunks.push(piece.into());
+        let chunk = &bytes[from..from + len];
+        verify_salted_checksum(snapshot, u32_at(bytes, at + 4), chunk)
+            .map_err(|what| (at, what))?;
+        chunks.push(chunk.into());
         at = from + len;
     }
     Ok(chunks)
@@ -281,9 +286,9 @@ mod tests {
 
     fn snapshot_of(zxid: Zxid, pieces: &[&[u8]]) -> Vec<u8> {
         let mut bytes = snapshot_header(2, zxid, Some(&membership())).to_vec();
-        for piece in pieces {
-            bytes.extend_from_slice(&chunk_header((2, zxid), piece));
-            bytes.extend_from_slice(piece);
+        for chunk in pieces {
+            bytes.extend_from_slice(&chunk_header((2, zxid), chunk));
+            bytes.extend_from_slice(chunk);
         }
         bytes.extend_from_slice(&snapshot_trailer((2, zxid), pieces.len() as u32, true));
         bytes
@@ -296,7 +301,7 @@ mod tests {
         let bytes = snapshot(&[b"new", b"new"]);
         let older = snapshot_of(Zxid(6), &[b"old", b"old"]);
         assert_eq!(bytes.len(), older.len());
-        for from in SNAPSHOT_HEADER..bytes.len() {
+        for from in SNAPSHOT_HEADER_LEN..bytes.len() {
             let misread = [&bytes[..from], &older[from..]].concat();
             assert!(misread == bytes || parse_snapshot(2, Zxid(7), &misread).is_err());
         }
@@ -322,9 +327,9 @@ mod tests {
     fn corrupt_or_truncated_snapshot_is_rejected() {
         let bytes = snapshot(&[b"one", b"", b"three"]);
         for at in 0..bytes.len() {
-            let mut rotten = bytes.clone();
-            rotten[at] ^= 1;
-            let error = parse_snapshot(2, Zxid(7), &rotten).unwrap_err();
+            let mut corrupted = bytes.clone();
+            corrupted[at] ^= 1;
+            let error = parse_snapshot(2, Zxid(7), &corrupted).unwrap_err();
             assert!(error.starts_with("snapshot.2.7, offset "), "{error}");
             assert!(
                 parse_snapshot(2, Zxid(7), &bytes[..at]).is_err(),
@@ -346,9 +351,9 @@ mod tests {
             "misdirected"
         );
         for at in 0..bytes.len() {
-            let mut rotten = bytes.to_vec();
-            rotten[at] ^= 1;
-            assert!(parse_small_file(FileName::AcceptedEpoch, &rotten).is_err());
+            let mut corrupted = bytes.to_vec();
+            corrupted[at] ^= 1;
+            assert!(parse_small_file(FileName::AcceptedEpoch, &corrupted).is_err());
             assert!(parse_small_file(FileName::AcceptedEpoch, &bytes[..at]).is_err());
         }
     }
@@ -359,9 +364,9 @@ mod tests {
         let bytes = configuration_file(&config);
         assert_eq!(parse_configuration(&bytes), Ok(config));
         for at in 0..bytes.len() {
-            let mut rotten = bytes.to_vec();
-            rotten[at] ^= 1;
-            assert!(parse_configuration(&rotten).is_err(), "byte {at}");
+            let mut corrupted = bytes.to_vec();
+            corrupted[at] ^= 1;
+            assert!(parse_configuration(&corrupted).is_err(), "byte {at}");
             assert!(parse_configuration(&bytes[..at]).is_err(), "cut at {at}");
         }
     }

@@ -44,6 +44,7 @@ struct File {
     bytes: Vec<u8>,
     /// The number of durable bytes.
     durable: usize,
+    /// The byte offset at which the last append began.
     last_append: usize,
 }
 
@@ -104,13 +105,15 @@ impl Disk {
         self.files.keys().rfind(segment).copied()
     }
 
-    pub(super) fn durable(&self) -> BTreeMap<FileName, Payload> {
+    /// Returns the content of every file, including bytes that are not synced.
+    pub(super) fn contents(&self) -> BTreeMap<FileName, Payload> {
         let files = self.files.iter();
         files
             .map(|(file, content)| (*file, content.bytes.as_slice().into()))
             .collect()
     }
 
+    /// Performs `op` and returns its ticket and any data read. Returns `None` for an append.
     fn perform(&mut self, op: DiskOp) -> Option<(Ticket, Option<DiskData>)> {
         let (ticket, data) = match op {
             DiskOp::Append { file, bytes } => {
@@ -185,9 +188,9 @@ impl Disk {
             }
             content.durable = content.bytes.len();
         }
-        let empties = !matches!(loss, Loss::Sectors(seed) if seed & 1 == 1);
+        let keeps_empty_files = !matches!(loss, Loss::Sectors(seed) if seed & 1 == 1);
         disk.files
-            .retain(|_, content| empties || !content.bytes.is_empty());
+            .retain(|_, content| keeps_empty_files || !content.bytes.is_empty());
         disk.misread = None;
         disk
     }
@@ -239,13 +242,14 @@ impl Machine {
         machine
     }
 
+    /// Calls the storage and queues the disk operations that it requests.
     pub(super) fn call(&mut self, call: impl FnOnce(&mut Storage, &mut Vec<Effect>)) {
         let mut out = Vec::new();
         call(&mut self.storage, &mut out);
-        self.take(out);
+        self.queue_effects(out);
     }
 
-    fn take(&mut self, out: Vec<Effect>) {
+    fn queue_effects(&mut self, out: Vec<Effect>) {
         for effect in out {
             match effect {
                 Effect::Disk(op) => self.queue.push_back(op),
@@ -264,10 +268,11 @@ impl Machine {
             Some((ticket, None)) => self.storage.on_disk_done(ticket, &mut out),
             Some((ticket, Some(data))) => self.storage.on_read_done(ticket, data, &mut out),
         };
-        self.take(out);
+        self.queue_effects(out);
         events
     }
 
+    /// Performs disk operations until none is queued, and returns the resulting events.
     pub(super) fn drain(&mut self) -> Vec<Event> {
         let mut events = Vec::new();
         while !self.queue.is_empty() {
@@ -303,7 +308,7 @@ impl Machine {
     }
 
     /// Writes both epoch files, so that recovery accepts transactions of `epoch`.
-    pub(super) fn accept(&mut self, epoch: u32) {
+    pub(super) fn accept_epoch(&mut self, epoch: u32) {
         self.call(|storage, out| storage.set_accepted_epoch(Epoch(epoch), out));
         assert_eq!(self.drain(), [Event::AcceptedEpoch(Epoch(epoch))]);
         self.call(|storage, out| storage.set_current_epoch(Epoch(epoch), out));
@@ -316,16 +321,16 @@ impl Machine {
     }
 
     /// Takes a snapshot that consists of one chunk.
-    pub(super) fn snapshot(&mut self, zxid: Zxid, piece: &[u8]) -> Vec<Event> {
-        self.call(|storage, out| storage.begin_snapshot(zxid, &first(), out));
-        let piece = piece.into();
-        self.call(|storage, out| storage.snapshot_chunk(piece, true, out));
+    pub(super) fn snapshot(&mut self, zxid: Zxid, chunk: &[u8]) -> Vec<Event> {
+        self.call(|storage, out| storage.begin_snapshot(zxid, &initial_membership(), out));
+        let chunk = chunk.into();
+        self.call(|storage, out| storage.snapshot_chunk(chunk, true, out));
         self.drain()
     }
 
     pub(super) fn install(&mut self, zxid: Zxid, chunks: &[&[u8]]) -> Vec<Event> {
         let chunks = chunks.iter().map(|chunk| (*chunk).into()).collect();
-        self.call(|storage, out| storage.install_snapshot(zxid, chunks, first(), out));
+        self.call(|storage, out| storage.install_snapshot(zxid, chunks, initial_membership(), out));
         self.drain()
     }
 
@@ -339,7 +344,7 @@ impl Machine {
 }
 
 /// Returns the initial membership of all storage tests.
-pub(super) fn first() -> Membership {
+pub(super) fn initial_membership() -> Membership {
     Membership::initial(crate::QuorumConfig::majority([crate::PeerId(1)]))
 }
 
@@ -358,7 +363,7 @@ pub(super) fn snapshot(generation: u32, epoch: u32, counter: u32) -> FileName {
 }
 
 /// Returns the last zxid from `events`, which must be a single `Recovered`.
-pub(super) fn recovered(events: &[Event]) -> Zxid {
+pub(super) fn recovered_zxid(events: &[Event]) -> Zxid {
     match events {
         [Event::Recovered { last, .. }] => *last,
         other => panic!("expected a recovery, found {other:?}"),
@@ -366,7 +371,7 @@ pub(super) fn recovered(events: &[Event]) -> Zxid {
 }
 
 /// Returns the message from `events`, which must be a single `Fatal`.
-pub(super) fn refused(events: &[Event]) -> &str {
+pub(super) fn fatal_message(events: &[Event]) -> &str {
     match events {
         [Event::Fatal { reason }] => reason,
         other => panic!("expected a refusal, found {other:?}"),

@@ -14,7 +14,7 @@ impl<W> Waiters<W> {
 
     /// Sets the waiter for `ticket`, replacing any previous one.
     pub(super) fn insert(&mut self, ticket: Ticket, waiter: W) {
-        match self.0.iter_mut().find(|(of, _)| *of == ticket) {
+        match self.0.iter_mut().find(|(key, _)| *key == ticket) {
             Some((_, before)) => *before = waiter,
             None => self.0.push((ticket, waiter)),
         }
@@ -26,7 +26,7 @@ impl<W> Waiters<W> {
     ///
     /// Panics if the ticket has no waiter.
     pub(super) fn done(&mut self, ticket: Ticket) -> W {
-        let Some(index) = self.0.iter().position(|(of, _)| *of == ticket) else {
+        let Some(index) = self.0.iter().position(|(key, _)| *key == ticket) else {
             panic!("{ticket:?} was never issued, or completed twice");
         };
         self.0.swap_remove(index).1

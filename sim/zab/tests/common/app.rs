@@ -10,17 +10,20 @@ use zab::{Delivery, Input, Payload, PeerId, SnapshotId, SyncId, Txn, Zxid};
 pub struct App {
     pub state: Vec<Arc<Txn>>,
     pub(super) queue: VecDeque<Queued>,
+    /// For each snapshot in progress, the number of transactions serialized so far.
     pub(super) snapshots: BTreeMap<SnapshotId, usize>,
 }
 
+/// An entry of the apply queue.
 pub(super) enum Queued {
     Txn(Arc<Txn>, Delivery),
     SyncDone(SyncId),
 }
 
 impl Bus {
+    /// Processes the next entry of server `id`'s apply queue.
     pub(super) fn apply(&mut self, id: PeerId) {
-        let node = self.nodes.get_mut(&id).expect("a member");
+        let node = self.nodes.get_mut(&id).expect("the server exists");
         match node.app.queue.pop_front() {
             // A restore discarded the entry.
             None => {}
@@ -30,8 +33,8 @@ impl Bus {
             }
             Some(Queued::Txn(txn, delivery)) => {
                 let zxid = txn.zxid;
-                let place = node.app.state.partition_point(|own| own.zxid < zxid);
-                match node.app.state.get(place) {
+                let index = node.app.state.partition_point(|own| own.zxid < zxid);
+                match node.app.state.get(index) {
                     // A fuzzy snapshot already contained it.
                     Some(own) => assert_eq!(own.record, txn.record, "{id} at {zxid}"),
                     None => {
@@ -41,21 +44,26 @@ impl Bus {
                     }
                 }
                 self.oracle
-                    .on_applied(id, &node.app.state[..=place], delivery);
+                    .on_applied(id, &node.app.state[..=index], delivery);
                 self.step(id, Input::Applied { zxid });
             }
         }
     }
 
-    pub(super) fn chunk(&mut self, id: PeerId, incarnation: u64, snapshot: SnapshotId) {
-        const PIECE: usize = 3;
-        let node = self.nodes.get_mut(&id).expect("a member");
+    pub(super) fn send_snapshot_chunk(
+        &mut self,
+        id: PeerId,
+        incarnation: u64,
+        snapshot: SnapshotId,
+    ) {
+        const TXNS_PER_CHUNK: usize = 3;
+        let node = self.nodes.get_mut(&id).expect("the server exists");
         let Some(done) = node.app.snapshots.get_mut(&snapshot) else {
             return;
         };
         // The snapshot is fuzzy: it includes transactions applied after it began.
         let state = &node.app.state;
-        let end = (*done + PIECE).min(state.len());
+        let end = (*done + TXNS_PER_CHUNK).min(state.len());
         let bytes = encode(&state[*done..end]);
         *done = end;
         let last = end == state.len();
@@ -71,7 +79,7 @@ impl Bus {
             },
         );
         if !last {
-            let at = self.now + self.latency(200);
+            let at = self.now + self.sample_latency_us(200);
             self.schedule(at, Event::Chunk(id, incarnation, snapshot));
         }
     }
@@ -88,16 +96,17 @@ fn encode(txns: &[Arc<Txn>]) -> Payload {
     bytes.into()
 }
 
+/// Decodes the transactions in a snapshot.
 pub fn decode(chunks: &[Payload]) -> Vec<Arc<Txn>> {
     let bytes = chunks.concat();
     let mut txns = Vec::new();
     let mut at = 0;
-    let number = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().expect("8 bytes"));
+    let u64_at = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().expect("8 bytes"));
     while at < bytes.len() {
-        let len = number(at + 16) as usize;
+        let len = u64_at(at + 16) as usize;
         txns.push(Arc::new(Txn {
-            zxid: Zxid(number(at)),
-            prev: Zxid(number(at + 8)),
+            zxid: Zxid(u64_at(at)),
+            prev: Zxid(u64_at(at + 8)),
             record: bytes[at + 24..at + 24 + len].into(),
         }));
         at += 24 + len;

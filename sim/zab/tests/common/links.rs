@@ -10,11 +10,12 @@ pub(super) struct Link {
     /// Whether each end is still open.
     pub(super) open: [bool; 2],
     /// The latest scheduled arrival at each end, which keeps the link FIFO.
-    pub(super) arrives: [u64; 2],
+    pub(super) last_arrival_us: [u64; 2],
     /// Whether the link has broken.
     pub(super) broken: bool,
 }
 
+/// An event that reaches one end of a link.
 pub(super) enum Arrival {
     Opened,
     Message(Message),
@@ -22,18 +23,19 @@ pub(super) enum Arrival {
 }
 
 impl Bus {
+    /// Returns the index of `id`'s end of the link: 0 for the learner and 1 for the leader.
     pub(super) fn end_of(&self, id: PeerId, link: LinkId) -> usize {
         let ends = &self.links[&link].ends;
         usize::from(ends[0].0 != id)
     }
 
     pub(super) fn send(&mut self, from: PeerId, link: LinkId, arrival: Arrival) {
-        let latency = self.latency(1_000);
+        let latency = self.sample_latency_us(1_000);
         let breaks = self.rng.one_in(self.faults.breaks);
         let to = 1 - self.end_of(from, link);
-        let state = self.links.get_mut(&link).expect("a link");
-        let at = state.arrives[to].max(self.now + latency);
-        state.arrives[to] = at;
+        let state = self.links.get_mut(&link).expect("the link exists");
+        let at = state.last_arrival_us[to].max(self.now + latency);
+        state.last_arrival_us[to] = at;
         self.schedule(at, Event::AtLink(link, to, arrival));
         if breaks {
             self.break_link(link);
@@ -45,15 +47,15 @@ impl Bus {
         if self.links[&link].broken {
             return;
         }
-        let lost: Vec<(u64, u64)> = self
+        let in_flight: Vec<(u64, u64)> = self
             .events
             .iter()
-            .filter(|(_, event)| matches!(event, Event::AtLink(of, _, _) if *of == link))
+            .filter(|(_, event)| matches!(event, Event::AtLink(id, _, _) if *id == link))
             .map(|(key, _)| *key)
             .collect();
-        let mut kept = self.rng.below(lost.len() as u64 + 1);
+        let mut kept = self.rng.below(in_flight.len() as u64 + 1);
         let mut cut = [false; 2];
-        for key in lost {
+        for key in in_flight {
             // A prefix of each direction still arrives.
             let end = match &self.events[&key] {
                 Event::AtLink(_, end, _) => *end,
@@ -67,18 +69,18 @@ impl Bus {
             }
         }
         for end in 0..2 {
-            let latency = self.latency(1_000);
-            let state = self.links.get_mut(&link).expect("a link");
-            let at = state.arrives[end].max(self.now + latency);
-            state.arrives[end] = at;
+            let latency = self.sample_latency_us(1_000);
+            let state = self.links.get_mut(&link).expect("the link exists");
+            let at = state.last_arrival_us[end].max(self.now + latency);
+            state.last_arrival_us[end] = at;
             self.schedule(at, Event::AtLink(link, end, Arrival::Broken));
         }
-        self.links.get_mut(&link).expect("a link").broken = true;
+        self.links.get_mut(&link).expect("the link exists").broken = true;
     }
 
     /// Closes one end. The other end receives a prefix of what was sent, then sees the break.
     pub(super) fn close_end(&mut self, link: LinkId, end: usize) {
-        let state = self.links.get_mut(&link).expect("a link");
+        let state = self.links.get_mut(&link).expect("the link exists");
         if !std::mem::replace(&mut state.open[end], false) || state.broken {
             return;
         }
@@ -123,23 +125,27 @@ impl Bus {
             Link {
                 ends,
                 open: [true; 2],
-                arrives: [self.now; 2],
+                last_arrival_us: [self.now; 2],
                 broken: false,
             },
         );
         for end in 0..2 {
-            let latency = self.latency(500);
-            let state = self.links.get_mut(&link).expect("made above");
-            let at = state.arrives[end].max(self.now + latency);
-            state.arrives[end] = at;
+            let latency = self.sample_latency_us(500);
+            let state = self
+                .links
+                .get_mut(&link)
+                .expect("the link was just inserted");
+            let at = state.last_arrival_us[end].max(self.now + latency);
+            state.last_arrival_us[end] = at;
             self.schedule(at, Event::AtLink(link, end, Arrival::Opened));
         }
     }
 
+    /// Passes `arrival` to the server at `end`, unless it has closed the link or crashed.
     pub(super) fn arrive(&mut self, link: LinkId, end: usize, arrival: Arrival) {
         let state = &self.links[&link];
         let (id, incarnation) = state.ends[end];
-        if !state.open[end] || !self.alive(id, incarnation) {
+        if !state.open[end] || !self.is_alive(id, incarnation) {
             return;
         }
         let input = match arrival {
@@ -150,7 +156,7 @@ impl Bus {
             },
             Arrival::Message(message) => Input::Message { link, message },
             Arrival::Broken => {
-                self.links.get_mut(&link).expect("a link").open[end] = false;
+                self.links.get_mut(&link).expect("the link exists").open[end] = false;
                 Input::LinkBroken { link }
             }
         };

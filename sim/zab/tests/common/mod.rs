@@ -63,29 +63,33 @@ pub struct Faults {
     pub wipe: u64,
 }
 
+/// A simulated server.
 pub struct Node {
     pub id: PeerId,
     pub config: Config,
+    /// The running peer, or `None` while the server is down.
     pub peer: Option<Peer>,
     pub disk: MemoryDisk,
     pub app: App,
     /// Increases with each restart. Events for an earlier incarnation are ignored.
     incarnation: u64,
     disk_queue: VecDeque<DiskOp>,
-    disk_free_at: u64,
+    disk_free_at_us: u64,
     timers: BTreeMap<Timer, Time>,
     /// The server handles no events before this time, in microseconds.
     paused_until: u64,
+    /// The events that arrived during a pause.
     backlog: VecDeque<Event>,
     pub wiped: bool,
     /// Whether the server starts as a non-member with a blank disk.
     pub joiner: bool,
+    /// The number of transactions proposed since the last role change.
     proposed: u32,
 }
 
 impl Node {
     pub fn peer(&self) -> &Peer {
-        self.peer.as_ref().expect("it is up")
+        self.peer.as_ref().expect("the server is running")
     }
 
     pub fn leads(&self) -> bool {
@@ -101,6 +105,8 @@ impl Node {
     }
 }
 
+/// A scheduled event. The first `PeerId` is the server that handles it, a `u64` is that server's
+/// incarnation, and a `usize` is the receiving end of a link.
 enum Event {
     AtLink(LinkId, usize, Arrival),
     Datagram(PeerId, PeerId, Notification),
@@ -113,16 +119,19 @@ enum Event {
     Resume(PeerId, u64),
 }
 
+/// The simulator: servers, links and an event queue.
 pub struct Bus {
     pub nodes: BTreeMap<PeerId, Node>,
     pub rng: Rng,
     pub faults: Faults,
     pub oracle: Oracle,
+    /// The virtual time, in microseconds.
     pub now: u64,
     /// The lines of the transcript, or `None` if it is not being recorded.
     pub transcript: Option<Vec<String>>,
     /// Whether to also print each transcript line immediately.
     pub verbose: bool,
+    /// The scheduled events, by time and then by `sequence`.
     events: BTreeMap<(u64, u64), Event>,
     sequence: u64,
     links: BTreeMap<LinkId, Link>,
@@ -130,9 +139,11 @@ pub struct Bus {
     next_sync: u64,
     /// Partitioned pairs of servers. They can neither connect nor exchange notifications.
     pub partitions: Vec<(PeerId, PeerId)>,
+    /// Whether the one permitted random disk wipe has happened.
     wiped: bool,
 }
 
+/// Shorthand for a server ID: `s(1)` is s1.
 pub fn s(id: u8) -> PeerId {
     PeerId(id)
 }
@@ -176,7 +187,7 @@ impl Bus {
                     app: App::default(),
                     incarnation: 0,
                     disk_queue: VecDeque::new(),
-                    disk_free_at: 0,
+                    disk_free_at_us: 0,
                     timers: BTreeMap::new(),
                     paused_until: 0,
                     backlog: VecDeque::new(),
@@ -189,7 +200,7 @@ impl Bus {
         let quorum = nodes
             .values()
             .next()
-            .expect("a server")
+            .expect("the ensemble is not empty")
             .config
             .quorum
             .clone();
@@ -241,7 +252,7 @@ impl Bus {
     }
 
     pub fn start(&mut self, id: PeerId) {
-        let node = self.nodes.get_mut(&id).expect("a member");
+        let node = self.nodes.get_mut(&id).expect("the server exists");
         if node.peer.is_some() {
             return;
         }
@@ -249,7 +260,7 @@ impl Bus {
         node.peer = Some(Peer::new(node.config.clone()));
         node.app = App::default();
         node.disk_queue.clear();
-        node.disk_free_at = self.now;
+        node.disk_free_at_us = self.now;
         node.timers.clear();
         node.paused_until = 0;
         node.backlog.clear();
@@ -259,7 +270,7 @@ impl Bus {
     /// Crashes a server. It loses all unsynced data, or a random part of it with `jitter`.
     pub fn crash(&mut self, id: PeerId) {
         let Bus { nodes, rng, .. } = self;
-        let node = nodes.get_mut(&id).expect("a member");
+        let node = nodes.get_mut(&id).expect("the server exists");
         if node.peer.take().is_none() {
             return;
         }
@@ -283,13 +294,13 @@ impl Bus {
     }
 
     pub fn wipe(&mut self, id: PeerId) {
-        let node = self.nodes.get_mut(&id).expect("a member");
+        let node = self.nodes.get_mut(&id).expect("the server exists");
         assert!(node.peer.is_none(), "stop it first");
         node.disk = MemoryDisk::blank();
         node.wiped = true;
     }
 
-    fn latency(&mut self, base: u64) -> u64 {
+    fn sample_latency_us(&mut self, base: u64) -> u64 {
         if !self.faults.jitter {
             return base;
         }
@@ -313,7 +324,7 @@ impl Bus {
 
     /// Passes an input to a peer and performs the resulting effects.
     pub fn step(&mut self, id: PeerId, input: Input) {
-        let node = self.nodes.get_mut(&id).expect("a member");
+        let node = self.nodes.get_mut(&id).expect("the server exists");
         let Some(peer) = &mut node.peer else { return };
         let mut effects = Vec::new();
         peer.step(Time(self.now), input, &mut effects);
@@ -357,12 +368,12 @@ impl Bus {
                     && !self.is_partitioned(id, to)
                     && !self.rng.one_in(self.faults.loss)
                 {
-                    let at = self.now + self.latency(1_000);
+                    let at = self.now + self.sample_latency_us(1_000);
                     self.schedule(at, Event::Datagram(to, id, notification));
                 }
             }
             Effect::Connect { peer } => {
-                let at = self.now + self.latency(1_000);
+                let at = self.now + self.sample_latency_us(1_000);
                 self.schedule(at, Event::Connect(id, incarnation, peer));
             }
             Effect::Send { link, message } => self.send(id, link, Arrival::Message(message)),
@@ -371,41 +382,41 @@ impl Bus {
                 self.close_end(link, end);
             }
             Effect::Disk(op) => {
-                let latency = self.latency(100);
-                let node = self.nodes.get_mut(&id).expect("a member");
+                let latency = self.sample_latency_us(100);
+                let node = self.nodes.get_mut(&id).expect("the server exists");
                 node.disk_queue.push_back(op);
-                let at = node.disk_free_at.max(self.now) + latency / 2;
-                node.disk_free_at = at;
+                let at = node.disk_free_at_us.max(self.now) + latency / 2;
+                node.disk_free_at_us = at;
                 self.schedule(at, Event::Disk(id, incarnation));
             }
             Effect::SetTimer { timer, at } => {
-                let node = self.nodes.get_mut(&id).expect("a member");
+                let node = self.nodes.get_mut(&id).expect("the server exists");
                 node.timers.insert(timer, at);
                 self.schedule(at.0, Event::Timer(id, incarnation, timer, at));
             }
             Effect::Deliver { txn, delivery } => {
                 self.nodes
                     .get_mut(&id)
-                    .expect("a member")
+                    .expect("the server exists")
                     .app
                     .queue
                     .push_back(Queued::Txn(txn, delivery));
-                let at = self.now + self.latency(10);
+                let at = self.now + self.sample_latency_us(10);
                 self.schedule(at, Event::Apply(id, incarnation));
             }
             Effect::SyncDone { id: sync } => {
                 self.nodes
                     .get_mut(&id)
-                    .expect("a member")
+                    .expect("the server exists")
                     .app
                     .queue
                     .push_back(Queued::SyncDone(sync));
-                let at = self.now + self.latency(10);
+                let at = self.now + self.sample_latency_us(10);
                 self.schedule(at, Event::Apply(id, incarnation));
             }
             Effect::SyncLost { .. } => {}
             Effect::Restore { zxid, chunks } => {
-                let app = &mut self.nodes.get_mut(&id).expect("a member").app;
+                let app = &mut self.nodes.get_mut(&id).expect("the server exists").app;
                 app.queue.clear();
                 app.state = decode(&chunks);
                 self.oracle.on_restore(id, zxid, &app.state);
@@ -413,17 +424,17 @@ impl Bus {
             Effect::BeginSnapshot { snapshot, .. } => {
                 self.nodes
                     .get_mut(&id)
-                    .expect("a member")
+                    .expect("the server exists")
                     .app
                     .snapshots
                     .insert(snapshot, 0);
-                let at = self.now + self.latency(200);
+                let at = self.now + self.sample_latency_us(200);
                 self.schedule(at, Event::Chunk(id, incarnation, snapshot));
             }
             Effect::AbandonSnapshot { snapshot } => {
                 self.nodes
                     .get_mut(&id)
-                    .expect("a member")
+                    .expect("the server exists")
                     .app
                     .snapshots
                     .remove(&snapshot);
@@ -431,7 +442,9 @@ impl Bus {
             Effect::RequestReceived { .. }
             | Effect::FromLearner { .. }
             | Effect::FromLeader { .. } => {}
-            Effect::RoleChanged(_) => self.nodes.get_mut(&id).expect("a member").proposed = 0,
+            Effect::RoleChanged(_) => {
+                self.nodes.get_mut(&id).expect("the server exists").proposed = 0
+            }
             Effect::Fatal { reason } => panic!("{id} stopped: {reason}"),
             Effect::Note(note) => {
                 let node = &self.nodes[&id];
@@ -461,13 +474,13 @@ impl Bus {
             .rng
             .one_in(self.faults.pause)
             .then(|| self.rng.below(1_200_000));
-        let node = self.nodes.get_mut(&target).expect("a member");
+        let node = self.nodes.get_mut(&target).expect("the server exists");
         if let (Some(pause), true) = (pause, node.paused_until <= self.now) {
             node.paused_until = self.now + pause;
             let (at, incarnation) = (node.paused_until, node.incarnation);
             self.schedule(at, Event::Resume(target, incarnation));
         }
-        let node = self.nodes.get_mut(&target).expect("a member");
+        let node = self.nodes.get_mut(&target).expect("the server exists");
         match event {
             Event::Start(_) => self.handle(event),
             Event::Resume(_, incarnation) if node.incarnation == incarnation => {
@@ -485,7 +498,7 @@ impl Bus {
         true
     }
 
-    fn alive(&self, id: PeerId, incarnation: u64) -> bool {
+    fn is_alive(&self, id: PeerId, incarnation: u64) -> bool {
         let node = &self.nodes[&id];
         node.incarnation == incarnation && node.peer.is_some()
     }
@@ -496,25 +509,28 @@ impl Bus {
             Event::Datagram(to, from, notification) => {
                 self.step(to, Input::Notification { from, notification });
             }
-            Event::Disk(id, incarnation) if self.alive(id, incarnation) => {
-                let node = self.nodes.get_mut(&id).expect("a member");
-                let op = node.disk_queue.pop_front().expect("one event for each");
-                if let Some(answer) = node.disk.perform(op) {
-                    self.step(id, answer);
+            Event::Disk(id, incarnation) if self.is_alive(id, incarnation) => {
+                let node = self.nodes.get_mut(&id).expect("the server exists");
+                let op = node
+                    .disk_queue
+                    .pop_front()
+                    .expect("each disk event has a queued operation");
+                if let Some(completion) = node.disk.perform(op) {
+                    self.step(id, completion);
                 }
             }
-            Event::Apply(id, incarnation) if self.alive(id, incarnation) => self.apply(id),
-            Event::Chunk(id, incarnation, snapshot) if self.alive(id, incarnation) => {
-                self.chunk(id, incarnation, snapshot)
+            Event::Apply(id, incarnation) if self.is_alive(id, incarnation) => self.apply(id),
+            Event::Chunk(id, incarnation, snapshot) if self.is_alive(id, incarnation) => {
+                self.send_snapshot_chunk(id, incarnation, snapshot)
             }
-            Event::Timer(id, incarnation, timer, at) if self.alive(id, incarnation) => {
-                let node = self.nodes.get_mut(&id).expect("a member");
+            Event::Timer(id, incarnation, timer, at) if self.is_alive(id, incarnation) => {
+                let node = self.nodes.get_mut(&id).expect("the server exists");
                 if node.timers.get(&timer) == Some(&at) {
                     node.timers.remove(&timer);
                     self.step(id, Input::Timer(timer));
                 }
             }
-            Event::Connect(id, incarnation, peer) if self.alive(id, incarnation) => {
+            Event::Connect(id, incarnation, peer) if self.is_alive(id, incarnation) => {
                 self.connect(id, peer)
             }
             Event::Start(id) => self.start(id),
@@ -533,6 +549,7 @@ impl Bus {
         self.propose_at(leader)
     }
 
+    /// Proposes a transaction at `leader`. Returns `None` if it is paused or may not propose.
     pub fn propose_at(&mut self, leader: PeerId) -> Option<Zxid> {
         let node = self.nodes.get_mut(&leader)?;
         if !node.backlog.is_empty()
@@ -628,6 +645,7 @@ impl Bus {
         })
     }
 
+    /// Runs until `settled` returns true, then checks the disks.
     pub fn settle(&mut self) {
         self.run_until(60_000_000, "all serve and agree", Bus::settled);
         self.oracle.check_disks(&self.nodes);

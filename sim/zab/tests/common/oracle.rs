@@ -10,6 +10,7 @@ use zab::{
 
 /// Observes all servers and checks global invariants.
 pub struct Oracle {
+    /// The ensemble's initial configuration.
     quorum: QuorumConfig,
     /// Every transaction ever proposed.
     proposed: BTreeMap<Zxid, Arc<Txn>>,
@@ -21,6 +22,7 @@ pub struct Oracle {
     compared: BTreeMap<PeerId, usize>,
     /// For each pending quorum barrier, the zxid that must be applied before it completes.
     barriers: BTreeMap<SyncId, Zxid>,
+    /// The number of quorum barriers that have completed.
     pub barriers_passed: u64,
     /// The number of occurrences of each kind of event.
     pub counts: BTreeMap<String, u64>,
@@ -43,7 +45,7 @@ impl Oracle {
         }
     }
 
-    fn last(&self) -> Zxid {
+    fn last_committed(&self) -> Zxid {
         self.committed.last().map_or(Zxid::ZERO, |txn| txn.zxid)
     }
 
@@ -53,7 +55,7 @@ impl Oracle {
 
     /// Checks agreement and total order: all committed transactions form one chain.
     fn commit(&mut self, by: PeerId, zxid: Zxid) {
-        let last = self.last();
+        let last = self.last_committed();
         if zxid <= last {
             let known = self.committed.binary_search_by_key(&zxid, |txn| txn.zxid);
             assert!(
@@ -178,12 +180,12 @@ impl Oracle {
             // The transaction may still be truncated, and the application is then restored.
             return;
         }
-        let zxid = state.last().expect("one was applied").zxid;
+        let zxid = state.last().expect("a transaction was just applied").zxid;
         self.commit(id, zxid);
         let compared = self.compared.entry(id).or_default();
         let pairs = state.iter().zip(&self.committed).enumerate();
-        for (place, (own, committed)) in pairs.skip(*compared) {
-            assert_eq!(own.zxid, committed.zxid, "{id} at position {place}");
+        for (index, (own, committed)) in pairs.skip(*compared) {
+            assert_eq!(own.zxid, committed.zxid, "{id} at position {index}");
             assert_eq!(own.record, committed.record, "{id} at {}", own.zxid);
         }
         *compared = state.len();
@@ -191,7 +193,7 @@ impl Oracle {
 
     pub fn on_sync_requested(&mut self, id: SyncId, quorum: bool) {
         if quorum {
-            self.barriers.insert(id, self.last());
+            self.barriers.insert(id, self.last_committed());
         }
     }
 
@@ -209,19 +211,21 @@ impl Oracle {
     /// Checks durability: every committed transaction would survive on a quorum of disks if all
     /// servers lost power now, and every disk would recover.
     pub fn check_disks(&self, nodes: &BTreeMap<PeerId, Node>) {
-        let last = self.last();
+        let last = self.last_committed();
         let reconfigurations = self.committed.iter().rev();
-        let made = reconfigurations.filter_map(|txn| txn.configuration());
+        let committed_configs = reconfigurations.filter_map(|txn| txn.configuration());
         let first = Arc::new(Configuration::new(Zxid::ZERO, self.quorum.clone()));
-        let mut configs = made.chain([first]);
-        let config = configs.next().expect("the first");
-        let mut having = PeerSet::new();
-        let mut having_config = PeerSet::new();
+        let mut configs = committed_configs.chain([first]);
+        let config = configs
+            .next()
+            .expect("the initial configuration always exists");
+        let mut disks_with_txn = PeerSet::new();
+        let mut disks_with_config = PeerSet::new();
         for node in nodes.values() {
             if node.wiped {
                 // A wiped disk counts as if it still had its data.
-                having.insert(node.id);
-                having_config.insert(node.id);
+                disks_with_txn.insert(node.id);
+                disks_with_config.insert(node.id);
                 continue;
             }
             let disk = recover_offline(&node.disk.durable_files())
@@ -229,22 +233,23 @@ impl Oracle {
             let mut zxids: BTreeSet<Zxid> = decode(&disk.chunks).iter().map(|t| t.zxid).collect();
             zxids.extend(disk.txns.iter().map(|txn| txn.zxid));
             if last == Zxid::ZERO || zxids.contains(&last) {
-                having.insert(node.id);
+                disks_with_txn.insert(node.id);
             }
             if zxids.contains(&config.version()) {
-                having_config.insert(node.id);
+                disks_with_config.insert(node.id);
             }
         }
         // Every quorum of the previous configuration must include a server that has this one.
         if let Some(before) = configs.next() {
             assert!(
-                before.is_quorum(having_config),
-                "{config:?} is committed, and only on the disks of {having_config:?} of {before:?}"
+                before.is_quorum(disks_with_config),
+                "{config:?} is committed, and only on the disks of {disks_with_config:?} of \
+                 {before:?}"
             );
         }
         assert!(
-            config.is_quorum(having),
-            "{last} is committed, and only on the disks of {having:?}"
+            config.is_quorum(disks_with_txn),
+            "{last} is committed, and only on the disks of {disks_with_txn:?}"
         );
     }
 }

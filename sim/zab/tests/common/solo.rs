@@ -12,7 +12,9 @@ use zab::{
 pub struct Solo {
     pub peer: Peer,
     pub disk: MemoryDisk,
+    /// The peer's clock, in microseconds.
     pub now: u64,
+    /// The transcript since the last `take_transcript`.
     pub lines: Vec<String>,
     /// The peer at the other end of each link, indexed by link ID.
     links: Vec<PeerId>,
@@ -85,7 +87,7 @@ impl Solo {
         }
         self.now += 1_000_000;
         self.input(Input::Timer(Timer::Election));
-        assert_eq!(self.peer.role().state, PeerState::Leading, "it was elected");
+        assert_eq!(self.peer.role().state, PeerState::Leading, "s1 was elected");
     }
 
     fn receive_vote(&mut self, from: u8, leader: u8, state: PeerState, epoch: u32) {
@@ -108,10 +110,15 @@ impl Solo {
         let other = if leader == 3 { 2 } else { 3 };
         self.receive_vote(other, leader, PeerState::Following, epoch);
         self.receive_vote(leader, leader, PeerState::Leading, epoch);
-        assert_eq!(self.peer.role().leader, Some(s(leader)), "it joined");
+        assert_eq!(
+            self.peer.role().leader,
+            Some(s(leader)),
+            "s1 joined the leader"
+        );
         self.open(leader, true)
     }
 
+    /// Opens a link to `peer`. `outgoing` is true if s1 is the learner.
     pub fn open(&mut self, peer: u8, outgoing: bool) -> LinkId {
         let link = LinkId(self.links.len() as u64);
         self.links.push(s(peer));
@@ -131,7 +138,7 @@ impl Solo {
         self.input(Input::Message { link, message })
     }
 
-    pub fn text(&mut self) -> String {
+    pub fn take_transcript(&mut self) -> String {
         std::mem::take(&mut self.lines).join("\n")
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use zab::{Delivery, Effect, LinkId, Message, Note, PeerId, Txn};
 
-fn txn(txn: &Arc<Txn>) -> String {
+fn format_zxid(txn: &Arc<Txn>) -> String {
     txn.zxid.to_string()
 }
 
@@ -31,10 +31,10 @@ pub fn describe(message: &Message) -> String {
         Message::SnapChunk { last, .. } => {
             format!("{name}{}", if *last { ", the last" } else { "" })
         }
-        Message::Proposal(t) | Message::Inform(t) => format!("{name} {}", txn(t)),
+        Message::Proposal(t) | Message::Inform(t) => format!("{name} {}", format_zxid(t)),
         Message::CommitAndActivate { zxid, leader } => format!("{name} {zxid}, {leader} leads"),
         Message::InformAndActivate { txn: t, leader } => {
-            format!("{name} {}, {leader} leads", txn(t))
+            format!("{name} {}, {leader} leads", format_zxid(t))
         }
         Message::Commit { zxid } | Message::Ack { zxid } => format!("{name} {zxid}"),
         Message::Sync { quorum, .. } => {

@@ -30,7 +30,7 @@ fn decode(chunks: &[Payload]) -> History {
     history
 }
 
-fn whole(chunks: &[Payload], txns: &[Arc<Txn>]) -> History {
+fn full_history(chunks: &[Payload], txns: &[Arc<Txn>]) -> History {
     let mut history = decode(chunks);
     history.extend(txns.iter().map(|txn| Arc::clone(&txn.record)));
     history
@@ -59,10 +59,11 @@ enum TestAction {
     /// Performs this many disk operations.
     Run(u8),
     BeginSnapshot,
-    Piece {
+    /// Writes a chunk of the snapshot in progress.
+    SnapshotChunk {
         last: bool,
     },
-    Abandon,
+    AbandonSnapshot,
     /// Truncates, keeping this fraction (in 256ths) of the history above the floor.
     Truncate(u8),
     /// Installs a leader's snapshot: `share` 256ths of the local history plus `more` new
@@ -71,50 +72,54 @@ enum TestAction {
         share: u8,
         more: u8,
     },
+    /// Reads the log from this fraction (in 256ths) of the history.
     ReadLog(u8),
     /// Shortens the next read of the newest segment by this many bytes.
     ShortRead(u8),
     Crash(Loss),
 }
 
-fn acts() -> impl Strategy<Value = Vec<TestAction>> {
+fn actions() -> impl Strategy<Value = Vec<TestAction>> {
     let loss = prop_oneof![
         Just(Loss::All),
         Just(Loss::Nothing),
         (0usize..90).prop_map(Loss::TornAt),
         any::<u64>().prop_map(Loss::Sectors),
     ];
-    let act = prop_oneof![
+    let action = prop_oneof![
         8 => (1u8..4, 0u8..60, prop::bool::weighted(0.1))
             .prop_map(|(count, payload, new_epoch)| TestAction::Append { count, payload, new_epoch }),
         6 => Just(TestAction::Sync),
         8 => (1u8..6).prop_map(TestAction::Run),
         4 => Just(TestAction::BeginSnapshot),
-        7 => prop::bool::weighted(0.7).prop_map(|last| TestAction::Piece { last }),
-        1 => Just(TestAction::Abandon),
+        7 => prop::bool::weighted(0.7).prop_map(|last| TestAction::SnapshotChunk { last }),
+        1 => Just(TestAction::AbandonSnapshot),
         1 => any::<u8>().prop_map(TestAction::Truncate),
         1 => (any::<u8>(), 0u8..3).prop_map(|(share, more)| TestAction::Install { share, more }),
         2 => any::<u8>().prop_map(TestAction::ReadLog),
         1 => (1u8..90).prop_map(TestAction::ShortRead),
         2 => loss.prop_map(TestAction::Crash),
     ];
-    prop::collection::vec(act, 1..60)
+    prop::collection::vec(action, 1..60)
 }
 
+/// A storage under test, and the histories that recovery may return.
 struct CrashTest {
     machine: Machine,
+    /// The legal states after a crash. There are two during a SNAP, and one otherwise.
     allowed: Vec<Allowed>,
     /// The epoch of the next transactions.
     epoch: u32,
     /// The records that the snapshot in progress still has to write.
     pending_snapshot: Option<History>,
+    /// The number of crash points checked so far.
     crashes: usize,
 }
 
 impl CrashTest {
     fn new() -> CrashTest {
         let mut machine = Machine::new();
-        machine.accept(40);
+        machine.accept_epoch(40);
         let nothing = Allowed {
             history: History::new(),
             reported: 0,
@@ -128,11 +133,13 @@ impl CrashTest {
         }
     }
 
-    fn now(&mut self) -> &mut Allowed {
+    /// Returns the only legal state. Must not be called during a SNAP.
+    fn expected(&mut self) -> &mut Allowed {
         assert_eq!(self.allowed.len(), 1, "between two histories");
         &mut self.allowed[0]
     }
 
+    /// Performs up to `count` disk operations, and checks recovery from a crash after each.
     fn run(&mut self, count: usize) {
         for _ in 0..count.min(self.machine.queue.len()) {
             let events = self.machine.step();
@@ -152,25 +159,25 @@ impl CrashTest {
     fn on_event(&mut self, event: Event) {
         match event {
             Event::Logged { zxid } => {
-                let now = self.now();
-                let at = now
+                let expected = self.expected();
+                let at = expected
                     .history
                     .iter()
                     .position(|record| zxid_of(record) == zxid);
-                now.reported = at.expect("only what was appended is logged") + 1;
+                expected.reported = at.expect("only what was appended is logged") + 1;
             }
             Event::Truncated { to } => {
-                let now = self.now();
-                now.history.retain(|record| zxid_of(record) <= to);
-                assert_eq!(now.reported, now.history.len());
+                let expected = self.expected();
+                expected.history.retain(|record| zxid_of(record) <= to);
+                assert_eq!(expected.reported, expected.history.len());
                 self.machine.call(|storage, out| storage.recover(out));
             }
             Event::SnapshotInstalled { .. } => {
                 self.allowed.remove(0);
             }
             Event::Recovered { chunks, replay, .. } => {
-                let now = self.now();
-                assert_eq!(whole(&chunks, &replay), now.history);
+                let expected = self.expected();
+                assert_eq!(full_history(&chunks, &replay), expected.history);
             }
             Event::SnapshotTaken { .. } | Event::LogRead { txns: None, .. } => {}
             Event::LogRead {
@@ -178,14 +185,14 @@ impl CrashTest {
                 txns: Some(txns),
                 ..
             } => {
-                let now = self.now();
-                let history = now
+                let expected = self.expected();
+                let history = expected
                     .history
                     .iter()
                     .skip_while(|record| zxid_of(record) <= start);
                 let read: History = txns.iter().map(|txn| Arc::clone(&txn.record)).collect();
-                let here: History = history.take(read.len()).cloned().collect();
-                assert_eq!(read, here);
+                let written: History = history.take(read.len()).cloned().collect();
+                assert_eq!(read, written);
             }
             other => panic!("{other:?}"),
         }
@@ -193,23 +200,24 @@ impl CrashTest {
 
     fn check_all_crashes(&mut self) {
         let torn = (self.crashes % 7..100).step_by(7).map(Loss::TornAt);
-        let sectors = (0..6).map(|coin: u64| Loss::Sectors((self.crashes as u64) << 8 | coin));
+        let sectors = (0..6).map(|seed: u64| Loss::Sectors((self.crashes as u64) << 8 | seed));
         for loss in [Loss::All, Loss::Nothing]
             .into_iter()
             .chain(torn)
             .chain(sectors)
         {
-            self.check(&self.machine.disk.crashed(loss), loss);
+            self.check_recovery(&self.machine.disk.crashed(loss), loss);
         }
         self.crashes += 1;
     }
 
-    fn check(&self, disk: &Disk, loss: Loss) -> History {
-        let files = disk.durable();
+    /// Asserts that `disk` recovers to a legal state, and returns the recovered history.
+    fn check_recovery(&self, disk: &Disk, loss: Loss) -> History {
+        let files = disk.contents();
         let found = recover_offline(&files)
             .unwrap_or_else(|reason| panic!("{loss:?}: {reason}\n{:?}", disk.names()));
         assert!(!found.blank);
-        let history = whole(&found.chunks, &found.txns);
+        let history = full_history(&found.chunks, &found.txns);
         let reported = |allowed: &Allowed| {
             allowed.history.starts_with(&history) && history.len() >= allowed.reported
         };
@@ -228,7 +236,7 @@ impl CrashTest {
     /// Crashes and restarts. The recovery is itself checked against crashes.
     fn crash(&mut self, loss: Loss) {
         let disk = self.machine.disk.crashed(loss);
-        let history = self.check(&disk, loss);
+        let history = self.check_recovery(&disk, loss);
         let reported = history.len();
         self.allowed = vec![Allowed { history, reported }];
         self.pending_snapshot = None;
@@ -245,12 +253,12 @@ impl CrashTest {
         let mut content = self.crashes.to_le_bytes().to_vec();
         content.resize(8 + usize::from(payload), payload);
         let txn = Arc::new(Txn::new(zxid, prev, &content));
-        self.now().history.push(Arc::clone(&txn.record));
+        self.expected().history.push(Arc::clone(&txn.record));
         self.machine.call(|storage, out| storage.append(txn, out));
     }
 
-    fn act(&mut self, act: &TestAction) {
-        match *act {
+    fn perform(&mut self, action: &TestAction) {
+        match *action {
             TestAction::Append {
                 count,
                 payload,
@@ -264,13 +272,13 @@ impl CrashTest {
             TestAction::Sync => self.machine.call(|storage, out| storage.sync(out)),
             TestAction::Run(count) => self.run(usize::from(count)),
             TestAction::BeginSnapshot if self.machine.storage.pending_snapshot.is_none() => {
-                self.pending_snapshot = Some(self.now().history.clone());
+                self.pending_snapshot = Some(self.expected().history.clone());
                 let last = self.machine.storage.last();
                 self.machine
-                    .call(|storage, out| storage.begin_snapshot(last, &first(), out));
+                    .call(|storage, out| storage.begin_snapshot(last, &initial_membership(), out));
             }
             TestAction::BeginSnapshot => {}
-            TestAction::Piece { last } => {
+            TestAction::SnapshotChunk { last } => {
                 let pieces: Payload = match &mut self.pending_snapshot {
                     Some(history) if last => encode(&std::mem::take(history)),
                     Some(history) if !history.is_empty() => encode(&[history.remove(0)]),
@@ -282,14 +290,14 @@ impl CrashTest {
                 self.machine
                     .call(|storage, out| storage.snapshot_chunk(pieces, last, out));
             }
-            TestAction::Abandon => {
+            TestAction::AbandonSnapshot => {
                 self.pending_snapshot = None;
                 self.machine.call(Storage::abandon_snapshot);
             }
             TestAction::Truncate(share) => self.truncate(share),
             TestAction::Install { share, more } => self.install(share, more),
             TestAction::ReadLog(share) => {
-                let history = &self.now().history;
+                let history = &self.expected().history;
                 let at = usize::from(share) * history.len() / 256;
                 let after = history.get(at).map_or(Zxid::ZERO, |record| zxid_of(record));
                 self.machine
@@ -309,13 +317,13 @@ impl CrashTest {
         self.machine.call(Storage::abandon_snapshot);
         self.machine.call(|storage, out| storage.sync(out));
         self.drain_queue();
-        assert!(self.machine.storage.idle());
+        assert!(self.machine.storage.is_idle());
     }
 
     fn truncate(&mut self, share: u8) {
         self.settle();
         let floor = self.machine.storage.floor();
-        let history = self.now().history.clone();
+        let history = self.expected().history.clone();
         let fixed = history
             .iter()
             .filter(|record| zxid_of(record) <= floor)
@@ -324,7 +332,7 @@ impl CrashTest {
         let to = reported
             .checked_sub(1)
             .map_or(Zxid::ZERO, |last| zxid_of(&history[last]));
-        self.now().reported = reported;
+        self.expected().reported = reported;
         self.machine.call(|storage, out| storage.truncate(to, out));
         self.drain_queue();
         self.epoch += 1;
@@ -332,7 +340,7 @@ impl CrashTest {
 
     fn install(&mut self, share: u8, more: u8) {
         self.settle();
-        let own = self.now().history.clone();
+        let own = self.expected().history.clone();
         let mut history = own[..usize::from(share) * (own.len() + 1) / 256].to_vec();
         self.epoch += 1;
         for counter in 1..=u32::from(more) {
@@ -349,16 +357,16 @@ impl CrashTest {
         let reported = history.len();
         self.allowed.push(Allowed { history, reported });
         self.machine
-            .call(|storage, out| storage.install_snapshot(zxid, chunks, first(), out));
+            .call(|storage, out| storage.install_snapshot(zxid, chunks, initial_membership(), out));
         self.drain_queue();
     }
 }
 
-fn run_actions(acts: &[TestAction]) -> CrashTest {
+fn run_actions(actions: &[TestAction]) -> CrashTest {
     let mut test = CrashTest::new();
-    for act in acts {
+    for action in actions {
         if test.epoch < 36 {
-            test.act(act);
+            test.perform(action);
         }
     }
     test.settle();
@@ -377,8 +385,8 @@ fn durable_history_survives_any_crash() {
     let mut runner = TestRunner::new_with_rng(cases, rng);
     let mut crashes = 0;
     runner
-        .run(&acts(), |acts| {
-            run_actions(&acts);
+        .run(&actions(), |actions| {
+            run_actions(&actions);
             Ok(())
         })
         .unwrap();
@@ -393,7 +401,7 @@ fn durable_history_survives_any_crash() {
         TestAction::Sync,
         append.clone(),
         TestAction::BeginSnapshot,
-        TestAction::Piece { last: true },
+        TestAction::SnapshotChunk { last: true },
         TestAction::Run(9),
         append,
         TestAction::Truncate(200),
@@ -412,12 +420,12 @@ fn durable_history_survives_any_crash() {
 #[should_panic(expected = "allowed")]
 fn loss_of_synced_data_is_detected() {
     let mut test = CrashTest::new();
-    test.act(&TestAction::Append {
+    test.perform(&TestAction::Append {
         count: 1,
         payload: 9,
         new_epoch: false,
     });
-    test.act(&TestAction::Sync);
+    test.perform(&TestAction::Sync);
     test.drain_queue();
     let file = segment(0, 0, 1);
     test.machine.disk.bytes(file).truncate(30);

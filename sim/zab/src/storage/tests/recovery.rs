@@ -1,13 +1,13 @@
 //! Tests of what recovery loads, repairs or rejects.
 
-use super::rules::populated;
+use super::rules::populated_machine;
 use super::*;
 use crate::recover_offline;
 
 #[test]
 fn torn_tail_is_truncated_durably_and_counted() {
     let mut machine = Machine::new();
-    machine.accept(1);
+    machine.accept_epoch(1);
     machine.append(1, 2);
     machine.sync();
     machine.append(1, 1);
@@ -19,7 +19,7 @@ fn torn_tail_is_truncated_durably_and_counted() {
         matches!(events[..], [Event::Recovered { torn_bytes: 6, .. }]),
         "{events:?}"
     );
-    assert_eq!(recovered(&events), zxid(1, 2));
+    assert_eq!(recovered_zxid(&events), zxid(1, 2));
     assert_eq!(next.marks, ["recovery-torn-tail"]);
     let events = next.recover();
     assert!(
@@ -38,13 +38,17 @@ fn short_read_is_not_a_torn_tail() {
         segment(0, 1, 4),
         last,
     ] {
-        let len = populated().disk.bytes(file).len();
+        let len = populated_machine().disk.bytes(file).len();
         for short in 1..=len {
-            let mut disk = populated().disk;
+            let mut disk = populated_machine().disk;
             disk.misread = Some((file, short));
             let mut machine = Machine::on(disk);
             let events = machine.recover();
-            assert_eq!(recovered(&events), zxid(2, 1), "{file} is short by {short}");
+            assert_eq!(
+                recovered_zxid(&events),
+                zxid(2, 1),
+                "{file} is short by {short}"
+            );
             let needed = file != segment(0, 1, 4) || machine.disk.misread.is_none();
             assert_eq!(
                 machine.marks,
@@ -56,7 +60,7 @@ fn short_read_is_not_a_torn_tail() {
             );
         }
     }
-    let mut machine = Machine::on(populated().disk);
+    let mut machine = Machine::on(populated_machine().disk);
     machine.call(|storage, out| storage.recover(out));
     // Recovery gives up if every read of the last segment has a different length.
     let mut short = 1;
@@ -67,21 +71,21 @@ fn short_read_is_not_a_torn_tail() {
         events.extend(machine.step());
     }
     assert_eq!(
-        refused(&events),
+        fatal_message(&events),
         "log.0.100000006: found something else at each of 4 readings"
     );
 }
 
 #[test]
-fn a_corrupt_middle_is_refused() {
+fn corruption_in_the_middle_of_the_log_is_rejected() {
     let mut machine = Machine::new();
-    machine.accept(1);
+    machine.accept_epoch(1);
     for _ in 0..3 {
         machine.append(1, 1);
         machine.sync();
     }
     machine.disk.bytes(segment(0, 0, 1))[60] ^= 4;
-    let reason = refused(&machine.recover()).to_string();
+    let reason = fatal_message(&machine.recover()).to_string();
     assert!(
         reason.starts_with("log.0.1, offset 55: found checksum"),
         "{reason}"
@@ -95,43 +99,43 @@ fn a_corrupt_middle_is_refused() {
 
 #[test]
 fn a_missing_segment_is_refused() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     machine.disk.remove(segment(0, 1, 4));
     // The newest snapshot does not need it.
-    assert_eq!(recovered(&machine.recover()), zxid(2, 1));
-    let reason = recover_after(populated().disk, |disk| {
+    assert_eq!(recovered_zxid(&machine.recover()), zxid(2, 1));
+    let reason = recover_after_damage(populated_machine().disk, |disk| {
         disk.remove(segment(0, 1, 4));
         disk.remove(snapshot(0, 1, 5));
     });
     assert_eq!(
-        refused(&reason),
+        fatal_message(&reason),
         "log.0.1: found it to end at ⟨1,3⟩, expected it to end right before ⟨1,6⟩, where the next segment begins: \
          something is missing"
     );
-    let reason = recover_after(populated().disk, |disk| {
+    let reason = recover_after_damage(populated_machine().disk, |disk| {
         disk.remove(segment(0, 0, 1));
         disk.remove(segment(0, 1, 4));
         disk.remove(snapshot(0, 1, 5));
     });
     assert_eq!(
-        refused(&reason),
+        fatal_message(&reason),
         "log.0.100000006: found the oldest segment to begin at ⟨1,6⟩, expected one that goes on from snapshot ⟨1,2⟩: \
          a segment is missing"
     );
-    let reason = recover_after(populated().disk, |disk| {
+    let reason = recover_after_damage(populated_machine().disk, |disk| {
         disk.remove(segment(0, 0, 1));
         disk.remove(segment(0, 1, 4));
         disk.remove(segment(0, 1, 6));
     });
     assert!(
-        refused(&reason).starts_with("snapshot.0.100000005: found no log"),
+        fatal_message(&reason).starts_with("snapshot.0.100000005: found no log"),
         "{reason:?}"
     );
 }
 
 #[test]
 fn older_snapshot_is_used_if_the_log_covers_the_gap() {
-    let mut disk = populated().disk;
+    let mut disk = populated_machine().disk;
     disk.bytes(snapshot(0, 1, 5))[30] ^= 1;
     let mut machine = Machine::on(disk);
     let events = machine.recover();
@@ -153,25 +157,25 @@ fn older_snapshot_is_used_if_the_log_covers_the_gap() {
             .disk
             .names()
             .contains(&"snapshot.0.100000005".into()),
-        "the bad one is gone"
+        "the damaged snapshot was deleted"
     );
 
-    let mut disk = populated().disk;
+    let mut disk = populated_machine().disk;
     disk.bytes(snapshot(0, 1, 5))[30] ^= 1;
     disk.remove(segment(0, 1, 6));
     disk.remove(segment(0, 1, 4));
-    let reason = recover_after(disk, |_| {});
-    let reason = refused(&reason);
+    let reason = recover_after_damage(disk, |_| {});
+    let reason = fatal_message(&reason);
     assert!(
         reason.starts_with("snapshot.0.100000005: found a log that ends before it (at ⟨1,3⟩)"),
         "{reason}"
     );
 
-    let reason = recover_after(populated().disk, |disk| {
+    let reason = recover_after_damage(populated_machine().disk, |disk| {
         disk.bytes(snapshot(0, 1, 5))[30] ^= 1;
         disk.bytes(snapshot(0, 1, 2))[30] ^= 1;
     });
-    let reason = refused(&reason);
+    let reason = fatal_message(&reason);
     assert!(
         reason.contains("snapshot.0.100000005, offset")
             && reason.ends_with("no good older snapshot"),
@@ -181,12 +185,12 @@ fn older_snapshot_is_used_if_the_log_covers_the_gap() {
 
 #[test]
 fn a_log_without_a_snapshot_is_refused() {
-    let reason = recover_after(populated().disk, |disk| {
+    let reason = recover_after_damage(populated_machine().disk, |disk| {
         disk.remove(snapshot(0, 1, 2));
         disk.remove(snapshot(0, 1, 5));
     });
     assert!(
-        refused(&reason).starts_with("log.0.1: found a log, but no snapshot"),
+        fatal_message(&reason).starts_with("log.0.1: found a log, but no snapshot"),
         "{reason:?}"
     );
 }
@@ -196,34 +200,35 @@ fn missing_or_regressed_epochs_are_rejected() {
     let put = |file, epoch: u32| {
         move |disk: &mut Disk| disk.put(file, &format::small_file(file, Epoch(epoch)))
     };
-    let reason = recover_after(populated().disk, put(FileName::AcceptedEpoch, 1));
+    let reason = recover_after_damage(populated_machine().disk, put(FileName::AcceptedEpoch, 1));
     assert_eq!(
-        refused(&reason),
+        fatal_message(&reason),
         "acceptedEpoch: found 1, expected at least currentEpoch, which is 2: a promise is lost"
     );
-    let reason = recover_after(populated().disk, |disk| {
+    let reason = recover_after_damage(populated_machine().disk, |disk| {
         put(FileName::AcceptedEpoch, 1)(disk);
         put(FileName::CurrentEpoch, 1)(disk);
     });
     assert!(
-        refused(&reason).contains("expected at least 2, the epoch of the log's tail"),
+        fatal_message(&reason).contains("expected at least 2, the epoch of the log's tail"),
         "{reason:?}"
     );
     for file in [FileName::AcceptedEpoch, FileName::CurrentEpoch] {
-        let reason = recover_after(populated().disk, |disk| disk.remove(file));
+        let reason = recover_after_damage(populated_machine().disk, |disk| disk.remove(file));
         assert!(
-            refused(&reason).starts_with(&format!("{file}: found no file")),
+            fatal_message(&reason).starts_with(&format!("{file}: found no file")),
             "{reason:?}"
         );
-        let reason = recover_after(populated().disk, |disk| disk.bytes(file)[13] ^= 1);
+        let reason =
+            recover_after_damage(populated_machine().disk, |disk| disk.bytes(file)[13] ^= 1);
         assert!(
-            refused(&reason).starts_with(&format!("{file}, offset 0: found checksum")),
+            fatal_message(&reason).starts_with(&format!("{file}, offset 0: found checksum")),
             "{reason:?}"
         );
     }
-    let reason = recover_after(Disk::formatted(), |disk| disk.remove(snapshot(0, 0, 0)));
+    let reason = recover_after_damage(Disk::formatted(), |disk| disk.remove(snapshot(0, 0, 0)));
     assert!(
-        refused(&reason).contains("the database is missing"),
+        fatal_message(&reason).contains("the database is missing"),
         "{reason:?}"
     );
 }
@@ -233,7 +238,7 @@ fn missing_or_regressed_epochs_are_rejected() {
 #[test]
 fn history_ahead_of_the_epoch_is_accepted() {
     let file = FileName::CurrentEpoch;
-    let mut machine = populated();
+    let mut machine = populated_machine();
     machine.disk.put(file, &format::small_file(file, Epoch(1)));
     let (machine, events) = machine.restart();
     assert!(
@@ -263,7 +268,7 @@ fn a_blank_disk_is_made_usable_but_may_not_vote() {
     ));
     assert!(machine.storage.is_blank());
     assert_eq!(machine.disk.names(), ["snapshot.0.0"]);
-    machine.accept(1);
+    machine.accept_epoch(1);
     machine.append(1, 2);
     machine.sync();
     let (mut machine, events) = machine.restart();
@@ -271,7 +276,7 @@ fn a_blank_disk_is_made_usable_but_may_not_vote() {
         matches!(events[..], [Event::Recovered { blank: true, .. }]),
         "blank until it is marked as initialized"
     );
-    assert_eq!(recovered(&events), zxid(1, 2));
+    assert_eq!(recovered_zxid(&events), zxid(1, 2));
     machine.call(Storage::set_initialized);
     assert_eq!(machine.drain(), [Event::Initialized]);
     assert!(matches!(
@@ -284,24 +289,26 @@ fn a_blank_disk_is_made_usable_but_may_not_vote() {
 /// log is longer.
 #[test]
 fn obsolete_generations_are_ignored_and_deleted() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     let chunks = vec![b"new".as_slice().into()];
-    machine.call(|storage, out| storage.install_snapshot(zxid(1, 1), chunks, first(), out));
+    machine.call(|storage, out| {
+        storage.install_snapshot(zxid(1, 1), chunks, initial_membership(), out)
+    });
     while !machine
         .disk
         .names()
         .contains(&"snapshot.1.100000001".to_string())
     {
         assert_eq!(
-            recover_offline(&machine.disk.durable()).unwrap().last,
+            recover_offline(&machine.disk.contents()).unwrap().last,
             zxid(2, 1)
         );
         machine.step();
     }
-    let offline = recover_offline(&machine.disk.durable()).unwrap();
+    let offline = recover_offline(&machine.disk.contents()).unwrap();
     assert_eq!((offline.last, offline.generation), (zxid(1, 1), 1));
     let (machine, events) = machine.restart();
-    assert_eq!(recovered(&events), zxid(1, 1));
+    assert_eq!(recovered_zxid(&events), zxid(1, 1));
     assert_eq!(machine.marks, ["recovery-dead-generation"]);
     let expected = [
         "acceptedEpoch",
@@ -314,16 +321,16 @@ fn obsolete_generations_are_ignored_and_deleted() {
 
 #[test]
 fn a_segment_without_its_generations_snapshot_is_refused() {
-    let reason = recover_after(populated().disk, |disk| {
+    let reason = recover_after_damage(populated_machine().disk, |disk| {
         disk.put(segment(1, 1, 1), b"");
     });
     assert_eq!(
-        refused(&reason),
+        fatal_message(&reason),
         "log.1.100000001: found no snapshot of its generation, the newest is of 0"
     );
 }
 
-fn recover_after(mut disk: Disk, change: impl FnOnce(&mut Disk)) -> Vec<Event> {
+fn recover_after_damage(mut disk: Disk, change: impl FnOnce(&mut Disk)) -> Vec<Event> {
     change(&mut disk);
     Machine::on(disk).recover()
 }
@@ -332,7 +339,7 @@ fn recover_after(mut disk: Disk, change: impl FnOnce(&mut Disk)) -> Vec<Event> {
 /// server really had.
 #[test]
 fn no_damage_to_one_file_panics_a_boot_or_invents_history() {
-    let files: BTreeMap<FileName, Payload> = populated()
+    let files: BTreeMap<FileName, Payload> = populated_machine()
         .disk
         .files
         .into_iter()
@@ -360,9 +367,9 @@ fn no_damage_to_one_file_panics_a_boot_or_invents_history() {
         for at in 0..bytes.len() {
             boot(file, &bytes[..at]);
             for bit in 0..8 {
-                let mut rotten = bytes.to_vec();
-                rotten[at] ^= 1 << bit;
-                boot(file, &rotten);
+                let mut corrupted = bytes.to_vec();
+                corrupted[at] ^= 1 << bit;
+                boot(file, &corrupted);
             }
         }
     }
@@ -377,19 +384,19 @@ fn configurations_are_recovered_from_snapshot_log_and_file() {
         Arc::new(Configuration::new(zxid(1, counter), quorum))
     };
     let membership = |machine: &Machine| {
-        let offline = recover_offline(&machine.disk.durable()).unwrap();
-        offline.membership(&first())
+        let offline = recover_offline(&machine.disk.contents()).unwrap();
+        offline.membership(&initial_membership())
     };
     let (second, third) = (majority(2, &[1, 2]), majority(5, &[2, 3]));
     let mut machine = Machine::new();
-    machine.accept(1);
-    assert_eq!(membership(&machine), first());
-    let mut inside = first();
-    inside.propose(second.clone());
-    let installed = inside.clone();
+    machine.accept_epoch(1);
+    assert_eq!(membership(&machine), initial_membership());
+    let mut snapshot_membership = initial_membership();
+    snapshot_membership.propose(second.clone());
+    let installed = snapshot_membership.clone();
     machine.call(|storage, out| storage.install_snapshot(zxid(1, 4), Vec::new(), installed, out));
     machine.drain();
-    assert_eq!(membership(&machine), inside);
+    assert_eq!(membership(&machine), snapshot_membership);
     // A later reconfiguration in the log proves that the earlier one committed.
     let txn = Arc::new(Txn::reconfigure(zxid(1, 4), &third, b"third"));
     assert_eq!(txn.payload(), b"third");
@@ -410,7 +417,7 @@ fn configurations_are_recovered_from_snapshot_log_and_file() {
 #[test]
 fn trunc_removes_a_pending_reconfiguration() {
     let mut machine = Machine::new();
-    machine.accept(1);
+    machine.accept_epoch(1);
     let quorum = crate::QuorumConfig::majority([crate::PeerId(2)]);
     let config = Configuration::new(zxid(1, 2), quorum);
     for txn in [
@@ -422,10 +429,10 @@ fn trunc_removes_a_pending_reconfiguration() {
     machine.call(|storage, out| storage.sync(out));
     machine.drain();
     let membership = |machine: &Machine| {
-        let offline = recover_offline(&machine.disk.durable()).unwrap();
-        offline.membership(&first())
+        let offline = recover_offline(&machine.disk.contents()).unwrap();
+        offline.membership(&initial_membership())
     };
     assert!(membership(&machine).pending().is_some());
     machine.truncate(zxid(1, 1));
-    assert_eq!(membership(&machine), first());
+    assert_eq!(membership(&machine), initial_membership());
 }

@@ -4,9 +4,9 @@ use super::*;
 
 /// Returns a server with three segments (⟨1,1⟩ to ⟨1,3⟩, ⟨1,4⟩ to ⟨1,5⟩, and ⟨2,1⟩) and snapshots
 /// at ⟨1,2⟩ and ⟨1,5⟩.
-pub(super) fn populated() -> Machine {
+pub(super) fn populated_machine() -> Machine {
     let mut machine = Machine::new();
-    machine.accept(2);
+    machine.accept_epoch(2);
     machine.append(1, 3);
     machine.sync();
     machine.snapshot(zxid(1, 2), b"up to 2");
@@ -24,13 +24,13 @@ pub(super) fn populated() -> Machine {
 #[test]
 fn synced_transactions_are_recovered() {
     let mut machine = Machine::new();
-    machine.accept(1);
+    machine.accept_epoch(1);
     machine.append(1, 2);
     assert_eq!(machine.storage.last(), zxid(1, 2));
     assert_eq!(machine.storage.durable(), Zxid::ZERO);
-    assert!(!machine.storage.idle());
+    assert!(!machine.storage.is_idle());
     assert_eq!(machine.sync(), [Event::Logged { zxid: zxid(1, 2) }]);
-    assert!(machine.storage.idle());
+    assert!(machine.storage.is_idle());
     machine.append(1, 1); // never synced
     let (_, events) = machine.restart();
     let expected = Event::Recovered {
@@ -63,7 +63,7 @@ fn fsyncs_are_serialized_and_batched() {
         let sync = |op: &&DiskOp| matches!(op, DiskOp::Sync { .. });
         machine.queue.iter().filter(sync).count()
     };
-    assert_eq!(syncs(&machine), 1, "the others wait");
+    assert_eq!(syncs(&machine), 1, "later fsyncs wait for the first");
     let reported = machine.drain();
     let expected = [zxid(1, 1), zxid(1, 4)].map(|zxid| Event::Logged { zxid });
     assert_eq!(reported, expected, "three transactions, one fsync");
@@ -72,7 +72,7 @@ fn fsyncs_are_serialized_and_batched() {
 #[test]
 fn a_new_segment_waits_for_the_old_one_to_be_durable() {
     let mut machine = Machine::new();
-    machine.accept(1);
+    machine.accept_epoch(1);
     machine.append(1, 1);
     machine.sync();
     machine.append(1, 1);
@@ -90,12 +90,12 @@ fn a_new_segment_waits_for_the_old_one_to_be_durable() {
     );
     machine.sync();
     assert_eq!(machine.storage.durable(), zxid(1, 4));
-    assert_eq!(recovered(&machine.restart().1), zxid(1, 4));
+    assert_eq!(recovered_zxid(&machine.restart().1), zxid(1, 4));
 }
 
 #[test]
 fn recovery_begins_at_the_newest_snapshot() {
-    let (machine, events) = populated().restart();
+    let (machine, events) = populated_machine().restart();
     let [
         Event::Recovered {
             last,
@@ -120,7 +120,7 @@ fn recovery_begins_at_the_newest_snapshot() {
 
 #[test]
 fn purging_keeps_the_logs_that_the_oldest_snapshot_needs() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     let expected = [
         "acceptedEpoch",
         "currentEpoch",
@@ -153,7 +153,7 @@ fn purging_keeps_the_logs_that_the_oldest_snapshot_needs() {
         [Event::Truncated { to }],
         "the log can be truncated to its floor"
     );
-    assert_eq!(recovered(&machine.recover()), to);
+    assert_eq!(recovered_zxid(&machine.recover()), to);
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn fuzzy_snapshot_waits_for_the_log_fsync() {
     assert_eq!(
         machine.snapshot(zxid(1, 1), b"fuzzy"),
         [],
-        "⟨1,2⟩ may be in it"
+        "⟨1,2⟩ may be in the snapshot but is not durable"
     );
     let reported = machine.sync();
     assert_eq!(
@@ -178,9 +178,9 @@ fn fuzzy_snapshot_waits_for_the_log_fsync() {
 /// A complete snapshot is finished and reported even if a truncation is requested meanwhile.
 #[test]
 fn trunc_waits_for_a_complete_snapshot() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     machine.append(2, 1);
-    machine.call(|storage, out| storage.begin_snapshot(zxid(1, 5), &first(), out));
+    machine.call(|storage, out| storage.begin_snapshot(zxid(1, 5), &initial_membership(), out));
     machine.call(|storage, out| storage.snapshot_chunk(b"whole".as_slice().into(), true, out));
     let to = zxid(2, 1);
     let expected = [
@@ -190,7 +190,7 @@ fn trunc_waits_for_a_complete_snapshot() {
     ];
     assert_eq!(machine.truncate(to), expected);
     // An incomplete snapshot is abandoned.
-    machine.call(|storage, out| storage.begin_snapshot(to, &first(), out));
+    machine.call(|storage, out| storage.begin_snapshot(to, &initial_membership(), out));
     assert_eq!(machine.truncate(to), [Event::Truncated { to }]);
     assert!(
         machine
@@ -203,16 +203,16 @@ fn trunc_waits_for_a_complete_snapshot() {
 
 #[test]
 fn an_abandoned_snapshot_leaves_nothing() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     let names = machine.disk.names();
-    machine.call(|storage, out| storage.begin_snapshot(zxid(2, 1), &first(), out));
+    machine.call(|storage, out| storage.begin_snapshot(zxid(2, 1), &initial_membership(), out));
     machine.call(|storage, out| storage.snapshot_chunk(b"half".as_slice().into(), false, out));
     machine.call(Storage::abandon_snapshot);
     machine.call(|storage, out| storage.snapshot_chunk(b"late".as_slice().into(), true, out));
     assert_eq!(machine.drain(), []);
     assert_eq!(machine.disk.names(), names);
     // Abandoning during the fsync also works, and does not affect the next snapshot of that name.
-    machine.call(|storage, out| storage.begin_snapshot(zxid(2, 1), &first(), out));
+    machine.call(|storage, out| storage.begin_snapshot(zxid(2, 1), &initial_membership(), out));
     machine.call(|storage, out| storage.snapshot_chunk(b"whole".as_slice().into(), true, out));
     machine.call(Storage::abandon_snapshot);
     assert_eq!(
@@ -225,7 +225,7 @@ fn an_abandoned_snapshot_leaves_nothing() {
 
 #[test]
 fn trunc_deletes_later_snapshots_first() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     machine.call(|storage, out| storage.truncate(zxid(1, 4), out));
     let mut order = Vec::new();
     while let Some(op) = machine.queue.front() {
@@ -244,12 +244,12 @@ fn trunc_deletes_later_snapshots_first() {
         "cut log.0.100000004",
     ];
     assert_eq!(order, expected);
-    assert_eq!(recovered(&machine.recover()), zxid(1, 4));
+    assert_eq!(recovered_zxid(&machine.recover()), zxid(1, 4));
     machine.append(2, 2);
     machine.sync();
     let (machine, events) = machine.restart();
     assert_eq!(
-        recovered(&events),
+        recovered_zxid(&events),
         zxid(2, 2),
         "records appended after a truncation are readable (ZOOKEEPER-1489)"
     );
@@ -266,15 +266,15 @@ fn trunc_deletes_later_snapshots_first() {
 fn trunc_at_any_zxid_keeps_exactly_the_prefix() {
     let all = [zxid(1, 2), zxid(1, 3), zxid(1, 4), zxid(1, 5), zxid(2, 1)];
     for to in all {
-        let mut machine = populated();
+        let mut machine = populated_machine();
         assert_eq!(machine.truncate(to), [Event::Truncated { to }]);
         assert_eq!(
             (machine.storage.last(), machine.storage.durable()),
             (to, to)
         );
-        assert_eq!(recovered(&machine.recover()), to);
+        assert_eq!(recovered_zxid(&machine.recover()), to);
         let (_, events) = machine.restart();
-        assert_eq!(recovered(&events), to);
+        assert_eq!(recovered_zxid(&events), to);
     }
     let mut machine = Machine::new();
     assert_eq!(
@@ -287,7 +287,7 @@ fn trunc_at_any_zxid_keeps_exactly_the_prefix() {
         machine.truncate(Zxid::ZERO).last(),
         Some(&Event::Truncated { to: Zxid::ZERO })
     );
-    assert_eq!(recovered(&machine.restart().1), Zxid::ZERO);
+    assert_eq!(recovered_zxid(&machine.restart().1), Zxid::ZERO);
 }
 
 #[test]
@@ -297,17 +297,17 @@ fn trunc_to_an_unknown_zxid_is_fatal_and_changes_nothing() {
         (zxid(2, 2), "found a history from ⟨1,2⟩ to ⟨2,1⟩"),
         (zxid(2, 0), "⟨2,0⟩ is not in it"),
     ] {
-        let mut machine = populated();
+        let mut machine = populated_machine();
         let names = machine.disk.names();
         let events = machine.truncate(to);
-        assert!(refused(&events).contains(why), "{events:?}");
+        assert!(fatal_message(&events).contains(why), "{events:?}");
         assert_eq!(machine.disk.names(), names);
     }
 }
 
 #[test]
 fn a_leaders_snapshot_replaces_everything() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     let zxid_new = zxid(1, 4); // below the local tail (ZOOKEEPER-2832)
     assert_eq!(
         machine.install(zxid_new, &[b"a", b"b"]),
@@ -327,7 +327,7 @@ fn a_leaders_snapshot_replaces_everything() {
     machine.append(2, 1);
     machine.sync();
     let (machine, events) = machine.restart();
-    assert_eq!(recovered(&events), zxid(2, 1));
+    assert_eq!(recovered_zxid(&events), zxid(2, 1));
     assert!(
         machine
             .disk
@@ -338,7 +338,7 @@ fn a_leaders_snapshot_replaces_everything() {
 
 #[test]
 fn the_log_is_read_back_for_a_diff() {
-    let mut machine = populated();
+    let mut machine = populated_machine();
     let mut read = |after: Zxid| {
         machine.call(|storage, out| storage.read_log_from(after, 7, out));
         match &machine.drain()[..] {
@@ -401,7 +401,7 @@ fn disk_error_is_fatal() {
         let file = Some(segment(0, 0, 1));
         let events = machine.storage.on_disk_failed(file, error, &mut out);
         assert!(
-            refused(&events).starts_with("the disk failed at log.0.1: "),
+            fatal_message(&events).starts_with("the disk failed at log.0.1: "),
             "{events:?}"
         );
         assert_eq!(machine.drain(), [], "a later success is ignored");
