@@ -23,7 +23,7 @@ const SUPER: &str = "super";
 /// The address of a client for which the driver specifies none.
 pub const CLIENT_ADDRESS: &str = "127.0.0.1";
 
-static ADDRESS: LazyLock<Id> = LazyLock::new(|| Id::new("ip", CLIENT_ADDRESS));
+static DEFAULT_ADDRESS_ID: LazyLock<Id> = LazyLock::new(|| Id::new("ip", CLIENT_ADDRESS));
 
 /// The identities of one connection. Clones share the list.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -52,7 +52,7 @@ impl Identities {
             .first()
             .is_some_and(|id| &*id.scheme == "ip");
         (!has_address)
-            .then_some(&*ADDRESS)
+            .then_some(&*DEFAULT_ADDRESS_ID)
             .into_iter()
             .chain(self.authenticated())
     }
@@ -97,12 +97,12 @@ impl Identities {
     }
 
     /// The identities as `whoAmI` returns them, without password hashes.
-    pub(crate) fn shown(&self) -> Vec<Id> {
-        let shown = |id: &Id| match &*id.scheme {
+    pub(crate) fn without_hashes(&self) -> Vec<Id> {
+        let without_hash = |id: &Id| match &*id.scheme {
             "digest" => Id::new("digest", user(&id.id)),
             _ => id.clone(),
         };
-        self.iter().map(shown).collect()
+        self.iter().map(without_hash).collect()
     }
 }
 
@@ -124,7 +124,7 @@ mod tests {
 
     /// The expected digest was recorded from a real server.
     #[test]
-    fn a_password_makes_an_identity_once() {
+    fn repeated_authentication_adds_one_identity() {
         let mut ids = Identities::default();
         assert_eq!(ids.authenticate("digest", "me:secret", None), Ok(()));
         assert_eq!(ids.authenticate("digest", "me:secret", None), Ok(()));
@@ -132,21 +132,21 @@ mod tests {
         let me = Id::new("digest", "me:016djjlksVQS5RgX3M7biBGyYwY=");
         assert_eq!(ids.authenticated(), [me]);
         assert_eq!(
-            ids.shown(),
+            ids.without_hashes(),
             [Id::new("ip", "127.0.0.1"), Id::new("digest", "me")]
         );
     }
 
     #[test]
     fn only_the_super_users_password_grants_super_rights() {
-        let of = |auth| {
+        let is_super_with = |auth| {
             let mut ids = Identities::default();
             let digest = digest("root:123");
             assert_eq!(ids.authenticate("digest", auth, Some(&digest)), Ok(()));
             ids.is_super()
         };
-        assert!(of("root:123"));
-        assert!(!of("root:124"));
+        assert!(is_super_with("root:123"));
+        assert!(!is_super_with("root:124"));
         for scheme in ["super", "world", "auth", "sasl", ""] {
             let refused = Identities::default().authenticate(scheme, "", None);
             assert_eq!(refused, Err(ErrorCode::AuthFailed), "{scheme}");

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use zabsim_types::{Acl, Data, Stat, Zxid};
 
-/// A znode.
+/// A znode. Fields that share a name with a field of [`Stat`] have the same meaning.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Node {
     pub(crate) data: Data,
@@ -90,7 +90,7 @@ impl Node {
 
     /// Records that a child was created or deleted at `zxid`. Replay never lowers `creates` or
     /// `pzxid` (ZOOKEEPER-3125, 3249). The counter wraps, so it is compared by signed distance.
-    pub(crate) fn raise(&mut self, creates: i32, zxid: Zxid) {
+    pub(crate) fn record_child_change(&mut self, creates: i32, zxid: Zxid) {
         if creates.wrapping_sub(self.creates) > 0 {
             self.creates = creates;
         }
@@ -161,13 +161,13 @@ mod tests {
     }
 
     #[test]
-    fn raise_never_lowers_and_follows_the_wrap() {
+    fn child_counters_never_decrease_except_by_wrapping() {
         let mut node = Node::new("/a", None, Acl::OPEN, Owner::Nobody, Zxid(9), 0);
-        node.raise(5, Zxid(12));
-        node.raise(4, Zxid(11));
+        node.record_child_change(5, Zxid(12));
+        node.record_child_change(4, Zxid(11));
         assert_eq!((node.creates, node.pzxid), (5, Zxid(12)));
         node.creates = i32::MAX;
-        node.raise(i32::MIN, Zxid(13));
+        node.record_child_change(i32::MIN, Zxid(13));
         assert_eq!(node.creates, i32::MIN);
     }
 

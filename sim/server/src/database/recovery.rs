@@ -21,7 +21,7 @@ pub fn digest_of<'a>(
 ) -> Result<(Zxid, u64), String> {
     let mut db = match snapshot {
         [] => Database::initial(config),
-        pieces => restore(pieces).map_err(|error| error.to_string())?,
+        chunks => restore(chunks).map_err(|error| error.to_string())?,
     };
     db.tree.bugs = bugs;
     let mut outcome = Outcome::default();

@@ -21,13 +21,13 @@ use zabsim_types::{Acl, ZPath, Zxid};
 
 const MAGIC: u32 = u32::from_be_bytes(*b"ZSNP");
 const VERSION: u8 = 2;
-const NODE: u8 = 1;
-const END: u8 = 2;
+const NODE_TAG: u8 = 1;
+const END_TAG: u8 = 2;
 /// Typical size of a serialized node, for estimating the node count.
 const NODE_BYTES: usize = 100;
 /// Maximum number of nodes to preallocate, because a large snapshot may hold only a few large
 /// nodes.
-const ROOM_MAX: usize = 1_000;
+const PREALLOCATED_NODES_MAX: usize = 1_000;
 
 /// One snapshot being written.
 pub(crate) struct SnapshotWriter {
@@ -35,11 +35,13 @@ pub(crate) struct SnapshotWriter {
     /// The snapshot's zxid. More transactions may apply before the first chunk is written.
     begun: Zxid,
     header_written: bool,
-    last: Option<ZPath>,
+    /// The path of the last node written, or `None` before the first.
+    last_path: Option<ZPath>,
+    /// The number of nodes written so far.
     nodes: u32,
     /// The ACLs in use when the header was written. `None` unless the injected bug
     /// `AclTableBeforeNodes` is active.
-    lists: Option<Vec<Acl>>,
+    acl_table: Option<Vec<Acl>>,
 }
 
 impl SnapshotWriter {
@@ -48,9 +50,9 @@ impl SnapshotWriter {
             id,
             begun,
             header_written: false,
-            last: None,
+            last_path: None,
             nodes: 0,
-            lists: None,
+            acl_table: None,
         }
     }
 
@@ -62,18 +64,18 @@ impl SnapshotWriter {
             self.header_written = true;
             write_header(&mut w, self.begun, db);
             if !db.tree.bugs.snapshot_has_acls_of_its_nodes() {
-                self.lists = Some(db.tree.lists());
+                self.acl_table = Some(db.tree.distinct_acls());
             }
         }
         for _ in 0..nodes_max.max(1) {
-            let Some((path, node)) = db.tree.after(self.last.as_deref()) else {
-                w.u8(END);
+            let Some((path, node)) = db.tree.after(self.last_path.as_deref()) else {
+                w.u8(END_TAG);
                 w.zxid(db.applied().max(db.exact_from()).max(self.begun));
                 w.u32(self.nodes);
                 return (w.bytes.into(), true);
             };
-            match &self.lists {
-                Some(lists) if !lists.contains(&node.acl) => {
+            match &self.acl_table {
+                Some(acl_table) if !acl_table.contains(&node.acl) => {
                     let mut node = node.clone();
                     node.acl = Acl::OPEN;
                     write_node(&mut w, &path, &node);
@@ -81,7 +83,7 @@ impl SnapshotWriter {
                 _ => write_node(&mut w, &path, node),
             }
             self.nodes += 1;
-            self.last = Some(path);
+            self.last_path = Some(path);
         }
         (w.bytes.into(), false)
     }
@@ -96,8 +98,8 @@ fn write_header(w: &mut Writer, begun: Zxid, db: &Database) {
     w.u32(MAGIC);
     w.u8(VERSION);
     w.zxid(begun);
-    let none = !db.tree.bugs.snapshot_has_sessions();
-    let sessions = db.sessions().iter().filter(|_| !none);
+    let omits_sessions = !db.tree.bugs.snapshot_has_sessions();
+    let sessions = db.sessions().iter().filter(|_| !omits_sessions);
     w.list(
         sessions.collect::<Vec<_>>().into_iter(),
         |w, (session, timeout_ms)| {
@@ -108,7 +110,7 @@ fn write_header(w: &mut Writer, begun: Zxid, db: &Database) {
 }
 
 fn write_node(w: &mut Writer, path: &str, node: &Node) {
-    w.u8(NODE);
+    w.u8(NODE_TAG);
     w.str(path);
     w.data(&node.data);
     w.zxid(node.czxid);
@@ -126,9 +128,9 @@ fn write_node(w: &mut Writer, path: &str, node: &Node) {
 /// A cache of decoded ACLs, keyed by their encoding. A tree has few distinct ACLs, and decoding one
 /// takes at least four allocations.
 #[derive(Default)]
-struct KnownAcls<'a>(Vec<(&'a [u8], Acl)>);
+struct AclCache<'a>(Vec<(&'a [u8], Acl)>);
 
-impl<'a> KnownAcls<'a> {
+impl<'a> AclCache<'a> {
     /// Maximum number of entries. Searching more would be slower than decoding.
     const MAX: usize = 16;
 
@@ -150,7 +152,7 @@ impl<'a> KnownAcls<'a> {
 
 fn read_node<'a>(
     r: &mut Reader<'a>,
-    acls: &mut KnownAcls<'a>,
+    acls: &mut AclCache<'a>,
 ) -> Result<(ZPath, Node), DecodeError> {
     let path = r.path()?;
     let data = r.data()?;
@@ -192,18 +194,18 @@ fn restore_bytes(bytes: &[u8]) -> Result<Database, DecodeError> {
     let begun = r.zxid()?;
     let sessions = r.list(12, |r| Ok((r.session()?, r.u32()?)))?;
     let (mut tree, mut acls) = (
-        Tree::with_room((bytes.len() / NODE_BYTES).min(ROOM_MAX)),
-        KnownAcls::default(),
+        Tree::with_capacity((bytes.len() / NODE_BYTES).min(PREALLOCATED_NODES_MAX)),
+        AclCache::default(),
     );
     loop {
         match r.u8()? {
-            NODE => {
+            NODE_TAG => {
                 let (path, node) = read_node(&mut r, &mut acls)?;
-                let shown = path.clone();
+                let error_path = path.clone();
                 tree.insert_loaded(path, node)
-                    .map_err(|why| r.error(format!("{shown}: {why}")))?;
+                    .map_err(|why| r.error(format!("{error_path}: {why}")))?;
             }
-            END => break,
+            END_TAG => break,
             other => return Err(r.error(format!("{other} is neither a node nor the end"))),
         }
     }

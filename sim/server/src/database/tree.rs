@@ -44,7 +44,8 @@ impl Hasher for PathHasher {
 pub(crate) type PathMap<V> = std::collections::HashMap<ZPath, V, BuildHasherDefault<PathHasher>>;
 
 /// The four initial nodes, which cannot be deleted.
-pub(crate) const SPECIAL: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
+pub(crate) const SYSTEM_NODES: [&str; 4] =
+    ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 
 /// The node that holds the ensemble's dynamic configuration.
 pub(crate) const CONFIG_NODE: &str = "/zookeeper/config";
@@ -59,7 +60,8 @@ pub(crate) struct Tree {
     nodes: PathMap<Node>,
     ephemerals: BTreeMap<SessionId, BTreeSet<ZPath>>,
     /// Containers and TTL nodes.
-    swept: BTreeSet<ZPath>,
+    sweep_candidates: BTreeSet<ZPath>,
+    /// The wrapping sum of all nodes' digests.
     digest: u64,
     /// The bugs injected into this server.
     pub(crate) bugs: InjectedBugs,
@@ -95,8 +97,8 @@ impl Tree {
     /// The initial tree. No transaction created its nodes, so their parents have a create count of
     /// 0.
     pub(crate) fn new() -> Tree {
-        let mut tree = Tree::with_room(SPECIAL.len());
-        for path in SPECIAL {
+        let mut tree = Tree::with_capacity(SYSTEM_NODES.len());
+        for path in SYSTEM_NODES {
             let data = Some([].as_slice().into());
             let mut node = Node::new(path, data, Acl::OPEN, Owner::Nobody, Zxid::ZERO, 0);
             if path == CONFIG_NODE {
@@ -112,11 +114,11 @@ impl Tree {
     }
 
     /// An empty tree, without a root, with capacity for `nodes` nodes. Used to load a snapshot.
-    pub(crate) fn with_room(nodes: usize) -> Tree {
+    pub(crate) fn with_capacity(nodes: usize) -> Tree {
         Tree {
             nodes: PathMap::with_capacity_and_hasher(nodes, Default::default()),
             ephemerals: BTreeMap::new(),
-            swept: BTreeSet::new(),
+            sweep_candidates: BTreeSet::new(),
             digest: 0,
             bugs: InjectedBugs::NONE,
         }
@@ -132,16 +134,16 @@ impl Tree {
     }
 
     /// The distinct ACLs in the tree, in path order.
-    pub(crate) fn lists(&self) -> Vec<Acl> {
-        let mut lists = Vec::new();
+    pub(crate) fn distinct_acls(&self) -> Vec<Acl> {
+        let mut acls = Vec::new();
         let mut at = self.after(None);
         while let Some((path, node)) = at {
-            if !lists.contains(&node.acl) {
-                lists.push(node.acl.clone());
+            if !acls.contains(&node.acl) {
+                acls.push(node.acl.clone());
             }
             at = self.after(Some(&path));
         }
-        lists
+        acls
     }
 
     /// Number of nodes.
@@ -165,18 +167,18 @@ impl Tree {
     }
 
     /// The paths of all containers and TTL nodes, sorted.
-    pub(crate) fn swept(&self) -> impl Iterator<Item = &ZPath> {
-        self.swept.iter()
+    pub(crate) fn sweep_candidates(&self) -> impl Iterator<Item = &ZPath> {
+        self.sweep_candidates.iter()
     }
 
     /// The number of descendants of `path`.
-    pub(crate) fn count_below(&self, path: &str) -> usize {
-        let mut left = vec![resolve(path).to_owned()];
+    pub(crate) fn count_descendants(&self, path: &str) -> usize {
+        let mut to_visit = vec![resolve(path).to_owned()];
         let mut count = 0;
-        while let Some(path) = left.pop() {
+        while let Some(path) = to_visit.pop() {
             if let Some(node) = self.nodes.get(&*path) {
                 count += node.children.len();
-                left.extend(node.children.iter().map(|name| join(&path, name)));
+                to_visit.extend(node.children.iter().map(|name| join(&path, name)));
             }
         }
         count
@@ -202,7 +204,7 @@ impl Tree {
             true => parent_creates,
             false => parent.creates + i32::from(!exists),
         };
-        parent.raise(creates, node.czxid);
+        parent.record_child_change(creates, node.czxid);
         if !exists {
             parent.children.insert(name.into());
         }
@@ -216,6 +218,8 @@ impl Tree {
         Ok(stat)
     }
 
+    /// Deletes a node and any descendants. An error reports a conflict, but the tree is still
+    /// updated, as replay over a fuzzy snapshot requires.
     pub(crate) fn delete(&mut self, path: &str, zxid: Zxid) -> Result<(), ErrorCode> {
         let (parent, name) = split(path).ok_or(ErrorCode::BadArguments)?;
         let removed = self.remove(path);
@@ -227,7 +231,7 @@ impl Tree {
             self.digest = self.digest.wrapping_sub(parent.digest);
             parent.children.remove(name);
             if self.bugs.delete_sets_pzxid() {
-                parent.raise(parent.creates, zxid);
+                parent.record_child_change(parent.creates, zxid);
             }
             parent.rehash();
             self.digest = self.digest.wrapping_add(parent.digest);
@@ -326,7 +330,7 @@ impl Tree {
                 of_session.insert(path.clone());
             }
             Owner::Container | Owner::Ttl { .. } => {
-                self.swept.insert(path.clone());
+                self.sweep_candidates.insert(path.clone());
             }
         }
         self.nodes.insert(path, node);
@@ -346,7 +350,7 @@ impl Tree {
                 }
             }
             Owner::Container | Owner::Ttl { .. } => {
-                self.swept.remove(path);
+                self.sweep_candidates.remove(path);
             }
         }
         Some(node)
@@ -369,18 +373,18 @@ impl Tree {
         if let Some(first) = self.nodes.get(path).and_then(|n| n.children.first()) {
             return self.entry(&join(path, first));
         }
-        let mut here = path;
-        while here != "/" {
-            let (parent, name) = split(here)?;
+        let mut current = path;
+        while current != "/" {
+            let (parent, name) = split(current)?;
             let parent = resolve(parent);
             let next = self.nodes.get(parent).and_then(|node| {
-                let behind = (Bound::Excluded(name), Bound::Unbounded);
-                node.children.range::<str, _>(behind).next()
+                let later_names = (Bound::Excluded(name), Bound::Unbounded);
+                node.children.range::<str, _>(later_names).next()
             });
             if let Some(next) = next {
                 return self.entry(&join(parent, next));
             }
-            here = parent;
+            current = parent;
         }
         None
     }
@@ -417,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fresh_tree_is_zookeepers() {
+    fn initial_tree_matches_zookeeper() {
         let tree = Tree::new();
         let root = tree.stat("/").unwrap();
         assert_eq!((root.cversion, root.num_children), (-1, 1));
@@ -451,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn ephemerals_are_known_by_session() {
+    fn ephemerals_are_indexed_by_session() {
         let mut tree = Tree::new();
         let s = SessionId(9);
         for (i, path) in ["/f", "/e"].into_iter().enumerate() {

@@ -21,7 +21,7 @@ pub(crate) mod kind {
     pub(crate) const MULTI: u8 = 8;
     /// Requests only: a placeholder for an operation that is invalid in a multi. The leader rejects
     /// it.
-    pub(crate) const ALIEN: u8 = 9;
+    pub(crate) const INVALID_IN_MULTI: u8 = 9;
     pub(crate) const SET_ACL: u8 = 10;
     /// Requests only. The resulting transaction is a `DELETE`.
     pub(crate) const DELETE_CONTAINER: u8 = 11;
@@ -30,25 +30,26 @@ pub(crate) mod kind {
 
 impl Writer {
     /// Writes the tag and path that start an operation on a node.
-    pub(crate) fn on_node(&mut self, kind: u8, path: &str) {
+    pub(crate) fn tag_and_path(&mut self, kind: u8, path: &str) {
         self.u8(kind);
         self.str(path);
     }
 
+    /// Writes the fields of a create that requests and transactions share.
     pub(crate) fn create(&mut self, path: &str, data: &Data, acl: &Acl) {
-        self.on_node(kind::CREATE, path);
+        self.tag_and_path(kind::CREATE, path);
         self.data(data);
         self.acl(acl);
     }
 
     pub(crate) fn set_data(&mut self, path: &str, data: &Data, version: i32) {
-        self.on_node(kind::SET_DATA, path);
+        self.tag_and_path(kind::SET_DATA, path);
         self.data(data);
         self.i32(version);
     }
 
     pub(crate) fn set_acl(&mut self, path: &str, acl: &Acl, version: i32) {
-        self.on_node(kind::SET_ACL, path);
+        self.tag_and_path(kind::SET_ACL, path);
         self.acl(acl);
         self.i32(version);
     }
@@ -70,7 +71,7 @@ impl Writer {
     }
 
     /// Writes an optional string.
-    pub(crate) fn text(&mut self, text: Option<&str>) {
+    pub(crate) fn optional_str(&mut self, text: Option<&str>) {
         self.u8(u8::from(text.is_some()));
         text.into_iter().for_each(|text| self.str(text));
     }
@@ -114,13 +115,14 @@ impl<'a> Reader<'a> {
         Ok(Id::new(scheme, id))
     }
 
-    pub(crate) fn text(&mut self) -> Result<Option<Arc<str>>, DecodeError> {
+    pub(crate) fn optional_str(&mut self) -> Result<Option<Arc<str>>, DecodeError> {
         Ok(match self.flag()? {
             true => Some(self.str()?.into()),
             false => None,
         })
     }
 
+    /// Reads the operations of a multi, each with `read`.
     pub(crate) fn parts<T>(
         &mut self,
         read: impl Fn(&mut Reader<'a>, Place) -> Result<T, DecodeError>,
@@ -128,7 +130,9 @@ impl<'a> Reader<'a> {
         self.list(1, |r| read(r, Place::Part))
     }
 
-    pub(crate) fn no_such_kind(&self, kind: u8, place: Place, whole: &str) -> DecodeError {
+    /// Returns the error for an invalid tag. `whole` names the value being decoded, for a tag
+    /// outside a multi.
+    pub(crate) fn unknown_kind_error(&self, kind: u8, place: Place, whole: &str) -> DecodeError {
         let what = match place {
             Place::Whole => whole,
             Place::Part => "part of a multi",

@@ -106,7 +106,9 @@ impl Writer {
 /// Decodes values from a byte slice.
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
+    /// The offset of the next byte to read.
     at: usize,
+    /// The kind of value being decoded, for error messages.
     reading: &'static str,
 }
 
@@ -191,24 +193,24 @@ impl<'a> Reader<'a> {
         Ok(Zxid(self.u64()?))
     }
 
-    /// Reads a count of elements that take at least `each` bytes each. Fails if they cannot fit in
-    /// the remaining input, so a corrupt count cannot cause a huge allocation.
-    pub(crate) fn count(&mut self, each: usize) -> Result<usize, DecodeError> {
+    /// Reads a count of elements that take at least `min_size` bytes each. Fails if they cannot
+    /// fit in the remaining input, so a corrupt count cannot cause a huge allocation.
+    pub(crate) fn count(&mut self, min_size: usize) -> Result<usize, DecodeError> {
         let n = self.u32()? as usize;
         let left = self.bytes.len() - self.at;
-        if n.saturating_mul(each) > left {
+        if n.saturating_mul(min_size) > left {
             return Err(self.error(format!("{n} elements announced, {left} bytes left")));
         }
         Ok(n)
     }
 
-    /// Reads a list written by [`Writer::list`]. Each element takes at least `each` bytes.
+    /// Reads a list written by [`Writer::list`]. Each element takes at least `min_size` bytes.
     pub(crate) fn list<T, C: FromIterator<T>>(
         &mut self,
-        each: usize,
+        min_size: usize,
         mut read: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<C, DecodeError> {
-        let n = self.count(each)?;
+        let n = self.count(min_size)?;
         (0..n).map(|_| read(self)).collect()
     }
 

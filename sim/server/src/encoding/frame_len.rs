@@ -6,25 +6,27 @@
 use zabsim_types::{Acl, Data, Op};
 
 /// Bytes in a `RequestHeader`: xid and type.
-const HEADER: usize = 8;
+const HEADER_LEN: usize = 8;
 /// Bytes in the `MultiHeader` (type, done, error) that precedes each part and ends the list.
-const PART_HEADER: usize = 9;
+const PART_HEADER_LEN: usize = 9;
 
 /// Whether the request fits into a frame of `max` bytes.
 pub(crate) fn fits(op: &Op, max: usize) -> bool {
     // Encoding grows a string by at most half, so this bound usually avoids scanning it.
-    let rough = |text: &str| 4 + text.len() + text.len() / 2;
-    HEADER + body(op, &rough) <= max || HEADER + body(op, &exact) <= max
+    let string_len_bound = |text: &str| 4 + text.len() + text.len() / 2;
+    HEADER_LEN + body_len(op, &string_len_bound) <= max
+        || HEADER_LEN + body_len(op, &exact_string_len) <= max
 }
 
 /// The encoded size of a string. A character that takes four bytes in UTF-8 takes six in Java's
 /// modified UTF-8, as two three-byte surrogates.
-fn exact(text: &str) -> usize {
+fn exact_string_len(text: &str) -> usize {
     let pairs = text.bytes().filter(|byte| *byte >= 0xf0).count();
     4 + text.len() + 2 * pairs
 }
 
-fn body(op: &Op, text: &impl Fn(&str) -> usize) -> usize {
+/// The size in bytes of a request without its header. `string_len` measures each string.
+fn body_len(op: &Op, string_len: &impl Fn(&str) -> usize) -> usize {
     match op {
         Op::Create {
             path,
@@ -35,27 +37,29 @@ fn body(op: &Op, text: &impl Fn(&str) -> usize) -> usize {
         } => {
             let flags = 4;
             let ttl = mode.ttl_ms().map_or(0, |_| 8);
-            text(path) + buffer(data) + list(acl, text) + flags + ttl
+            string_len(path) + buffer_len(data) + acl_len(acl, string_len) + flags + ttl
         }
-        Op::SetData { path, data, .. } => text(path) + buffer(data) + 4,
-        Op::SetAcl { path, acl, .. } => text(path) + list(acl, text) + 4,
+        Op::SetData { path, data, .. } => string_len(path) + buffer_len(data) + 4,
+        Op::SetAcl { path, acl, .. } => string_len(path) + acl_len(acl, string_len) + 4,
         Op::Delete { path, .. }
         | Op::Check { path, .. }
         | Op::AddWatch { path, .. }
         | Op::RemoveWatches { path, .. }
-        | Op::CheckWatches { path, .. } => text(path) + 4,
+        | Op::CheckWatches { path, .. } => string_len(path) + 4,
         Op::GetData { path, .. } | Op::Exists { path, .. } | Op::GetChildren { path, .. } => {
-            text(path) + 1
+            string_len(path) + 1
         }
         Op::Sync { path, .. }
         | Op::GetAcl { path }
         | Op::DeleteContainer { path }
         | Op::GetEphemerals { prefix: path }
-        | Op::GetAllChildrenNumber { path } => text(path),
-        Op::AddAuth { scheme, auth } => 4 + text(scheme) + text(auth),
+        | Op::GetAllChildrenNumber { path } => string_len(path),
+        Op::AddAuth { scheme, auth } => 4 + string_len(scheme) + string_len(auth),
         Op::Multi { ops } | Op::MultiRead { ops } => {
-            let parts = ops.iter().map(|op| PART_HEADER + body(op, text));
-            parts.sum::<usize>() + PART_HEADER
+            let parts = ops
+                .iter()
+                .map(|op| PART_HEADER_LEN + body_len(op, string_len));
+            parts.sum::<usize>() + PART_HEADER_LEN
         }
         Op::Reconfig {
             joining,
@@ -65,7 +69,7 @@ fn body(op: &Op, text: &impl Fn(&str) -> usize) -> usize {
         } => {
             let texts = [joining, leaving, new_members].into_iter();
             texts
-                .map(|it| text(it.as_deref().unwrap_or("")))
+                .map(|it| string_len(it.as_deref().unwrap_or("")))
                 .sum::<usize>()
                 + 8
         }
@@ -73,14 +77,14 @@ fn body(op: &Op, text: &impl Fn(&str) -> usize) -> usize {
     }
 }
 
-fn buffer(data: &Data) -> usize {
+fn buffer_len(data: &Data) -> usize {
     4 + data.as_ref().map_or(0, |bytes| bytes.len())
 }
 
-fn list(acl: &Acl, text: &impl Fn(&str) -> usize) -> usize {
+fn acl_len(acl: &Acl, string_len: &impl Fn(&str) -> usize) -> usize {
     let entries = acl.entries().iter();
     4 + entries
-        .map(|entry| 4 + text(&entry.id.scheme) + text(&entry.id.id))
+        .map(|entry| 4 + string_len(&entry.id.scheme) + string_len(&entry.id.id))
         .sum::<usize>()
 }
 
@@ -91,7 +95,7 @@ mod tests {
 
     /// The maximum data size for a create of `/a` was measured on a real server.
     #[test]
-    fn the_whole_frame_counts() {
+    fn the_limit_includes_header_path_and_acl() {
         let create = |bytes: usize| Op::Create {
             path: "/a".into(),
             data: Some(vec![0; bytes].into()),

@@ -24,7 +24,8 @@ pub(crate) struct Request {
     pub(crate) xid: Xid,
     /// The connection's identities, which the leader uses for ACL checks.
     pub(crate) ids: Identities,
-    /// Whether the session is local. If so, the forwarding server vouches for it.
+    /// Whether the session is local. If so, the leader does not track it and trusts the forwarding
+    /// server that it is alive.
     pub(crate) local: bool,
     pub(crate) kind: RequestKind,
 }
@@ -59,6 +60,7 @@ pub(crate) enum App {
     /// To the learner: the response to `Revalidate`.
     Revalidated {
         conn: ConnId,
+        /// Whether the session is alive and may reattach.
         valid: bool,
         /// The last proposed zxid. The session resumes only after the learner applies it, so that
         /// it sees the writes from its earlier connections.
@@ -67,7 +69,7 @@ pub(crate) enum App {
 }
 
 const CREATE_SESSION: u8 = 1;
-const OP: u8 = 2;
+const OP_TAG: u8 = 2;
 
 impl Request {
     pub(crate) fn encode(&self) -> zab::Payload {
@@ -84,7 +86,7 @@ impl Request {
                 w.u32(*timeout_ms);
             }
             RequestKind::Op(op) => {
-                w.u8(OP);
+                w.u8(OP_TAG);
                 encode_op(&mut w, op);
             }
             RequestKind::Expire | RequestKind::Sweep(_) => {
@@ -112,7 +114,7 @@ impl Request {
                 CREATE_SESSION => RequestKind::CreateSession {
                     timeout_ms: r.u32()?,
                 },
-                OP => RequestKind::Op(decode_op(&mut r, Place::Whole)?),
+                OP_TAG => RequestKind::Op(decode_op(&mut r, Place::Whole)?),
                 other => return Err(r.error(format!("{other} is no kind of request"))),
             },
         };
@@ -135,7 +137,7 @@ fn encode_op(w: &mut Writer, op: &Op) {
             w.u8(u8::from(*with_stat));
         }
         Op::Delete { path, version } => {
-            w.on_node(kind::DELETE, path);
+            w.tag_and_path(kind::DELETE, path);
             w.i32(*version);
         }
         Op::SetData {
@@ -144,18 +146,18 @@ fn encode_op(w: &mut Writer, op: &Op) {
             version,
         } => w.set_data(path, data, *version),
         Op::Check { path, version } => {
-            w.on_node(kind::CHECK, path);
+            w.tag_and_path(kind::CHECK, path);
             w.i32(*version);
         }
         Op::Multi { ops } => w.multi(ops, |w, op| match op {
             Op::Create { .. } | Op::Delete { .. } | Op::SetData { .. } | Op::Check { .. } => {
                 encode_op(w, op)
             }
-            _ => w.u8(kind::ALIEN),
+            _ => w.u8(kind::INVALID_IN_MULTI),
         }),
         Op::CloseSession => w.u8(kind::CLOSE_SESSION),
         Op::SetAcl { path, acl, version } => w.set_acl(path, acl, *version),
-        Op::DeleteContainer { path } => w.on_node(kind::DELETE_CONTAINER, path),
+        Op::DeleteContainer { path } => w.tag_and_path(kind::DELETE_CONTAINER, path),
         Op::Reconfig {
             joining,
             leaving,
@@ -163,12 +165,12 @@ fn encode_op(w: &mut Writer, op: &Op) {
             from_config,
         } => {
             w.u8(kind::RECONFIG);
-            w.text(joining.as_deref());
-            w.text(leaving.as_deref());
-            w.text(new_members.as_deref());
+            w.optional_str(joining.as_deref());
+            w.optional_str(leaving.as_deref());
+            w.optional_str(new_members.as_deref());
             w.i64(*from_config);
         }
-        _ => w.u8(kind::ALIEN),
+        _ => w.u8(kind::INVALID_IN_MULTI),
     }
 }
 
@@ -211,14 +213,14 @@ fn decode_op(r: &mut Reader<'_>, place: Place) -> Result<Op, DecodeError> {
         },
         kind::DELETE_CONTAINER if place == Place::Whole => Op::DeleteContainer { path: r.path()? },
         kind::RECONFIG if place == Place::Whole => Op::Reconfig {
-            joining: r.text()?,
-            leaving: r.text()?,
-            new_members: r.text()?,
+            joining: r.optional_str()?,
+            leaving: r.optional_str()?,
+            new_members: r.optional_str()?,
             from_config: r.i64()?,
         },
         // Any operation that is invalid in a multi can stand in for the original.
-        kind::ALIEN if place == Place::Part => Op::Multi { ops: Vec::new() },
-        other => return Err(r.no_such_kind(other, place, "operation")),
+        kind::INVALID_IN_MULTI if place == Place::Part => Op::Multi { ops: Vec::new() },
+        other => return Err(r.unknown_kind_error(other, place, "operation")),
     })
 }
 
@@ -270,9 +272,9 @@ fn decode_mode(r: &mut Reader<'_>) -> Result<CreateMode, DecodeError> {
     })
 }
 
-const TOUCH: u8 = 1;
-const REVALIDATE: u8 = 2;
-const REVALIDATED: u8 = 3;
+const TOUCH_TAG: u8 = 1;
+const REVALIDATE_TAG: u8 = 2;
+const REVALIDATED_TAG: u8 = 3;
 
 impl App {
     pub(crate) fn encode(&self) -> zab::Payload {
@@ -280,7 +282,7 @@ impl App {
         w.u8(APP);
         match self {
             App::Touch(sessions) => {
-                w.u8(TOUCH);
+                w.u8(TOUCH_TAG);
                 w.list(sessions.iter(), |w, (session, timeout_ms)| {
                     w.session(*session);
                     w.u32(*timeout_ms);
@@ -292,7 +294,7 @@ impl App {
                 timeout_ms,
                 local,
             } => {
-                w.u8(REVALIDATE);
+                w.u8(REVALIDATE_TAG);
                 w.u64(conn.0);
                 w.session(*session);
                 w.u32(*timeout_ms);
@@ -303,7 +305,7 @@ impl App {
                 valid,
                 barrier,
             } => {
-                w.u8(REVALIDATED);
+                w.u8(REVALIDATED_TAG);
                 w.u64(conn.0);
                 w.u8(u8::from(*valid));
                 w.zxid(*barrier);
@@ -319,14 +321,14 @@ impl App {
             return Err(r.error(format!("a message begins with {APP}, this with {magic}")));
         }
         let app = match r.u8()? {
-            TOUCH => App::Touch(r.list(12, |r| Ok((r.session()?, r.u32()?)))?),
-            REVALIDATE => App::Revalidate {
+            TOUCH_TAG => App::Touch(r.list(12, |r| Ok((r.session()?, r.u32()?)))?),
+            REVALIDATE_TAG => App::Revalidate {
                 conn: ConnId(r.u64()?),
                 session: r.session()?,
                 timeout_ms: r.u32()?,
                 local: r.flag()?,
             },
-            REVALIDATED => App::Revalidated {
+            REVALIDATED_TAG => App::Revalidated {
                 conn: ConnId(r.u64()?),
                 valid: r.flag()?,
                 barrier: r.zxid()?,
@@ -419,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_survive_forwarding() {
+    fn requests_round_trip() {
         let create = |mode, acl| Op::Create {
             path: "/a".into(),
             data: Some(b"x".as_slice().into()),
@@ -482,7 +484,7 @@ mod tests {
     #[test]
     fn an_invalid_multi_operation_stays_invalid_after_forwarding() {
         let path = || "/a".into();
-        let aliens = vec![
+        let invalid_ops = vec![
             Op::Exists {
                 path: path(),
                 watch: false,
@@ -491,14 +493,17 @@ mod tests {
             Op::CloseSession,
             Op::DeleteContainer { path: path() },
         ];
-        let forbidden = vec![Op::Multi { ops: vec![] }; aliens.len()];
-        let request = request(RequestKind::Op(Op::Multi { ops: aliens }));
-        let arrived = Request::decode(&request.encode()).expect("it was encoded");
-        assert_eq!(arrived.kind, RequestKind::Op(Op::Multi { ops: forbidden }));
+        let placeholders = vec![Op::Multi { ops: vec![] }; invalid_ops.len()];
+        let request = request(RequestKind::Op(Op::Multi { ops: invalid_ops }));
+        let arrived = Request::decode(&request.encode()).expect("an encoded request decodes");
+        assert_eq!(
+            arrived.kind,
+            RequestKind::Op(Op::Multi { ops: placeholders })
+        );
     }
 
     #[test]
-    fn app_messages_survive_and_are_described() {
+    fn app_messages_round_trip_and_are_described() {
         for (app, description) in [
             (App::Touch(vec![(SessionId(16), 9)]), "touch 0x10"),
             (

@@ -262,14 +262,14 @@ fn encode_body(w: &mut Writer, body: &TxnBody) {
             w.owner(*owner);
             w.i32(*parent_creates);
         }
-        TxnBody::Delete { path } => w.on_node(kind::DELETE, path),
+        TxnBody::Delete { path } => w.tag_and_path(kind::DELETE, path),
         TxnBody::SetData {
             path,
             data,
             version,
         } => w.set_data(path, data, *version),
         TxnBody::SetAcl { path, acl, version } => w.set_acl(path, acl, *version),
-        TxnBody::Check { path } => w.on_node(kind::CHECK, path),
+        TxnBody::Check { path } => w.tag_and_path(kind::CHECK, path),
         TxnBody::Reconfig { data } => {
             w.u8(kind::RECONFIG);
             w.data(data);
@@ -325,7 +325,7 @@ fn decode_body(r: &mut Reader<'_>, place: Place) -> Result<TxnBody, DecodeError>
             )
         }
         kind::MULTI if whole => TxnBody::Multi(r.parts(decode_body)?),
-        other => return Err(r.no_such_kind(other, place, "transaction")),
+        other => return Err(r.unknown_kind_error(other, place, "transaction")),
     })
 }
 
@@ -396,15 +396,15 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_survives_encoding() {
-        let made = |owner, acl| TxnBody::Create {
+    fn every_kind_of_transaction_round_trips() {
+        let create_with = |owner, acl| TxnBody::Create {
             path: "/a/n0000000001".into(),
             data: Some(b"x".as_slice().into()),
             acl,
             owner,
             parent_creates: i32::MIN,
         };
-        let create = made(Owner::Session(SessionId(-5)), Acl::OPEN);
+        let create = create_with(Owner::Session(SessionId(-5)), Acl::OPEN);
         let list = Acl::one(Perms::READ.and(Perms::ADMIN), "digest", "me:hash");
         let set = TxnBody::SetData {
             path: "/a".into(),
@@ -417,9 +417,9 @@ mod tests {
                 ephemerals: vec!["/e".into(), "/f".into()],
             },
             create.clone(),
-            made(Owner::Nobody, list.clone()),
-            made(Owner::Container, Acl::new(vec![])),
-            made(Owner::Ttl { ttl_ms: 7 }, Acl::OPEN),
+            create_with(Owner::Nobody, list.clone()),
+            create_with(Owner::Container, Acl::new(vec![])),
+            create_with(Owner::Ttl { ttl_ms: 7 }, Acl::OPEN),
             TxnBody::SetAcl {
                 path: "/a".into(),
                 acl: list,
@@ -445,7 +445,7 @@ mod tests {
 
     #[test]
     fn null_and_empty_data_are_not_the_same() {
-        let of = |data| {
+        let encode_with = |data| {
             sample(TxnBody::SetData {
                 path: "/".into(),
                 data,
@@ -453,7 +453,7 @@ mod tests {
             })
             .encode()
         };
-        assert_ne!(of(None), of(Some([].as_slice().into())));
+        assert_ne!(encode_with(None), encode_with(Some([].as_slice().into())));
     }
 
     #[test]
@@ -478,6 +478,6 @@ mod tests {
             "transaction at byte 30: 99 is no kind of transaction"
         );
         let nested = sample(TxnBody::Multi(vec![TxnBody::Multi(vec![])])).encode();
-        assert!(Txn::decode(&nested).is_err(), "a multi has no multi in it");
+        assert!(Txn::decode(&nested).is_err(), "multis cannot nest");
     }
 }

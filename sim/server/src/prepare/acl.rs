@@ -19,10 +19,11 @@ pub(crate) fn allows(acl: &Acl, need: Perms, ids: &Identities) -> bool {
         .entries()
         .iter()
         .filter(|entry| entry.perms.allows(need));
-    let mut to = granting.map(|entry| &entry.id);
-    to.any(|listed| is_anyone(listed) || ids.iter().any(|id| is_of(id, listed)))
+    let mut grantees = granting.map(|entry| &entry.id);
+    grantees.any(|listed| is_anyone(listed) || ids.iter().any(|id| matches_entry(id, listed)))
 }
 
+/// Like [`allows`], but returns `NoAuth` if the permission is missing.
 pub(crate) fn check(acl: &Acl, need: Perms, ids: &Identities) -> Result<(), ErrorCode> {
     match allows(acl, need, ids) {
         true => Ok(()),
@@ -34,10 +35,13 @@ fn is_anyone(id: &Id) -> bool {
     &*id.scheme == "world" && &*id.id == "anyone"
 }
 
-fn is_of(id: &Id, listed: &Id) -> bool {
+/// Whether a client's identity `id` matches the identity `listed` in an ACL entry.
+fn matches_entry(id: &Id, listed: &Id) -> bool {
     match &*listed.scheme {
         "digest" => id == listed,
-        "ip" => &*id.scheme == "ip" && Network::read(&listed.id).is_some_and(|n| n.holds(&id.id)),
+        "ip" => {
+            &*id.scheme == "ip" && Network::parse(&listed.id).is_some_and(|n| n.contains(&id.id))
+        }
         _ => false,
     }
 }
@@ -47,7 +51,7 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
     if requested.is_open() {
         return Ok(Acl::OPEN);
     }
-    let mut settled = Vec::new();
+    let mut normalized = Vec::new();
     for (at, entry) in requested.entries().iter().enumerate() {
         if requested.entries()[..at].contains(entry) {
             continue;
@@ -56,7 +60,7 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
             if !is_valid(&entry.id) {
                 return Err(ErrorCode::InvalidACL);
             }
-            settled.push(entry.clone());
+            normalized.push(entry.clone());
             continue;
         }
         // Only digest identities count. An address is not authenticated, and the super user never
@@ -66,7 +70,7 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
             .iter()
             .filter(|id| &*id.scheme == "digest");
         let first = authenticated.next().ok_or(ErrorCode::InvalidACL)?;
-        settled.extend(
+        normalized.extend(
             std::iter::once(first)
                 .chain(authenticated)
                 .map(|id| AclEntry {
@@ -75,9 +79,9 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
                 }),
         );
     }
-    match settled.is_empty() {
+    match normalized.is_empty() {
         true => Err(ErrorCode::InvalidACL),
-        false => Ok(Acl::new(settled)),
+        false => Ok(Acl::new(normalized)),
     }
 }
 
@@ -86,7 +90,7 @@ fn is_valid(id: &Id) -> bool {
         "world" => is_anyone(id),
         // Require exactly one colon. Trailing colons are ignored, as by Java's `split`.
         "digest" => id.id.trim_end_matches(':').matches(':').count() == 1,
-        "ip" => Network::read(&id.id).is_some(),
+        "ip" => Network::parse(&id.id).is_some(),
         _ => false,
     }
 }
@@ -106,36 +110,42 @@ pub(crate) fn masked(acl: &Acl) -> Acl {
 /// A CIDR range such as `10.0.0.0/8`, or a single address such as `10.1.2.3`.
 struct Network {
     address: IpAddr,
-    bits: u32,
+    prefix_len: u32,
 }
 
 impl Network {
-    fn read(text: &str) -> Option<Network> {
-        let (address, bits) = match text.split_once('/') {
-            Some((address, bits)) => (address, Some(bits)),
+    fn parse(text: &str) -> Option<Network> {
+        let (address, prefix_len) = match text.split_once('/') {
+            Some((address, prefix_len)) => (address, Some(prefix_len)),
             None => (text, None),
         };
         let address: IpAddr = address.parse().ok()?;
-        let all = match address {
+        let address_bits = match address {
             IpAddr::V4(_) => 32,
             IpAddr::V6(_) => 128,
         };
-        let bits = match bits {
-            Some(bits) => bits.parse().ok().filter(|bits| *bits <= all)?,
-            None => all,
+        let prefix_len = match prefix_len {
+            Some(prefix_len) => prefix_len
+                .parse()
+                .ok()
+                .filter(|prefix_len| *prefix_len <= address_bits)?,
+            None => address_bits,
         };
-        Some(Network { address, bits })
+        Some(Network {
+            address,
+            prefix_len,
+        })
     }
 
-    fn holds(&self, address: &str) -> bool {
+    fn contains(&self, address: &str) -> bool {
         match (self.address, address.parse()) {
-            (IpAddr::V4(ours), Ok(IpAddr::V4(theirs))) => {
-                let differing = ours.to_bits() ^ theirs.to_bits();
-                differing.leading_zeros() >= self.bits
+            (IpAddr::V4(network), Ok(IpAddr::V4(client))) => {
+                let differing = network.to_bits() ^ client.to_bits();
+                differing.leading_zeros() >= self.prefix_len
             }
-            (IpAddr::V6(ours), Ok(IpAddr::V6(theirs))) => {
-                let differing = ours.to_bits() ^ theirs.to_bits();
-                differing.leading_zeros() >= self.bits
+            (IpAddr::V6(network), Ok(IpAddr::V6(client))) => {
+                let differing = network.to_bits() ^ client.to_bits();
+                differing.leading_zeros() >= self.prefix_len
             }
             _ => false,
         }
@@ -147,11 +157,11 @@ mod tests {
     use super::*;
     use crate::auth::digest;
 
-    fn me() -> Identities {
+    fn my_identities() -> Identities {
         Identities::new(vec![Id::new("digest", &digest("me:secret"))])
     }
 
-    fn list(entries: &[(Perms, &str, &str)]) -> Acl {
+    fn acl_of(entries: &[(Perms, &str, &str)]) -> Acl {
         let entry = |(perms, scheme, id): &(Perms, &str, &str)| AclEntry {
             perms: *perms,
             id: Id::new(scheme, id),
@@ -162,30 +172,30 @@ mod tests {
     #[test]
     fn each_entry_grants_its_permissions_to_its_identity() {
         let mine = digest("me:secret");
-        let acl = list(&[
+        let acl = acl_of(&[
             (Perms::READ, "world", "anyone"),
             (Perms::WRITE, "digest", &mine),
         ]);
         let anonymous = Identities::default();
         assert!(allows(&acl, Perms::READ, &anonymous));
         assert!(!allows(&acl, Perms::WRITE, &anonymous));
-        assert!(allows(&acl, Perms::WRITE, &me()));
-        assert!(!allows(&acl, Perms::ADMIN, &me()));
+        assert!(allows(&acl, Perms::WRITE, &my_identities()));
+        assert!(!allows(&acl, Perms::ADMIN, &my_identities()));
         let any_of = Perms::READ.and(Perms::ADMIN);
         assert!(
             allows(&acl, any_of, &anonymous),
             "any one permission is enough"
         );
-        assert!(!allows(&list(&[]), Perms::READ, &anonymous));
+        assert!(!allows(&acl_of(&[]), Perms::READ, &anonymous));
     }
 
     #[test]
-    fn nothing_stops_the_super_user() {
+    fn the_super_user_bypasses_acls() {
         let mut ids = Identities::default();
         let digest = digest("root:x");
         ids.authenticate("digest", "root:x", Some(&digest)).unwrap();
         assert!(allows(
-            &list(&[(Perms::NONE, "world", "anyone")]),
+            &acl_of(&[(Perms::NONE, "world", "anyone")]),
             Perms::ADMIN,
             &ids
         ));
@@ -193,20 +203,20 @@ mod tests {
 
     #[test]
     fn an_ip_entry_matches_addresses_in_its_network() {
-        let from = |network| {
+        let allows_loopback = |network| {
             let acl = Acl::one(Perms::READ, "ip", network);
             allows(&acl, Perms::READ, &Identities::default())
         };
-        for near in [
+        for matching in [
             "127.0.0.1",
             "127.0.0.1/32",
             "127.0.0.0/31",
             "127.255.1.2/8",
             "1.2.3.4/0",
         ] {
-            assert!(from(near), "{near}");
+            assert!(allows_loopback(matching), "{matching}");
         }
-        for far in [
+        for not_matching in [
             "127.0.0.0/32",
             "127.0.0.2",
             "127.0.0.3/31",
@@ -214,7 +224,7 @@ mod tests {
             "::1/0",
             "10.0.0.0/8",
         ] {
-            assert!(!from(far), "{far}");
+            assert!(!allows_loopback(not_matching), "{not_matching}");
         }
     }
 
@@ -222,7 +232,7 @@ mod tests {
     fn acls_with_invalid_identities_are_rejected() {
         let refused =
             |acl: &Acl, ids: &Identities| normalize(acl, ids) == Err(ErrorCode::InvalidACL);
-        assert!(refused(&Acl::new(vec![]), &me()));
+        assert!(refused(&Acl::new(vec![]), &my_identities()));
         for (scheme, id) in [
             ("world", "someone"),
             ("digest", "me"),
@@ -235,7 +245,7 @@ mod tests {
             ("bogus", "x"),
         ] {
             assert!(
-                refused(&Acl::one(Perms::ALL, scheme, id), &me()),
+                refused(&Acl::one(Perms::ALL, scheme, id), &my_identities()),
                 "{scheme}:{id}"
             );
         }
@@ -243,26 +253,29 @@ mod tests {
             &Acl::one(Perms::ALL, "auth", ""),
             &Identities::default()
         ));
-        assert!(normalize(&Acl::one(Perms::ALL, "digest", ":x"), &me()).is_ok());
+        assert!(normalize(&Acl::one(Perms::ALL, "digest", ":x"), &my_identities()).is_ok());
     }
 
     #[test]
     fn duplicates_are_removed_and_auth_entries_expand() {
-        let requested = list(&[
+        let requested = acl_of(&[
             (Perms::READ, "world", "anyone"),
             (Perms::ALL, "auth", "ignored"),
             (Perms::READ, "world", "anyone"),
         ]);
         let mine = digest("me:secret");
-        let settled = list(&[
+        let normalized = acl_of(&[
             (Perms::READ, "world", "anyone"),
             (Perms::ALL, "digest", &mine),
         ]);
-        assert_eq!(normalize(&requested, &me()), Ok(settled.clone()));
-        let shown = list(&[
+        assert_eq!(
+            normalize(&requested, &my_identities()),
+            Ok(normalized.clone())
+        );
+        let shown = acl_of(&[
             (Perms::READ, "world", "anyone"),
             (Perms::ALL, "digest", "me:x"),
         ]);
-        assert_eq!(masked(&settled), shown);
+        assert_eq!(masked(&normalized), shown);
     }
 }

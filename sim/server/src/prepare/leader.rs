@@ -6,7 +6,7 @@ use crate::bugs::BreakableRules;
 use crate::database::Database;
 use crate::encoding::request::{App, Request, RequestKind};
 use crate::prepare::sessions::Tracker;
-use crate::prepare::{Ensemble, Overlay, due, prepare};
+use crate::prepare::{Ensemble, Overlay, due_for_sweep, prepare};
 use crate::{Config, ConnId, Note, Rules};
 use std::collections::VecDeque;
 use zab::{InjectedBugs, PeerId, Time};
@@ -26,7 +26,9 @@ pub(crate) struct Leader {
     last_proposed: Zxid,
     /// The zxid of a prepared but unapplied reconfig, if any.
     reconfiguring: Option<Zxid>,
+    /// The highest zxid counter that an epoch may use.
     counter_max: u32,
+    /// Whether local sessions are enabled.
     local_sessions: bool,
     bugs: InjectedBugs,
 }
@@ -68,14 +70,14 @@ impl Leader {
     ///
     /// Differs from ZooKeeper: a transaction removes the nodes, so all trees stay equal. ZooKeeper
     /// removes them only from the local tree.
-    pub(crate) fn end_unknown_owners(&mut self, db: &Database) -> usize {
+    pub(crate) fn expire_unknown_owners(&mut self, db: &Database) -> usize {
         let unknown: Vec<SessionId> = db
             .tree
             .owners()
             .filter(|owner| !db.sessions().contains_key(owner))
             .collect();
         for session in &unknown {
-            self.queue.push_back(expiry(*session));
+            self.queue.push_back(expiry_request(*session));
         }
         unknown.len()
     }
@@ -88,12 +90,12 @@ impl Leader {
         now: Time,
         ensemble: &Ensemble<'_>,
     ) -> Option<zab::Input> {
-        let used_up = self.last_proposed.counter() >= self.counter_max;
-        if used_up && self.bugs.ends_epoch_at_last_counter() {
+        let counter_exhausted = self.last_proposed.counter() >= self.counter_max;
+        if counter_exhausted && self.bugs.ends_epoch_at_last_counter() {
             return None;
         }
         let request = self.queue.pop_front()?;
-        let zxid = match used_up {
+        let zxid = match counter_exhausted {
             true => Zxid::new(self.last_proposed.epoch() + 1, 1),
             false => Zxid(self.last_proposed.0 + 1),
         };
@@ -112,11 +114,11 @@ impl Leader {
         );
         self.last_proposed = zxid;
         let payload = txn.encode();
-        let (seen, zxid) = (zxid, zab::Zxid(zxid.0));
+        let (prepared_zxid, zxid) = (zxid, zab::Zxid(zxid.0));
         Some(match quorum {
             None => zab::Input::Propose { zxid, payload },
             Some(quorum) => {
-                self.reconfiguring = Some(seen);
+                self.reconfiguring = Some(prepared_zxid);
                 zab::Input::Reconfigure {
                     zxid,
                     quorum,
@@ -132,14 +134,14 @@ impl Leader {
     }
 
     /// Drops the outstanding changes up to `zxid`, which the tree now contains.
-    pub(crate) fn applied(&mut self, zxid: Zxid) {
-        self.overlay.applied(zxid);
+    pub(crate) fn on_applied(&mut self, zxid: Zxid) {
+        self.overlay.on_applied(zxid);
         self.reconfiguring.take_if(|proposed| *proposed <= zxid);
     }
 
-    /// Moves a session to `conn` if it is alive. Returns whether it is, and the last proposed zxid.
-    /// The connection's server must apply that zxid before it resumes the session, because earlier
-    /// proposals may contain the session's writes.
+    /// Moves a session to `conn` if it is alive. Returns whether the session is alive, and the last
+    /// proposed zxid. The connection's server must apply that zxid before it resumes the session,
+    /// because earlier proposals may contain the session's writes.
     pub(crate) fn revalidate(
         &mut self,
         session: SessionId,
@@ -163,17 +165,17 @@ impl Leader {
 
     /// Whether the queue holds a createSession that upgrades this local session.
     pub(crate) fn is_creation_pending(&self, session: SessionId) -> bool {
-        let makes = |request: &Request| {
+        let creates_session = |request: &Request| {
             request.session == session && matches!(request.kind, RequestKind::CreateSession { .. })
         };
-        self.local_sessions && self.queue.iter().any(makes)
+        self.local_sessions && self.queue.iter().any(creates_session)
     }
 
     /// Queues the expiry of sessions that have timed out.
     pub(crate) fn expire(&mut self, now: Time, mut note: impl FnMut(Note)) {
         for session in self.tracker.expire(now) {
             note(Note::SessionExpiring { session });
-            self.queue.push_back(expiry(session));
+            self.queue.push_back(expiry_request(session));
         }
     }
 
@@ -184,21 +186,21 @@ impl Leader {
             return 0;
         }
         self.next_sweep = Time(now.0 + self.sweep_interval_us);
-        let due = due(&self.overlay, db, &self.rules, now);
+        let due = due_for_sweep(&self.overlay, db, &self.rules, now);
         let found = due.len();
         let requests = due.into_iter().map(RequestKind::Sweep);
         self.queue
-            .extend(requests.map(|kind| own(SessionId::NONE, kind)));
+            .extend(requests.map(|kind| internal_request(SessionId::NONE, kind)));
         found
     }
 }
 
-fn expiry(session: SessionId) -> Request {
-    own(session, RequestKind::Expire)
+fn expiry_request(session: SessionId) -> Request {
+    internal_request(session, RequestKind::Expire)
 }
 
 /// Builds a request that originates at the leader.
-fn own(session: SessionId, kind: RequestKind) -> Request {
+fn internal_request(session: SessionId, kind: RequestKind) -> Request {
     Request {
         session,
         conn: ConnId::NONE,

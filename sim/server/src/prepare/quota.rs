@@ -25,19 +25,19 @@ const LIMITS: &str = "zookeeper_limits";
 const STATS: &str = "zookeeper_stats";
 
 /// The node with the limits of the quota on `path`.
-pub(crate) fn limits_of(path: &str) -> String {
+pub(crate) fn limits_path(path: &str) -> String {
     format!("{QUOTA_NODE}{path}/{LIMITS}")
 }
 
 /// The node with the counts of the quota on `path`.
-pub(crate) fn stats_of(path: &str) -> String {
+pub(crate) fn stats_path(path: &str) -> String {
     format!("{QUOTA_NODE}{path}/{STATS}")
 }
 
 /// For a stats node, the path whose usage it counts. `None` for any other node.
 pub(crate) fn counted_by(path: &str) -> Option<&str> {
-    let (on, name) = path.strip_prefix(QUOTA_NODE)?.rsplit_once('/')?;
-    (name == STATS && !on.is_empty()).then_some(on)
+    let (quota_path, name) = path.strip_prefix(QUOTA_NODE)?.rsplit_once('/')?;
+    (name == STATS && !quota_path.is_empty()).then_some(quota_path)
 }
 
 /// A node count and a byte count, as either a total or a delta.
@@ -71,27 +71,28 @@ impl Amount {
     }
 }
 
+/// The size of `data` in bytes. Null data has size 0.
 pub(crate) fn len(data: &Data) -> i64 {
     data.as_ref().map_or(0, |bytes| bytes.len() as i64)
 }
 
 /// The named values in a limits or stats node. A missing or invalid value reads as −1.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Track(BTreeMap<String, i64>);
+pub(crate) struct QuotaValues(BTreeMap<String, i64>);
 
-impl Track {
-    pub(crate) fn read(data: &Data) -> Track {
+impl QuotaValues {
+    pub(crate) fn read(data: &Data) -> QuotaValues {
         let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
         let pairs = text.split([',', ';']).filter(|pair| !pair.is_empty());
         let number = |pair: &str| {
             // A second `=` ends the number. ZooKeeper uses it to hide later fields from older
             // readers.
-            let mut words = pair.split('=');
-            let name = words.next().unwrap_or_default();
-            let value = words.next().and_then(|word| word.parse().ok());
+            let mut fields = pair.split('=');
+            let name = fields.next().unwrap_or_default();
+            let value = fields.next().and_then(|word| word.parse().ok());
             (name.to_owned(), value.unwrap_or(-1))
         };
-        Track(
+        QuotaValues(
             pairs
                 .map(number)
                 .filter(|(name, _)| !name.is_empty())
@@ -103,6 +104,8 @@ impl Track {
         self.0.get(name).copied().unwrap_or(-1)
     }
 
+    /// The `count` and `bytes` values: the usage in a stats node, or the soft limits in a limits
+    /// node.
     pub(crate) fn amount(&self) -> Amount {
         Amount {
             count: self.get("count"),
@@ -110,12 +113,12 @@ impl Track {
         }
     }
 
-    /// Whether adding `more` to `now` exceeds one of these hard limits.
-    pub(crate) fn forbids(&self, now: Amount, more: Amount) -> bool {
-        let beyond =
-            |limit: i64, now: i64, more: i64| limit > -1 && more != 0 && now + more > limit;
-        beyond(self.get("countHardLimit"), now.count, more.count)
-            || beyond(self.get("byteHardLimit"), now.bytes, more.bytes)
+    /// Whether adding `delta` to `usage` exceeds one of these hard limits.
+    pub(crate) fn would_exceed(&self, usage: Amount, delta: Amount) -> bool {
+        let exceeds =
+            |limit: i64, usage: i64, delta: i64| limit > -1 && delta != 0 && usage + delta > limit;
+        exceeds(self.get("countHardLimit"), usage.count, delta.count)
+            || exceeds(self.get("byteHardLimit"), usage.bytes, delta.bytes)
     }
 
     /// Serializes these values, with the counts replaced by `amount`.
@@ -142,42 +145,49 @@ mod tests {
     #[test]
     fn numbers_are_read_and_written_as_zookeeper_does() {
         let text = "count=-1,bytes=-1=;byteHardLimit=7;countHardLimit=2";
-        let limits = Track::read(&data(text));
+        let limits = QuotaValues::read(&data(text));
         assert_eq!(limits.get("countHardLimit"), 2);
         assert_eq!(limits.get("byteHardLimit"), 7);
-        let nothing = Amount {
+        let unset = Amount {
             count: -1,
             bytes: -1,
         };
-        assert_eq!(limits.amount(), nothing);
-        assert_eq!(limits.write(nothing), data(text));
-        for odd in ["", "count", "=3", "count=many,bytes", ",;="] {
-            assert_eq!(Track::read(&data(odd)).amount(), nothing, "{odd}");
+        assert_eq!(limits.amount(), unset);
+        assert_eq!(limits.write(unset), data(text));
+        for malformed in ["", "count", "=3", "count=many,bytes", ",;="] {
+            assert_eq!(
+                QuotaValues::read(&data(malformed)).amount(),
+                unset,
+                "{malformed}"
+            );
         }
-        let now = Amount {
+        let usage = Amount {
             count: 3,
             bytes: 14,
         };
-        assert_eq!(Track::read(&None).write(now), data("count=3,bytes=14"));
+        assert_eq!(
+            QuotaValues::read(&None).write(usage),
+            data("count=3,bytes=14")
+        );
     }
 
     #[test]
-    fn only_what_grows_is_forbidden_and_only_by_hard_limits() {
-        let limits = |text| Track::read(&data(text));
-        let now = Amount { count: 2, bytes: 9 };
+    fn only_hard_limits_on_the_changed_amount_are_enforced() {
+        let limits = |text| QuotaValues::read(&data(text));
+        let usage = Amount { count: 2, bytes: 9 };
         let node = Amount { count: 1, bytes: 0 };
         let data = Amount { count: 0, bytes: 1 };
-        assert!(limits("count=-1,bytes=-1=;countHardLimit=2").forbids(now, node));
-        assert!(!limits("count=-1,bytes=-1=;countHardLimit=3").forbids(now, node));
-        assert!(!limits("count=2,bytes=9").forbids(now, node.and(data)));
-        assert!(!limits("countHardLimit=1").forbids(now, data));
-        assert!(limits("byteHardLimit=9").forbids(now, data));
-        assert!(!limits("byteHardLimit=9").forbids(now, node));
+        assert!(limits("count=-1,bytes=-1=;countHardLimit=2").would_exceed(usage, node));
+        assert!(!limits("count=-1,bytes=-1=;countHardLimit=3").would_exceed(usage, node));
+        assert!(!limits("count=2,bytes=9").would_exceed(usage, node.and(data)));
+        assert!(!limits("countHardLimit=1").would_exceed(usage, data));
+        assert!(limits("byteHardLimit=9").would_exceed(usage, data));
+        assert!(!limits("byteHardLimit=9").would_exceed(usage, node));
     }
 
     #[test]
     fn quota_nodes_map_to_their_path() {
-        assert_eq!(stats_of("/a/b"), "/zookeeper/quota/a/b/zookeeper_stats");
+        assert_eq!(stats_path("/a/b"), "/zookeeper/quota/a/b/zookeeper_stats");
         assert_eq!(
             counted_by("/zookeeper/quota/a/b/zookeeper_stats"),
             Some("/a/b")

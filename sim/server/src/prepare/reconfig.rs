@@ -68,8 +68,8 @@ impl Change<'_> {
     /// Applies the change to the configuration text `node`. Returns the new text, stamped with
     /// `version`, and its quorum configuration.
     ///
-    /// `acl_check` is the result of the client's ACL check. Its error takes precedence only over errors
-    /// that ZooKeeper does not detect.
+    /// `acl_check` is the result of the client's ACL check. If this server rejects input that
+    /// ZooKeeper accepts, a failed ACL check is reported instead of `BadArguments`.
     pub fn make(
         &self,
         node: &str,
@@ -83,12 +83,12 @@ impl Change<'_> {
     }
 
     fn parse(&self, node: &str, version: Zxid) -> Parsed<(String, QuorumConfig)> {
-        let (mut members, present) = Members::read(node);
-        if self.from_config != -1 && self.from_config != present {
+        let (mut members, current_version) = Members::read(node);
+        if self.from_config != -1 && self.from_config != current_version {
             return Err(Refused::AsByZooKeeper(ErrorCode::BadVersion));
         }
         match self.new_members {
-            Some(all) => members = Members::all(all)?,
+            Some(all) => members = Members::parse_full(all)?,
             None => members.apply_incremental(self.leaving, self.joining)?,
         }
         let quorum = members.quorum()?;
@@ -106,7 +106,7 @@ impl Members {
     }
 
     /// Parses a full, comma-separated configuration.
-    fn all(text: &str) -> Parsed<Members> {
+    fn parse_full(text: &str) -> Parsed<Members> {
         let members = Lines::read(&text.replace(',', "\n"))?.members()?;
         let observers = members.servers.values().filter(|server| server.observer);
         match (observers.count(), members.servers.len()) {
@@ -135,6 +135,7 @@ impl Members {
         Ok(())
     }
 
+    /// Parses one `server.N=…` entry, and adds or replaces that member.
     fn join(&mut self, member: &str) -> Parsed<()> {
         let mut sides = Vec::new();
         for_each_part(member, '=', |side| {
@@ -153,8 +154,8 @@ impl Members {
         if server.clients.is_none() {
             return bad_arguments();
         }
-        for (other, theirs) in &self.servers {
-            if i64::from(*other) != id && server.shares_an_address_with(theirs) {
+        for (other, other_server) in &self.servers {
+            if i64::from(*other) != id && server.shares_an_address_with(other_server) {
                 return bad_arguments();
             }
         }
@@ -264,8 +265,8 @@ impl<'a> Lines<'a> {
             if line.bytes().any(|byte| byte == b'\\') {
                 return unsupported();
             }
-            let between = |byte: &u8| matches!(byte, b'=' | b':' | b' ' | b'\t' | 0x0c);
-            let end = line.bytes().position(|byte| between(&byte));
+            let is_separator = |byte: &u8| matches!(byte, b'=' | b':' | b' ' | b'\t' | 0x0c);
+            let end = line.bytes().position(|byte| is_separator(&byte));
             let end = end.unwrap_or(line.len());
             let mut value = skip_whitespace(&line[end..]);
             if matches!(value.bytes().next(), Some(b'=' | b':')) {
@@ -276,6 +277,7 @@ impl<'a> Lines<'a> {
         Ok(Lines(lines))
     }
 
+    /// Parses the `version` line. Returns 0 if there is none.
     fn version(&self) -> Parsed<i64> {
         match self.0.get("version") {
             None => Ok(0),
@@ -283,10 +285,11 @@ impl<'a> Lines<'a> {
         }
     }
 
+    /// Parses the `server`, `group` and `weight` lines.
     fn members(&self) -> Parsed<Members> {
-        let is_of_groups = |key: &&str| key.starts_with("group") || key.starts_with("weight");
+        let is_hierarchy_key = |key: &&str| key.starts_with("group") || key.starts_with("weight");
         for key in self.0.keys() {
-            if !(is_of_groups(key) || key.starts_with("server.") || *key == "version") {
+            if !(is_hierarchy_key(key) || key.starts_with("server.") || *key == "version") {
                 return bad_arguments();
             }
         }
@@ -299,7 +302,7 @@ impl<'a> Lines<'a> {
             }
             let after_dot = key.find('.').map_or(0, |dot| dot + 1);
             let number = parse_long(&key[after_dot..])?;
-            let known = match key.as_bytes()[0] {
+            let is_unsupported = match key.as_bytes()[0] {
                 b'g' => {
                     let mut group = BTreeSet::new();
                     for id in fields(value, ':') {
@@ -324,11 +327,11 @@ impl<'a> Lines<'a> {
                     members.servers.insert(id, server).is_some()
                 }
             };
-            if known {
+            if is_unsupported {
                 return unsupported();
             }
         }
-        if self.0.keys().any(is_of_groups) {
+        if self.0.keys().any(is_hierarchy_key) {
             members.assign_weights(&grouped)?;
         }
         Ok(members)
@@ -361,15 +364,15 @@ mod tests {
     use super::*;
     use zab::PeerSet;
 
-    const TWO: &str = "server.1=a:1:2,server.2=b:1:2:observer;3,server.3=c:1:2";
+    const TWO_VOTERS_AND_OBSERVER: &str = "server.1=a:1:2,server.2=b:1:2:observer;3,server.3=c:1:2";
 
-    fn of(text: &str) -> Members {
-        Members::all(text).expect("a configuration")
+    fn parse_members(text: &str) -> Members {
+        Members::parse_full(text).expect("the configuration is valid")
     }
 
     #[test]
     fn members_join_and_leave_and_are_sorted_by_id() {
-        let mut members = of("server.2=b:1:2:participant;9,server.1=a:1:2");
+        let mut members = parse_members("server.2=b:1:2:participant;9,server.1=a:1:2");
         members
             .apply_incremental(
                 Some("1, 7"),
@@ -386,9 +389,10 @@ mod tests {
     }
 
     #[test]
-    fn groups_and_weights_make_a_hierarchy_which_only_a_whole_configuration_ends() {
-        let mut members =
-            of("server.1=a:1:2,server.2=b:1:2,server.3=c:1:2,group.7=1:2,group.9=3,weight.1=5");
+    fn hierarchical_configuration_round_trips_and_rejects_incremental_changes() {
+        let mut members = parse_members(
+            "server.1=a:1:2,server.2=b:1:2,server.3=c:1:2,group.7=1:2,group.9=3,weight.1=5",
+        );
         let text = "server.1=a:1:2:participant\nserver.2=b:1:2:participant\nserver.3=c:1:2:participant\n\
             group.7=1:2\ngroup.9=3\nweight.1=5\nweight.2=1\nweight.3=1\nversion=5";
         assert_eq!(members.write(Zxid::new(0, 5)), text);
@@ -406,43 +410,43 @@ mod tests {
     /// The errors returned for an invalid full configuration.
     #[test]
     fn invalid_configurations_have_three_kinds_of_errors() {
-        let found = Refused::AsByZooKeeper(ErrorCode::BadArguments);
+        let invalid = Refused::AsByZooKeeper(ErrorCode::BadArguments);
         let malformed = Refused::AsByZooKeeper(ErrorCode::MarshallingError);
-        let here = Refused::HereOnly;
+        let not_supported = Refused::HereOnly;
         for (line, error) in [
-            ("server.1=a", found),
-            ("server.1=a:1", found),
-            ("server.1=a:1:x", found),
-            ("server.1=a:1:1", found),
-            ("server.1=a:1:2:leader", found),
-            ("server.1=a:1:2:observer:3", found),
+            ("server.1=a", invalid),
+            ("server.1=a:1", invalid),
+            ("server.1=a:1:x", invalid),
+            ("server.1=a:1:1", invalid),
+            ("server.1=a:1:2:leader", invalid),
+            ("server.1=a:1:2:observer:3", invalid),
             ("server.1=a:1:70000", malformed),
             ("server.1=a:1:2;-3", malformed),
             ("server.1=a:1:2;:", malformed),
             ("server.1=;", malformed),
-            ("server.1=|", here),
-            ("server.1=a:1:2|b:1:2", found),
-            ("server.1=a:1:2;3;4", found),
-            ("server.1=[::1:1:2", found),
-            ("server.1=a b:1:2", here),
-            ("server.0=a:1:2", here),
-            ("server.128=a:1:2", here),
+            ("server.1=|", not_supported),
+            ("server.1=a:1:2|b:1:2", invalid),
+            ("server.1=a:1:2;3;4", invalid),
+            ("server.1=[::1:1:2", invalid),
+            ("server.1=a b:1:2", not_supported),
+            ("server.0=a:1:2", not_supported),
+            ("server.128=a:1:2", not_supported),
             ("server.one=a:1:2", malformed),
-            ("server.1=a:1:2,server.01=b:1:2", here),
-            ("1=a:1:2", found),
+            ("server.1=a:1:2,server.01=b:1:2", not_supported),
+            ("1=a:1:2", invalid),
             ("version=g", malformed),
             ("group.1=9", malformed),
-            ("group.1=9,weight.9=1", here),
+            ("group.1=9,weight.9=1", not_supported),
             ("group.1=", malformed),
-            ("group.1=:", here),
+            ("group.1=:", not_supported),
             ("group=1", malformed),
-            ("weight.1=-1", here),
+            ("weight.1=-1", not_supported),
             ("weight.1=much", malformed),
             ("server.9=a:1:2:observer", malformed),
             ("server.8=a:1:2,server.9=a:1:2:observer", malformed),
-            ("a\\=b", here),
+            ("a\\=b", not_supported),
         ] {
-            assert_eq!(Members::all(line), Err(error), "{line}");
+            assert_eq!(Members::parse_full(line), Err(error), "{line}");
         }
         for (line, written) in [
             ("server.1=:1:2", "server.1=localhost:1:2:participant"),
@@ -459,11 +463,13 @@ mod tests {
                 "server.1=a:1:2:participant",
             ),
         ] {
-            let members = Members::all(line).unwrap_or_else(|code| panic!("{line}: {code:?}"));
+            let members =
+                Members::parse_full(line).unwrap_or_else(|code| panic!("{line}: {code:?}"));
             assert_eq!(members.write(Zxid::ZERO), format!("{written}\nversion=0"));
             assert_eq!(members.quorum(), bad_arguments(), "a single voter");
         }
-        let weightless = of("server.1=a:1:2,server.2=b:1:2,group.1=1:2,weight.1=0,weight.2=0");
+        let weightless =
+            parse_members("server.1=a:1:2,server.2=b:1:2,group.1=1:2,weight.1=0,weight.2=0");
         let no_quorum = Refused::AsByZooKeeper(ErrorCode::NewConfigNoQuorum);
         assert_eq!(weightless.quorum(), Err(no_quorum));
     }
@@ -487,10 +493,10 @@ mod tests {
             ("2", "server.2=b:1:2;3", Ok(())),
             ("", "4=localhost:1:2;3,5=localhost:1:2;3", Ok(())),
         ] {
-            let mut members = of(TWO);
-            let exchanged = members.apply_incremental(Some(leaving), Some(joining));
-            let made = exchanged.and_then(|()| members.quorum()).map(drop);
-            assert_eq!(made, expected, "- {leaving} + {joining}");
+            let mut members = parse_members(TWO_VOTERS_AND_OBSERVER);
+            let applied = members.apply_incremental(Some(leaving), Some(joining));
+            let result = applied.and_then(|()| members.quorum()).map(drop);
+            assert_eq!(result, expected, "- {leaving} + {joining}");
         }
     }
 

@@ -13,7 +13,7 @@ use crate::tests::create;
 use zabsim_types::Xid;
 
 /// A leader's prepare stage in isolation.
-struct Bench {
+struct Fixture {
     overlay: Overlay,
     tracker: Tracker,
     db: Database,
@@ -22,17 +22,19 @@ struct Bench {
     now: Time,
     prepared: Vec<Txn>,
     reconfiguring: bool,
-    quorum_is_there: bool,
+    quorum_is_synced: bool,
     /// The membership that the last request produced, if it changed it.
     quorum: Option<QuorumConfig>,
 }
 
+/// The session that makes requests by default.
 const S: SessionId = SessionId(0x11);
+/// A second session.
 const T: SessionId = SessionId(0x22);
 
-impl Bench {
-    fn new() -> Bench {
-        let mut bench = Bench {
+impl Fixture {
+    fn new() -> Fixture {
+        let mut fixture = Fixture {
             overlay: Overlay::default(),
             tracker: Tracker::new(1_000_000, zab::InjectedBugs::NONE),
             db: Database::new(),
@@ -41,13 +43,13 @@ impl Bench {
             now: Time(0),
             prepared: Vec::new(),
             reconfiguring: false,
-            quorum_is_there: true,
+            quorum_is_synced: true,
             quorum: None,
         };
         for session in [S, T] {
-            bench.submit(session, RequestKind::CreateSession { timeout_ms: 1000 });
+            fixture.submit(session, RequestKind::CreateSession { timeout_ms: 1000 });
         }
-        bench
+        fixture
     }
 
     fn submit(&mut self, session: SessionId, kind: RequestKind) -> TxnBody {
@@ -60,10 +62,10 @@ impl Bench {
             kind,
         };
         let zxid = Zxid(self.prepared.len() as u64 + 1);
-        let (in_flight, quorum_is_there) = (self.reconfiguring, self.quorum_is_there);
+        let (in_flight, quorum_is_synced) = (self.reconfiguring, self.quorum_is_synced);
         let ensemble = Ensemble {
             reconfiguring: in_flight,
-            may_become: &|_| quorum_is_there,
+            has_synced_quorum: &|_| quorum_is_synced,
         };
         let (txn, quorum) = prepare(
             &mut self.overlay,
@@ -79,6 +81,7 @@ impl Bench {
         txn.body
     }
 
+    /// Prepares `op` for session `S`.
     fn op(&mut self, op: Op) -> TxnBody {
         self.submit(S, RequestKind::Op(op))
     }
@@ -87,6 +90,7 @@ impl Bench {
         self.op(create(path, mode))
     }
 
+    /// Prepares `op`, which must fail, and returns its error code.
     fn error(&mut self, op: Op) -> ErrorCode {
         match self.op(op) {
             TxnBody::Error(code) => code,
@@ -99,7 +103,7 @@ impl Bench {
             let zxid = Zxid(i as u64 + 1);
             if zxid > self.db.applied() {
                 self.db.apply(zxid, txn, &mut Outcome::default());
-                self.overlay.applied(zxid);
+                self.overlay.on_applied(zxid);
             }
         }
         assert!(self.overlay.is_empty(), "nothing is outstanding");
@@ -138,8 +142,8 @@ fn path_of(body: TxnBody) -> String {
 }
 
 #[test]
-fn requests_see_what_is_outstanding() {
-    let mut b = Bench::new();
+fn requests_see_outstanding_changes() {
+    let mut b = Fixture::new();
     b.create("/a", Persistent);
     assert_eq!(b.error(create("/a", Persistent)), ErrorCode::NodeExists);
     b.create("/a/b", Persistent);
@@ -154,8 +158,8 @@ fn requests_see_what_is_outstanding() {
 }
 
 #[test]
-fn sequence_numbers_count_creations_and_those_outstanding() {
-    let mut b = Bench::new();
+fn sequence_numbers_count_applied_and_outstanding_creates() {
+    let mut b = Fixture::new();
     b.create("/s", Persistent);
     assert_eq!(
         path_of(b.create("/s/n", PersistentSequential)),
@@ -177,7 +181,7 @@ fn sequence_numbers_count_creations_and_those_outstanding() {
 
 #[test]
 fn the_sequence_wraps_to_negative_numbers() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/s", Persistent);
     let full = TxnBody::Create {
         path: "/s/full".into(),
@@ -206,8 +210,8 @@ fn the_sequence_wraps_to_negative_numbers() {
 }
 
 #[test]
-fn the_first_number_of_a_sequence_is_a_rule() {
-    let mut b = Bench::new();
+fn the_first_sequence_number_is_configurable() {
+    let mut b = Fixture::new();
     b.rules.first_sequence = i32::MAX;
     b.create("/s", Persistent);
     for expected in ["/s/n2147483647", "/s/n-2147483648"] {
@@ -217,7 +221,7 @@ fn the_first_number_of_a_sequence_is_a_rule() {
 
 #[test]
 fn create_checks_in_zookeepers_order() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/e", Ephemeral);
     for (path, mode, error) in [
         ("", Persistent, ErrorCode::BadArguments),
@@ -240,7 +244,7 @@ fn create_checks_in_zookeepers_order() {
 
 #[test]
 fn delete_checks_in_zookeepers_order() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/p", Persistent);
     b.create("/p/c", Persistent);
     for (path, version, error) in [
@@ -259,7 +263,7 @@ fn delete_checks_in_zookeepers_order() {
 
 #[test]
 fn set_and_check_look_at_the_path_first() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     for path in ["", "a", "/a/"] {
         assert_eq!(b.error(set(path, 7)), ErrorCode::BadArguments, "{path:?}");
     }
@@ -278,10 +282,10 @@ fn set_and_check_look_at_the_path_first() {
 /// As in 3.9.5, a version that has wrapped to −1 matches only the wildcard.
 #[test]
 fn versions_wrap() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.op(create("/a", Persistent));
     b.apply_all();
-    let mut at = |version, expected| {
+    let mut update_from_version = |version, expected| {
         let tree = &mut b.db.tree;
         tree.set_data("/a", None, version, Zxid(1), 0).unwrap();
         tree.set_acl("/a", Acl::OPEN, version).unwrap();
@@ -301,17 +305,17 @@ fn versions_wrap() {
             (one, other) => panic!("{one}, but {other}"),
         }
     };
-    assert_eq!(at(3, 3), Ok(4));
-    assert_eq!(at(3, -2), Err(ErrorCode::BadVersion));
-    assert_eq!(at(i32::MAX, i32::MAX), Ok(i32::MIN));
-    assert_eq!(at(-2, -2), Ok(-1));
-    assert_eq!(at(-1, -1), Ok(0));
-    assert_eq!(at(-1, 0), Err(ErrorCode::BadVersion));
+    assert_eq!(update_from_version(3, 3), Ok(4));
+    assert_eq!(update_from_version(3, -2), Err(ErrorCode::BadVersion));
+    assert_eq!(update_from_version(i32::MAX, i32::MAX), Ok(i32::MIN));
+    assert_eq!(update_from_version(-2, -2), Ok(-1));
+    assert_eq!(update_from_version(-1, -1), Ok(0));
+    assert_eq!(update_from_version(-1, 0), Err(ErrorCode::BadVersion));
 }
 
 #[test]
 fn parts_of_a_multi_see_the_ones_before() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     let ops = vec![
         create("/a", Persistent),
         create("/a/n", PersistentSequential),
@@ -332,8 +336,8 @@ fn parts_of_a_multi_see_the_ones_before() {
 }
 
 #[test]
-fn a_failed_multi_leaves_no_trace_of_its_records_parents_included() {
-    let mut b = Bench::new();
+fn a_failed_multi_rolls_back_nodes_and_their_parents() {
+    let mut b = Fixture::new();
     b.create("/s", Persistent);
     b.create("/s/n", PersistentSequential);
     let failed = b.op(Op::Multi {
@@ -347,14 +351,14 @@ fn a_failed_multi_leaves_no_trace_of_its_records_parents_included() {
     });
     let code = TxnBody::Error;
     let ok = || code(ErrorCode::Ok);
-    let vector = vec![
+    let expected = vec![
         ok(),
         ok(),
         ok(),
         code(ErrorCode::NoNode),
         code(ErrorCode::RuntimeInconsistency),
     ];
-    assert_eq!(failed, TxnBody::Multi(vector));
+    assert_eq!(failed, TxnBody::Multi(expected));
     assert_eq!(
         path_of(b.create("/s/n", PersistentSequential)),
         "/s/n0000000001"
@@ -371,10 +375,10 @@ fn a_failed_multi_leaves_no_trace_of_its_records_parents_included() {
 }
 
 #[test]
-fn a_multi_of_something_else_is_refused_whole() {
-    let mut b = Bench::new();
-    for alien in [Op::CloseSession, Op::Multi { ops: vec![] }] {
-        let ops = vec![create("/a", Persistent), alien];
+fn an_unsupported_operation_makes_a_multi_malformed() {
+    let mut b = Fixture::new();
+    for invalid_op in [Op::CloseSession, Op::Multi { ops: vec![] }] {
+        let ops = vec![create("/a", Persistent), invalid_op];
         assert_eq!(b.error(Op::Multi { ops }), ErrorCode::MarshallingError);
     }
     assert_eq!(b.op(Op::Multi { ops: vec![] }), TxnBody::Multi(vec![]));
@@ -382,8 +386,8 @@ fn a_multi_of_something_else_is_refused_whole() {
 }
 
 #[test]
-fn a_close_takes_pending_ephemerals_and_leaves_the_parent_empty_once_it_is_applied() {
-    let mut b = Bench::new();
+fn a_close_deletes_pending_ephemerals_and_updates_parents_when_applied() {
+    let mut b = Fixture::new();
     b.create("/p", Persistent);
     b.create("/p/applied", Ephemeral);
     b.create("/p/gone", Ephemeral);
@@ -399,7 +403,11 @@ fn a_close_takes_pending_ephemerals_and_leaves_the_parent_empty_once_it_is_appli
     assert_eq!(late, ErrorCode::SessionExpired, "ZOOKEEPER-1208");
     b.submit(T, RequestKind::Op(delete("/p/gone", -1)));
     let early = b.submit(T, RequestKind::Op(delete("/p", -1)));
-    assert_eq!(early, TxnBody::Error(ErrorCode::NotEmpty), "as ZooKeeper");
+    assert_eq!(
+        early,
+        TxnBody::Error(ErrorCode::NotEmpty),
+        "the close is not applied yet"
+    );
     b.apply_all();
     let last = b.submit(T, RequestKind::Op(delete("/p", -1)));
     assert!(matches!(last, TxnBody::Delete { .. }), "{last}");

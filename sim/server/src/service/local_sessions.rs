@@ -46,7 +46,7 @@ impl LocalSessions {
     }
 
     /// Whether `session` is a live local session.
-    pub(crate) fn knows(&self, session: SessionId) -> bool {
+    pub(crate) fn contains(&self, session: SessionId) -> bool {
         self.timeouts_ms.contains_key(&session)
     }
 
@@ -69,7 +69,7 @@ impl LocalSessions {
     }
 
     /// Records that an upgrade has finished. Returns false if none was in flight.
-    pub(crate) fn upgraded(&mut self, session: SessionId) -> bool {
+    pub(crate) fn finish_upgrade(&mut self, session: SessionId) -> bool {
         self.upgrading.remove(&session)
     }
 }
@@ -82,7 +82,7 @@ impl Service {
         };
         self.local.end(session);
         self.local.upgrading.insert(session);
-        self.make_session(session, conn, timeout_ms, out);
+        self.submit_create_session(session, conn, timeout_ms, out);
     }
 
     /// Expires the local sessions that have timed out.
@@ -90,7 +90,7 @@ impl Service {
         for session in self.local.tracker.expire(now) {
             self.local.end(session);
             out.note(Note::Mark("local-session-expired"));
-            if let Some(conn) = self.clients.of_session.get(&session) {
+            if let Some(conn) = self.clients.conn_by_session.get(&session) {
                 self.close_client(*conn, out);
             }
         }
@@ -98,10 +98,10 @@ impl Service {
 }
 
 /// Whether the request creates an ephemeral node.
-pub(crate) fn makes_ephemeral(op: &Op) -> bool {
+pub(crate) fn creates_ephemeral(op: &Op) -> bool {
     match op {
         Op::Create { mode, .. } => mode.is_ephemeral(),
-        Op::Multi { ops } => ops.iter().any(makes_ephemeral),
+        Op::Multi { ops } => ops.iter().any(creates_ephemeral),
         _ => false,
     }
 }

@@ -8,9 +8,9 @@
 //! Differs from ZooKeeper:
 //!
 //! - Readers see only committed state. Before an election, a server applies the uncommitted tail of
-//!   its log. ZooKeeper shows that tail to readers although it may be truncated later. This server
-//!   keeps a copy of the committed tree for them. If it has not been in a quorum since it started,
-//!   it cannot know what is committed and serves no clients.
+//!   its log. ZooKeeper shows that tail to readers, although it may be truncated later. This server
+//!   keeps a copy of the committed tree for its readers. If the server has not been in a quorum
+//!   since it started, it cannot know what is committed and serves no clients.
 //! - The mode generates no zxids. A session created in it is *provisional*: no transaction creates
 //!   or closes it, and a client must not take it to another server.
 //! - A global session may reattach for reading without revalidation, which only a leader could do.
@@ -39,23 +39,23 @@ pub(crate) struct ReadOnly {
     /// The last zxid known to be committed, or `None` if none is known since the process started.
     committed: Option<Zxid>,
     /// The state at `committed`, or `None` if the live state has not diverged from it.
-    kept: Option<Box<Database>>,
+    committed_copy: Option<Box<Database>>,
 }
 
 impl ReadOnly {
     /// Records that everything up to `applied` is committed.
     pub(crate) fn begin_serving(&mut self, applied: Zxid) {
         self.committed = Some(applied);
-        self.kept = None;
+        self.committed_copy = None;
     }
 
     /// The state that read-only clients see: the saved copy if there is one, otherwise `db`.
     pub(crate) fn view<'a>(&'a self, db: &'a Database) -> &'a Database {
-        self.kept.as_deref().unwrap_or(db)
+        self.committed_copy.as_deref().unwrap_or(db)
     }
 
     /// Whether `db` is exactly the last state known to be committed.
-    fn is_clean(&self, db: &Database) -> bool {
+    fn is_committed_state(&self, db: &Database) -> bool {
         self.committed == Some(db.applied())
     }
 }
@@ -73,17 +73,22 @@ impl Service {
     pub(crate) fn before_apply(&mut self, zxid: Zxid, committed: bool) {
         if committed {
             self.read_only.begin_serving(zxid);
-        } else if self.read_only.kept.is_none() && self.read_only.is_clean(&self.db) {
-            self.read_only.kept = Some(Box::new(self.db.clone()));
+        } else if self.read_only.committed_copy.is_none()
+            && self.read_only.is_committed_state(&self.db)
+        {
+            self.read_only.committed_copy = Some(Box::new(self.db.clone()));
         }
     }
 
     /// Saves the committed state before a snapshot replaces it.
-    pub(crate) fn keep_committed(&mut self) {
+    pub(crate) fn save_committed_state(&mut self) {
         let read_only = &mut self.read_only;
-        if self.config.read_only_mode && read_only.kept.is_none() && read_only.is_clean(&self.db) {
+        if self.config.read_only_mode
+            && read_only.committed_copy.is_none()
+            && read_only.is_committed_state(&self.db)
+        {
             let db = std::mem::replace(&mut self.db, Database::new());
-            read_only.kept = Some(Box::new(db));
+            read_only.committed_copy = Some(Box::new(db));
         }
     }
 
@@ -117,7 +122,9 @@ impl Service {
         if !self.read_only.electing {
             // The server is waiting for its disk before it starts the election.
             self.set_read_only_timer(self.config.zab.tick_us, now, out);
-        } else if self.read_only.kept.is_some() || self.read_only.is_clean(&self.db) {
+        } else if self.read_only.committed_copy.is_some()
+            || self.read_only.is_committed_state(&self.db)
+        {
             self.serving = Serving::ReadOnly;
             out.note(Note::Mark("read-only-serves"));
         } else {

@@ -4,14 +4,14 @@ use super::*;
 use crate::auth::digest;
 use zabsim_types::{Id, Perms};
 
-fn authenticate(who: &str) -> Op {
+fn authenticate(credentials: &str) -> Op {
     Op::AddAuth {
         scheme: "digest".into(),
-        auth: who.into(),
+        auth: credentials.into(),
     }
 }
 
-fn mine() -> Acl {
+fn creator_acl() -> Acl {
     Acl::one(Perms::ALL, "auth", "")
 }
 
@@ -36,7 +36,10 @@ fn identities_travel_to_the_leader_with_each_request() {
     let a = e.connect(1, 1);
     let b = e.connect(2, 1);
     assert_eq!(e.ok(&a, authenticate("me:secret")), Reply::AuthAdded);
-    e.ok(&a, guarded("/a", CreateMode::Persistent, mine()));
+    e.ok(
+        &a,
+        create_with_acl("/a", CreateMode::Persistent, creator_acl()),
+    );
     e.ok(&a, set("/a", "1"));
     assert_eq!(e.op(&b, set("/a", "2")), NO_AUTH);
     assert_eq!(e.op(&b, get("/a", false)), NO_AUTH);
@@ -50,7 +53,10 @@ fn auth_applies_immediately_and_gets_its_reply_in_order() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
     e.ok(&a, authenticate("me:secret"));
-    e.ok(&a, guarded("/a", CreateMode::Persistent, mine()));
+    e.ok(
+        &a,
+        create_with_acl("/a", CreateMode::Persistent, creator_acl()),
+    );
     let b = e.connect(2, 1);
     e.submit(b.conn, create("/b", CreateMode::Persistent));
     e.submit(b.conn, authenticate("me:secret"));
@@ -86,7 +92,7 @@ fn failed_auth_closes_the_connection_and_drops_later_requests() {
     assert!(e.closed.contains(&a.conn));
     assert!(e.notes.contains(&Note::Mark("auth-refused")));
     let b = e.connect(2, 0);
-    assert_eq!(e.op(&b, exists("/b", false)), GONE);
+    assert_eq!(e.op(&b, exists("/b", false)), NO_NODE);
 }
 
 #[test]
@@ -100,24 +106,27 @@ fn get_acl_masks_hashes_without_admin_permission() {
             (Perms::ADMIN, "digest".into(), hash.into()).into(),
         ])
     };
-    e.ok(&a, guarded("/a", CreateMode::Persistent, acl(&hash)));
-    let shown = |e: &mut Ensemble, of: &Client| match e.ok(of, get_acl("/a")) {
+    e.ok(
+        &a,
+        create_with_acl("/a", CreateMode::Persistent, acl(&hash)),
+    );
+    let visible_acl = |e: &mut Ensemble, client: &Client| match e.ok(client, get_acl("/a")) {
         Reply::Acl { acl, .. } => acl,
         other => panic!("{other:?}"),
     };
-    assert_eq!(shown(&mut e, &a), acl("me:x"));
+    assert_eq!(visible_acl(&mut e, &a), acl("me:x"));
     e.ok(&a, authenticate("me:secret"));
-    assert_eq!(shown(&mut e, &a), acl(&hash));
+    assert_eq!(visible_acl(&mut e, &a), acl(&hash));
     e.ok(
         &a,
-        guarded(
+        create_with_acl(
             "/w",
             CreateMode::Persistent,
             Acl::one(Perms::WRITE, "world", "anyone"),
         ),
     );
     assert_eq!(e.op(&a, get_acl("/w")), NO_AUTH);
-    assert_eq!(e.op(&a, get_acl("/none")), GONE);
+    assert_eq!(e.op(&a, get_acl("/none")), NO_NODE);
     let ids = vec![Id::new("ip", "127.0.0.1"), Id::new("digest", "me")];
     assert_eq!(e.ok(&a, Op::WhoAmI), Reply::Identities { ids });
 }
@@ -132,11 +141,14 @@ fn a_watcher_without_read_permission_gets_no_event() {
     e.ok(&a, create("/p/x", CreateMode::Persistent));
     e.ok(&b, get("/p/x", true));
     e.ok(&b, children("/p", true));
-    assert_eq!(e.op(&b, exists("/p/y", true)), GONE);
-    e.ok(&a, set_acl("/p/x", mine()));
+    assert_eq!(e.op(&b, exists("/p/y", true)), NO_NODE);
+    e.ok(&a, set_acl("/p/x", creator_acl()));
     e.ok(&a, set("/p/x", "1"));
     assert!(e.received(b.conn).is_empty());
-    e.ok(&a, guarded("/p/y", CreateMode::Persistent, mine()));
+    e.ok(
+        &a,
+        create_with_acl("/p/y", CreateMode::Persistent, creator_acl()),
+    );
     assert_eq!(e.received(b.conn), ["NodeChildrenChanged /p @7"]);
     e.ok(&a, set_acl("/p/x", Acl::OPEN));
     e.ok(&a, set("/p/x", "2"));

@@ -6,14 +6,14 @@ use CreateMode::{Ephemeral, Persistent};
 #[test]
 fn timeouts_are_clamped_and_ids_carry_the_server() {
     let mut e = Ensemble::new(2);
-    for (conn, asked, granted) in [(1, 1, 1_000), (2, 5_000, 5_000), (3, 1 << 30, 10_000)] {
+    for (conn, requested, granted) in [(1, 1, 1_000), (2, 5_000, 5_000), (3, 1 << 30, 10_000)] {
         let request = ConnectRequest {
-            timeout_ms: asked,
-            ..fresh()
+            timeout_ms: requested,
+            ..new_session_request()
         };
         let conn = e.open(conn, 1, request);
         e.settle();
-        let reply = e.connected(conn);
+        let reply = e.take_connect_reply(conn);
         assert_eq!(reply.timeout_ms, granted);
         assert_eq!(reply.session.0 >> 56, 2);
     }
@@ -22,12 +22,12 @@ fn timeouts_are_clamped_and_ids_carry_the_server() {
 #[test]
 fn a_new_session_is_confirmed_after_its_transaction_is_applied() {
     let mut e = Ensemble::new(2);
-    e.servers[1].held = true;
-    let conn = e.open(1, 1, fresh());
+    e.servers[1].commits_withheld = true;
+    let conn = e.open(1, 1, new_session_request());
     e.settle();
     assert_eq!(e.log.len(), 1);
     assert!(e.received(conn).is_empty());
-    e.servers[1].held = false;
+    e.servers[1].commits_withheld = false;
     e.settle();
     assert_eq!(e.received(conn), ["connected 4000"]);
 }
@@ -39,21 +39,21 @@ fn a_wrong_password_or_unknown_session_is_reported_as_expired() {
     let mut wrong = a.reattach();
     wrong.password[3] ^= 1;
     let unknown = SessionId(77);
-    let stranger = ConnectRequest {
+    let unknown_session = ConnectRequest {
         session: unknown,
         password: crate::prepare::sessions::password(unknown, 7),
-        ..fresh()
+        ..new_session_request()
     };
     let requests = [
         (2, 0, wrong.clone()),
         (3, 1, wrong),
-        (4, 0, stranger.clone()),
-        (5, 1, stranger),
+        (4, 0, unknown_session.clone()),
+        (5, 1, unknown_session),
     ];
     for (conn, server, request) in requests {
         let conn = e.open(conn, server, request);
         e.settle();
-        let reply = e.connected(conn);
+        let reply = e.take_connect_reply(conn);
         assert_eq!((reply.session, reply.timeout_ms), (SessionId::NONE, 0));
         assert!(e.closed.contains(&conn));
     }
@@ -65,11 +65,11 @@ fn a_wrong_password_or_unknown_session_is_reported_as_expired() {
 }
 
 #[test]
-fn a_client_from_the_future_is_refused_and_one_from_the_present_is_not() {
+fn a_client_is_refused_until_the_server_applies_its_last_seen_zxid() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 0);
     e.ok(&a, create("/a", Persistent));
-    e.servers[1].held = true;
+    e.servers[1].commits_withheld = true;
     e.ok(&a, create("/b", Persistent));
     let seen = |counter| ConnectRequest {
         last_zxid_seen: zabsim_types::Zxid::new(1, counter),
@@ -81,11 +81,11 @@ fn a_client_from_the_future_is_refused_and_one_from_the_present_is_not() {
         seen: zabsim_types::Zxid::new(1, 3),
         applied: zabsim_types::Zxid::new(1, 2),
     }));
-    e.servers[1].held = false;
+    e.servers[1].commits_withheld = false;
     e.settle();
     let conn = e.open(3, 1, seen(3));
     e.settle();
-    assert_eq!(e.connected(conn).session, a.session);
+    assert_eq!(e.take_connect_reply(conn).session, a.session);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_session_that_moved_owns_its_ephemerals_and_its_old_connection_is_refused() 
     e.ok(&a, create("/e", Ephemeral));
     let conn = e.open(2, 2, a.reattach());
     e.settle();
-    assert_eq!(e.connected(conn).session, a.session);
+    assert_eq!(e.take_connect_reply(conn).session, a.session);
     let moved = Client { conn, ..a };
     e.ok(&moved, set("/e", "y"));
     // The old connection is half open: its server has not noticed yet.
@@ -123,13 +123,13 @@ fn an_in_flight_write_is_visible_immediately_or_never() {
     // The write was proposed before the move, so the session resumes only after it is applied.
     let mut e = Ensemble::new(3);
     let a = e.connect(1, 1);
-    e.servers[2].held = true;
+    e.servers[2].commits_withheld = true;
     e.submit(a.conn, create("/a", Persistent));
     e.settle();
     let conn = e.open(2, 2, a.reattach());
     e.settle();
     assert!(e.received(conn).is_empty(), "blocked by the barrier");
-    e.servers[2].held = false;
+    e.servers[2].commits_withheld = false;
     e.settle();
     e.submit(conn, exists("/a", false));
     e.settle();
@@ -142,7 +142,7 @@ fn an_in_flight_write_is_visible_immediately_or_never() {
     let request = e.servers[1].inputs.pop_front().unwrap();
     let conn = e.open(2, 2, a.reattach());
     e.settle();
-    e.zab(1, request);
+    e.handle_peer_input(1, request);
     e.settle();
     e.submit(conn, exists("/a", false));
     e.settle();
@@ -174,17 +174,17 @@ fn even_at_the_same_server_a_session_has_one_connection() {
 fn an_unexpected_frame_closes_the_connection() {
     let mut e = Ensemble::new(1);
     let conn = ConnId(1);
-    e.home.insert(conn, 0);
-    e.with(0, |s, _, out| s.on_client_opened(conn, out));
+    e.server_of_conn.insert(conn, 0);
+    e.with_service(0, |s, _, out| s.on_client_opened(conn, out));
     e.send(conn, ClientFrame::Ping);
     assert!(e.closed.contains(&conn), "a ping before Connect");
-    let premature = e.open(2, 0, fresh());
+    let premature = e.open(2, 0, new_session_request());
     e.send(premature, ClientFrame::Ping);
     assert!(
         e.closed.contains(&premature),
         "a request before the reply to Connect"
     );
     let a = e.connect(3, 0);
-    e.send(a.conn, ClientFrame::Connect(fresh()));
+    e.send(a.conn, ClientFrame::Connect(new_session_request()));
     assert!(e.closed.contains(&a.conn), "Connect twice");
 }

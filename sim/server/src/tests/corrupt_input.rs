@@ -10,13 +10,13 @@ use crate::{Owner, Txn, TxnBody, describe};
 use zab::SnapshotId;
 use zabsim_types::{Id, Perms};
 
-/// Each prefix, and each single bit flipped.
+/// Yields every proper prefix of `bytes`, then every copy with one bit flipped.
 fn damaged(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let prefixes = (0..bytes.len()).map(|len| bytes[..len].to_vec());
     let flips = (0..bytes.len() * 8).map(|bit| {
-        let mut rotten = bytes.to_vec();
-        rotten[bit / 8] ^= 1 << (bit % 8);
-        rotten
+        let mut corrupted = bytes.to_vec();
+        corrupted[bit / 8] ^= 1 << (bit % 8);
+        corrupted
     });
     prefixes.chain(flips)
 }
@@ -32,7 +32,7 @@ fn txn(body: TxnBody) -> Txn {
     }
 }
 
-fn node(path: &str, acl: Acl, owner: Owner) -> TxnBody {
+fn create_body(path: &str, acl: Acl, owner: Owner) -> TxnBody {
     TxnBody::Create {
         path: path.into(),
         data: Some(b"data".as_slice().into()),
@@ -43,7 +43,7 @@ fn node(path: &str, acl: Acl, owner: Owner) -> TxnBody {
 }
 
 #[test]
-fn transactions() {
+fn corrupt_transactions_fail_or_round_trip() {
     let list = Acl::one(Perms::READ, "digest", "me:hash");
     let set_acl = TxnBody::SetAcl {
         path: "/a".into(),
@@ -51,8 +51,8 @@ fn transactions() {
         version: 3,
     };
     let multi = TxnBody::Multi(vec![
-        node("/a", Acl::OPEN, Owner::Nobody),
-        node("/b", list.clone(), Owner::Ttl { ttl_ms: 5 }),
+        create_body("/a", Acl::OPEN, Owner::Nobody),
+        create_body("/b", list.clone(), Owner::Ttl { ttl_ms: 5 }),
         TxnBody::Check { path: "/a".into() },
         TxnBody::Delete { path: "/a".into() },
     ]);
@@ -71,13 +71,13 @@ fn transactions() {
 }
 
 #[test]
-fn requests_and_messages_between_servers() {
+fn corrupt_requests_and_messages_fail_or_round_trip() {
     let ops = vec![
         create("/a", CreateMode::EphemeralSequential),
         set("/a", "x"),
         delete("/a"),
     ];
-    let container = Op::Create {
+    let ttl_create = Op::Create {
         path: "/c".into(),
         data: None,
         mode: CreateMode::PersistentWithTtl { ttl_ms: 9 },
@@ -90,7 +90,7 @@ fn requests_and_messages_between_servers() {
         new_members: None,
         from_config: -1,
     };
-    for op in [Op::Multi { ops }, Op::CloseSession, container, reconfig] {
+    for op in [Op::Multi { ops }, Op::CloseSession, ttl_create, reconfig] {
         let request = Request {
             session: SessionId(7),
             conn: ConnId(3),
@@ -125,21 +125,21 @@ fn requests_and_messages_between_servers() {
 }
 
 #[test]
-fn snapshots() {
+fn corrupt_snapshots_fail_or_change_the_state() {
     let mut db = Database::new();
     let session = txn(TxnBody::CreateSession { timeout_ms: 1_000 });
     let owner = Owner::Session(SessionId(7));
     let list = Acl::one(Perms::READ, "world", "anyone");
-    let ephemeral = txn(node("/e", list, owner));
-    let kept = txn(node("/t", Acl::OPEN, Owner::Ttl { ttl_ms: 3 }));
-    for (counter, txn) in [session, ephemeral, kept].iter_mut().enumerate() {
+    let ephemeral = txn(create_body("/e", list, owner));
+    let ttl_node = txn(create_body("/t", Acl::OPEN, Owner::Ttl { ttl_ms: 3 }));
+    for (counter, txn) in [session, ephemeral, ttl_node].iter_mut().enumerate() {
         txn.counts.clear();
         let zxid = zabsim_types::Zxid::new(1, counter as u32 + 1);
         db.apply(zxid, txn, &mut Outcome::default());
     }
     let (whole, last) = SnapshotWriter::new(SnapshotId(1), db.applied()).next_chunk(&db, 99);
     assert!(last);
-    let read = restore(std::slice::from_ref(&whole)).expect("undamaged");
+    let read = restore(std::slice::from_ref(&whole)).expect("the intact snapshot decodes");
     assert_eq!(read.digest(), db.digest());
     let mut refused = 0;
     for bytes in damaged(&whole) {
@@ -154,5 +154,8 @@ fn snapshots() {
             Err(_) => refused += 1,
         }
     }
-    assert!(refused > whole.len(), "every prefix is refused, and more");
+    assert!(
+        refused > whole.len(),
+        "all prefixes and some bit flips are rejected"
+    );
 }

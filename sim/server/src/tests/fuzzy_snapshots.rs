@@ -48,7 +48,7 @@ impl Live {
             local: false,
             kind,
         });
-        self.work();
+        self.prepare_and_apply();
     }
 
     /// The clock advances one millisecond per transaction.
@@ -59,10 +59,10 @@ impl Live {
     fn sweep(&mut self) {
         let now = self.now();
         self.leader.sweep(&self.db, now);
-        self.work();
+        self.prepare_and_apply();
     }
 
-    fn work(&mut self) {
+    fn prepare_and_apply(&mut self) {
         let now = self.now();
         while let Some(zab::Input::Propose { zxid, payload }) =
             self.leader.prepare_next(&self.db, now, &Ensemble::FIXED)
@@ -70,7 +70,7 @@ impl Live {
             let txn = Txn::decode(&payload).unwrap();
             let z = zabsim_types::Zxid(zxid.0);
             self.db.apply(z, &txn, &mut Outcome::default());
-            self.leader.applied(z);
+            self.leader.on_applied(z);
             if let crate::TxnBody::CloseSession { .. } = txn.body {
                 self.leader.tracker.remove(txn.session);
             }
@@ -84,8 +84,8 @@ impl Live {
     }
 }
 
-/// Paths from a small set, so that nodes are often recreated with different children, and their
-/// quota nodes.
+/// Generates paths of ordinary nodes and of quota nodes. The set is small, so that nodes are often
+/// recreated with different children.
 fn path() -> impl Strategy<Value = String> {
     let names = prop::collection::vec(prop::sample::select(vec!["a", "b", "c"]), 1..4);
     let of_quota = vec!["", "/zookeeper_limits", "/zookeeper_stats"];
@@ -96,16 +96,16 @@ fn path() -> impl Strategy<Value = String> {
     ]
 }
 
-fn list() -> impl Strategy<Value = Acl> {
-    let least = Perms::READ.and(Perms::ADMIN);
+fn any_acl() -> impl Strategy<Value = Acl> {
+    let read_admin = Perms::READ.and(Perms::ADMIN);
     prop::sample::select(vec![
         Acl::OPEN,
-        Acl::one(least, "world", "anyone"),
+        Acl::one(read_admin, "world", "anyone"),
         Acl::one(Perms::ALL, "ip", "127.0.0.0/8"),
     ])
 }
 
-fn single() -> impl Strategy<Value = Op> {
+fn any_write() -> impl Strategy<Value = Op> {
     let mode = prop::sample::select(vec![
         CreateMode::Persistent,
         CreateMode::Persistent,
@@ -119,26 +119,29 @@ fn single() -> impl Strategy<Value = Op> {
         5 => (path(), mode.clone()).prop_map(|(path, mode)| create(&path, mode)),
         3 => path().prop_map(|path| delete(&path)),
         2 => (path(), "[a-z]{0,3}").prop_map(|(path, data)| set(&path, &data)),
-        2 => (path(), mode.clone(), list()).prop_map(|(path, mode, acl)| guarded(&path, mode, acl)),
+        2 => (path(), mode.clone(), any_acl())
+            .prop_map(|(path, mode, acl)| create_with_acl(&path, mode, acl)),
     ]
 }
 
+/// A step of a random test. An `i64` is a session index.
 #[derive(Clone, Debug)]
 enum Step {
     Op(i64, Op),
     Sweep,
     Close(i64),
     Open(i64),
+    /// Writes a snapshot chunk of up to this many nodes.
     Chunk(usize),
 }
 
 fn step() -> impl Strategy<Value = Step> {
     let session = 0..3i64;
     prop_oneof![
-        8 => (session.clone(), single()).prop_map(|(s, op)| Step::Op(s, op)),
-        2 => (session.clone(), prop::collection::vec(single(), 0..4))
+        8 => (session.clone(), any_write()).prop_map(|(s, op)| Step::Op(s, op)),
+        2 => (session.clone(), prop::collection::vec(any_write(), 0..4))
             .prop_map(|(s, ops)| Step::Op(s, Op::Multi { ops })),
-        1 => (session.clone(), path(), list()).prop_map(|(s, path, acl)| {
+        1 => (session.clone(), path(), any_acl()).prop_map(|(s, path, acl)| {
             let path = path.as_str().into();
             Step::Op(s, Op::SetAcl { path, acl, version: -1 })
         }),
@@ -163,8 +166,8 @@ fn run(live: &mut Live, step: &Step) {
     }
 }
 
-/// Everything that a client could ask about the tree.
-fn everything(db: &Database) -> Vec<String> {
+/// Formats all nodes, sessions and indexes, for comparing two databases.
+fn dump_state(db: &Database) -> Vec<String> {
     let mut at: Option<zabsim_types::ZPath> = None;
     let mut all = Vec::new();
     while let Some((path, node)) = db.tree.after(at.as_deref()) {
@@ -179,7 +182,10 @@ fn everything(db: &Database) -> Vec<String> {
         at = Some(path);
     }
     all.push(format!("{:?}", db.sessions()));
-    all.push(format!("{:?}", db.tree.swept().collect::<Vec<_>>()));
+    all.push(format!(
+        "{:?}",
+        db.tree.sweep_candidates().collect::<Vec<_>>()
+    ));
     for owner in db.tree.owners() {
         all.push(format!(
             "{owner} {:?}",
@@ -189,7 +195,9 @@ fn everything(db: &Database) -> Vec<String> {
     all
 }
 
-fn check(before: &[Step], during: &[Step], after: &[Step]) {
+/// Runs steps before, during and after a snapshot. Asserts that the snapshot and the log reproduce
+/// the live state.
+fn assert_recovers(before: &[Step], during: &[Step], after: &[Step]) {
     let mut live = Live::new();
     before.iter().for_each(|step| run(&mut live, step));
     let begun = live.db.applied();
@@ -216,14 +224,14 @@ fn check(before: &[Step], during: &[Step], after: &[Step]) {
     }
     after.iter().for_each(|step| run(&mut live, step));
 
-    let mut restored = restore(&chunks).expect("it can be read");
+    let mut restored = restore(&chunks).expect("the snapshot decodes");
     assert_eq!(restored.applied(), begun);
     for (zxid, payload) in live.txns_after(Zxid(begun.0)) {
         let z = zabsim_types::Zxid(zxid.0);
-        assert_eq!(restored.exact(), restored.applied() >= finished);
+        assert_eq!(restored.is_exact(), restored.applied() >= finished);
         restored.apply(z, &Txn::decode(payload).unwrap(), &mut Outcome::default());
     }
-    assert_eq!(everything(&restored), everything(&live.db));
+    assert_eq!(dump_state(&restored), dump_state(&live.db));
     assert_eq!(restored.digest(), live.db.digest());
     let rebuilt = digest_of(
         InjectedBugs::NONE,
@@ -255,11 +263,11 @@ proptest! {
         during in prop::collection::vec(step(), 0..60),
         after in prop::collection::vec(step(), 0..20),
     ) {
-        check(&before, &during, &after);
+        assert_recovers(&before, &during, &after);
     }
 }
 
-fn do_all(live: &mut Live, ops: &[Op]) {
+fn submit_all(live: &mut Live, ops: &[Op]) {
     for op in ops {
         live.submit(0, RequestKind::Op(op.clone()));
     }
@@ -269,17 +277,17 @@ fn do_all(live: &mut Live, ops: &[Op]) {
 #[test]
 fn sequence_numbers_are_not_used_twice_after_a_fuzzy_snapshot() {
     let mut live = Live::new();
-    do_all(&mut live, &[create("/s", CreateMode::Persistent)]);
+    submit_all(&mut live, &[create("/s", CreateMode::Persistent)]);
     let begun = live.db.applied();
     let mut writer = SnapshotWriter::new(SnapshotId(1), begun);
     let (first, last) = writer.next_chunk(&live.db, 2);
     assert!(!last, "the root and /s are written, nothing else");
     let sequential = create("/s/n", CreateMode::PersistentSequential);
-    do_all(&mut live, &[sequential, delete("/s/n0000000000")]);
+    submit_all(&mut live, &[sequential, delete("/s/n0000000000")]);
     let (second, last) = writer.next_chunk(&live.db, 100);
     assert!(last);
     let mut restored = restore(&[first, second]).unwrap();
-    assert_eq!(restored.digest(), None, "between two states");
+    assert_eq!(restored.digest(), None, "the state is not exact yet");
     assert_eq!(restored.tree.stat("/s").unwrap().cversion, 0);
     for (zxid, payload) in live.txns_after(Zxid(begun.0)) {
         let z = zabsim_types::Zxid(zxid.0);
@@ -292,18 +300,18 @@ fn sequence_numbers_are_not_used_twice_after_a_fuzzy_snapshot() {
 /// The snapshot already contains the changes made while it was written, so replay must not apply
 /// them twice.
 #[test]
-fn counts_lists_and_the_sweeps_candidates_are_right_after_a_fuzzy_snapshot() {
+fn replay_restores_quota_counts_acls_and_sweep_candidates() {
     let mut live = Live::new();
     let quota = ["", "/zookeeper_limits", "/zookeeper_stats"];
     let quota = quota.map(|node| format!("/zookeeper/quota/a{node}"));
-    do_all(
+    submit_all(
         &mut live,
         &[
             create("/a", CreateMode::Persistent),
             create("/c", CreateMode::Container),
         ],
     );
-    do_all(
+    submit_all(
         &mut live,
         &quota
             .each_ref()
@@ -313,27 +321,27 @@ fn counts_lists_and_the_sweeps_candidates_are_right_after_a_fuzzy_snapshot() {
     let mut writer = SnapshotWriter::new(SnapshotId(1), begun);
     let (first, last) = writer.next_chunk(&live.db, 1);
     assert!(!last, "the root is written, nothing else");
-    let closed = Op::SetAcl {
+    let restrict_acl = Op::SetAcl {
         path: "/a".into(),
         acl: Acl::one(Perms::READ.and(Perms::CREATE), "world", "anyone"),
         version: 0,
     };
-    do_all(
+    submit_all(
         &mut live,
         &[
             create("/a/b", CreateMode::Persistent),
             set("/a/b", "123456789"),
-            closed,
+            restrict_acl,
             delete("/c"),
             create("/c", CreateMode::Persistent),
         ],
     );
     let (second, last) = writer.next_chunk(&live.db, 100);
     assert!(last);
-    let mut restored = restore(&[first, second]).expect("it can be read");
+    let mut restored = restore(&[first, second]).expect("the snapshot decodes");
     for (zxid, payload) in live.txns_after(Zxid(begun.0)) {
         let z = zabsim_types::Zxid(zxid.0);
-        let txn = Txn::decode(payload).expect("it was encoded");
+        let txn = Txn::decode(payload).expect("the transaction decodes");
         restored.apply(z, &txn, &mut Outcome::default());
     }
     let counted = restored.tree.node(&quota[2]).expect("the node exists");
@@ -341,7 +349,11 @@ fn counts_lists_and_the_sweeps_candidates_are_right_after_a_fuzzy_snapshot() {
     assert!(data.starts_with(b"count=2,bytes=10"), "{data:?}");
     let a = restored.tree.node("/a").expect("the node exists");
     assert!(!a.acl.is_open() && a.aversion == 1);
-    assert_eq!(restored.tree.swept().count(), 0, "/c is a plain node now");
+    assert_eq!(
+        restored.tree.sweep_candidates().count(),
+        0,
+        "/c is a plain node now"
+    );
     assert_eq!(restored.digest(), live.db.digest());
 }
 
@@ -350,7 +362,7 @@ fn a_log_that_ends_inside_a_fuzzy_snapshot_is_an_error() {
     let mut live = Live::new();
     let mut writer = SnapshotWriter::new(SnapshotId(1), live.db.applied());
     let (first, _) = writer.next_chunk(&live.db, 1);
-    do_all(&mut live, &[create("/a", CreateMode::Persistent)]);
+    submit_all(&mut live, &[create("/a", CreateMode::Persistent)]);
     let (second, _) = writer.next_chunk(&live.db, 100);
     assert_eq!(
         digest_of(InjectedBugs::NONE, None, &[first, second], []),

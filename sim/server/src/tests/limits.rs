@@ -4,9 +4,9 @@ use super::*;
 
 #[test]
 fn a_connection_over_the_limit_is_closed_without_a_reply() {
-    let mut e = Ensemble::set_up(1, |config| config.rules.connections_max = 1);
+    let mut e = Ensemble::with_config(1, |config| config.rules.connections_max = 1);
     let a = e.connect(1, 0);
-    let late = e.open(2, 0, fresh());
+    let late = e.open(2, 0, new_session_request());
     e.settle();
     assert!(e.closed.contains(&late) && e.received(late).is_empty());
     assert!(e.notes.contains(&Note::Mark("too-many-connections")));
@@ -15,8 +15,8 @@ fn a_connection_over_the_limit_is_closed_without_a_reply() {
 
 /// A throttled server resumes reading, and replies to everything in order.
 #[test]
-fn a_server_with_too_many_requests_reads_no_more_of_them() {
-    let mut e = Ensemble::set_up(2, |config| config.rules.outstanding_max = 2);
+fn too_many_pending_requests_throttle_the_connection() {
+    let mut e = Ensemble::with_config(2, |config| config.rules.outstanding_max = 2);
     let a = e.connect(1, 1);
     for path in ["/a", "/b", "/c", "/d", "/e", "/f"] {
         e.submit(a.conn, create(path, CreateMode::Persistent));
@@ -25,9 +25,9 @@ fn a_server_with_too_many_requests_reads_no_more_of_them() {
     assert!(e.notes.contains(&Note::Mark("reading-stopped")));
     e.settle();
     let received = e.received(a.conn);
-    let began: Vec<&str> = received.iter().map(|line| &line[..7]).collect();
-    let mut due = vec!["created"; 6];
-    due.push("exists ");
-    assert_eq!(began, due, "{received:?}");
+    let prefixes: Vec<&str> = received.iter().map(|line| &line[..7]).collect();
+    let mut expected = vec!["created"; 6];
+    expected.push("exists ");
+    assert_eq!(prefixes, expected, "{received:?}");
     e.assert_digests_agree();
 }

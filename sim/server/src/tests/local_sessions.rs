@@ -3,8 +3,8 @@
 use super::*;
 use CreateMode::{Ephemeral, EphemeralSequential, Persistent};
 
-fn local(servers: u8, upgrading: bool) -> Ensemble {
-    let mut e = Ensemble::set_up(servers, |config| {
+fn ensemble_with_local_sessions(servers: u8, upgrading: bool) -> Ensemble {
+    let mut e = Ensemble::with_config(servers, |config| {
         config.local_sessions = true;
         config.upgrade_local_sessions = upgrading;
     });
@@ -12,9 +12,9 @@ fn local(servers: u8, upgrading: bool) -> Ensemble {
     e
 }
 
-fn mark(e: &Ensemble, name: &str) -> bool {
-    let is = |note: &Note| matches!(note, Note::Mark(mark) if *mark == name);
-    e.notes.iter().any(is)
+fn reached_mark(e: &Ensemble, name: &str) -> bool {
+    let is_mark = |note: &Note| matches!(note, Note::Mark(mark) if *mark == name);
+    e.notes.iter().any(is_mark)
 }
 
 fn multi_with_ephemeral() -> Op {
@@ -25,7 +25,7 @@ fn multi_with_ephemeral() -> Op {
 
 #[test]
 fn opening_and_closing_need_no_transaction() {
-    let mut e = local(2, true);
+    let mut e = ensemble_with_local_sessions(2, true);
     let a = e.connect(1, 1);
     assert!(e.log.is_empty());
     e.ok(&a, create("/a", Persistent));
@@ -43,7 +43,7 @@ fn opening_and_closing_need_no_transaction() {
     assert_eq!(e.log.len(), 1);
     let again = e.open(2, 1, a.reattach());
     e.settle();
-    assert_eq!(e.connected(again).session, SessionId::NONE);
+    assert_eq!(e.take_connect_reply(again).session, SessionId::NONE);
 }
 
 /// The upgrade keeps the session's ID and timeout, and directly precedes the request. This holds
@@ -54,7 +54,7 @@ fn an_ephemeral_upgrades_the_session() {
         (1, create("/e", EphemeralSequential)),
         (0, multi_with_ephemeral()),
     ] {
-        let mut e = local(3, true);
+        let mut e = ensemble_with_local_sessions(3, true);
         let a = e.connect(1, server);
         e.ok(&a, op);
         let txns: Vec<String> = e
@@ -62,8 +62,8 @@ fn an_ephemeral_upgrades_the_session() {
             .iter()
             .map(|(_, payload)| crate::describe(payload))
             .collect();
-        let made = format!("{} #0: createSession {TIMEOUT_MS} ms", a.session);
-        assert_eq!((&txns[0], txns.len()), (&made, 2), "{txns:?}");
+        let expected = format!("{} #0: createSession {TIMEOUT_MS} ms", a.session);
+        assert_eq!((&txns[0], txns.len()), (&expected, 2), "{txns:?}");
         for server in &e.servers {
             assert_eq!(
                 server.service.db.sessions().get(&a.session),
@@ -73,7 +73,7 @@ fn an_ephemeral_upgrades_the_session() {
         // The session can now move to any server, and the leader expires it.
         let conn = e.open(2, 2, a.reattach());
         e.settle();
-        assert_eq!(e.connected(conn).session, a.session);
+        assert_eq!(e.take_connect_reply(conn).session, a.session);
         e.wait_ms(9_000);
         let session = a.session;
         assert!(e.notes.contains(&Note::SessionExpiring { session }));
@@ -85,7 +85,7 @@ fn an_ephemeral_upgrades_the_session() {
 #[test]
 fn without_upgrading_the_ephemeral_is_refused() {
     for server in [0, 1] {
-        let mut e = local(2, false);
+        let mut e = ensemble_with_local_sessions(2, false);
         let a = e.connect(1, server);
         let refused = ErrorCode::EphemeralOnLocalSession;
         assert_eq!(e.op(&a, create("/e", Ephemeral)), Err(refused));
@@ -106,7 +106,7 @@ fn without_upgrading_the_ephemeral_is_refused() {
 
 #[test]
 fn a_local_session_expires_without_a_transaction() {
-    let mut e = local(2, true);
+    let mut e = ensemble_with_local_sessions(2, true);
     let a = e.connect(1, 1);
     for _ in 0..5 {
         e.wait_ms(3_000);
@@ -115,22 +115,22 @@ fn a_local_session_expires_without_a_transaction() {
         assert_eq!(e.received(a.conn), ["pong @0"]);
     }
     e.wait_ms(6_000);
-    assert!(e.closed.contains(&a.conn) && mark(&e, "local-session-expired"));
+    assert!(e.closed.contains(&a.conn) && reached_mark(&e, "local-session-expired"));
     assert!(e.log.is_empty(), "no transaction ends it");
     let again = e.open(2, 1, a.reattach());
     e.settle();
-    assert_eq!(e.connected(again).timeout_ms, 0);
+    assert_eq!(e.take_connect_reply(again).timeout_ms, 0);
 }
 
 /// Presenting a local session to another server expires it, also on its own server.
 #[test]
 fn a_local_session_cannot_move_to_another_server() {
-    let mut e = local(3, true);
+    let mut e = ensemble_with_local_sessions(3, true);
     let a = e.connect(1, 1);
     e.ok(&a, create("/a", Persistent));
     let elsewhere = e.open(2, 2, a.reattach());
     e.settle();
-    assert_eq!(e.connected(elsewhere).timeout_ms, 0);
+    assert_eq!(e.take_connect_reply(elsewhere).timeout_ms, 0);
     e.submit(a.conn, set("/a", "late"));
     e.settle();
     assert_eq!(e.received(a.conn), ["SessionExpired @2"]);
@@ -140,15 +140,15 @@ fn a_local_session_cannot_move_to_another_server() {
 
 #[test]
 fn a_local_session_ends_with_its_servers_role() {
-    let mut e = local(2, true);
+    let mut e = ensemble_with_local_sessions(2, true);
     let a = e.connect(1, 1);
-    e.role(1, PeerState::Looking, Phase::Draining, Epoch(1));
+    e.set_role(1, PeerState::Looking, Phase::Draining, Epoch(1));
     assert!(e.closed.contains(&a.conn));
-    e.role(1, PeerState::Following, Phase::Broadcast, Epoch(1));
+    e.set_role(1, PeerState::Following, Phase::Broadcast, Epoch(1));
     e.settle();
     let again = e.open(2, 1, a.reattach());
     e.settle();
-    assert_eq!(e.connected(again).timeout_ms, 0);
+    assert_eq!(e.take_connect_reply(again).timeout_ms, 0);
 }
 
 /// An in-flight write from the old connection is applied before the first reply on the new one, or
@@ -156,14 +156,17 @@ fn a_local_session_ends_with_its_servers_role() {
 #[test]
 fn a_local_session_reattaches_to_its_own_server() {
     for prepared in [false, true] {
-        let mut e = local(2, true);
+        let mut e = ensemble_with_local_sessions(2, true);
         let a = e.connect(1, 1);
         e.ok(&a, create("/a", Persistent));
         e.submit(a.conn, set("/a", "late"));
-        let write = e.servers[1].inputs.pop_front().expect("it is forwarded");
+        let write = e.servers[1]
+            .inputs
+            .pop_front()
+            .expect("the write is forwarded");
         if prepared {
-            e.zab(1, write.clone());
-            e.with(0, |service, now, out| {
+            e.handle_peer_input(1, write.clone());
+            e.with_service(0, |service, now, out| {
                 service.run(Stage::Prepare, now, &crate::prepare::Ensemble::FIXED, out)
             });
             e.servers[0].stages.clear();
@@ -174,10 +177,10 @@ fn a_local_session_reattaches_to_its_own_server() {
             // The leader learns of the new connection first, and must reject the late write. FIFO
             // links make this rare.
             e.settle();
-            e.zab(1, write);
+            e.handle_peer_input(1, write);
         }
         e.settle();
-        assert_eq!(e.connected(conn).session, a.session);
+        assert_eq!(e.take_connect_reply(conn).session, a.session);
         let moved = Client { conn, ..a };
         let Ok(Reply::Data { stat, .. }) = e.op(&moved, get("/a", false)) else {
             panic!("the node must exist");
@@ -195,12 +198,15 @@ fn a_local_session_reattaches_to_its_own_server() {
 /// effect first.
 #[test]
 fn a_session_may_move_during_its_upgrade() {
-    let mut e = local(3, true);
+    let mut e = ensemble_with_local_sessions(3, true);
     let a = e.connect(1, 1);
     e.submit(a.conn, create("/e", Ephemeral));
     for _ in 0..2 {
-        let forwarded = e.servers[1].inputs.pop_front().expect("two requests");
-        e.zab(1, forwarded);
+        let forwarded = e.servers[1]
+            .inputs
+            .pop_front()
+            .expect("the upgrade and the create are forwarded");
+        e.handle_peer_input(1, forwarded);
     }
     // The leader has queued both requests, but not prepared them.
     assert!(e.log.is_empty());
@@ -209,10 +215,10 @@ fn a_session_may_move_during_its_upgrade() {
         .inputs
         .pop_front()
         .expect("the request is forwarded");
-    e.zab(2, revalidate);
-    assert!(mark(&e, "moved-while-upgrading"));
+    e.handle_peer_input(2, revalidate);
+    assert!(reached_mark(&e, "moved-while-upgrading"));
     e.settle();
-    assert_eq!(e.connected(conn).session, a.session);
+    assert_eq!(e.take_connect_reply(conn).session, a.session);
     let moved = Client { conn, ..a };
     let Reply::Exists { stat } = e.ok(&moved, exists("/e", false)) else {
         panic!("earlier writes must be visible");
@@ -224,21 +230,21 @@ fn a_session_may_move_during_its_upgrade() {
 /// The client is told that its session expired before the upgrade reaches the leader, which must
 /// then reject it.
 #[test]
-fn an_upgrade_of_a_session_that_was_called_expired_is_refused() {
-    let mut e = local(3, true);
+fn a_session_reported_as_expired_cannot_upgrade() {
+    let mut e = ensemble_with_local_sessions(3, true);
     let a = e.connect(1, 1);
     e.submit(a.conn, create("/e", Ephemeral));
     let late: Vec<_> = e.servers[1].inputs.drain(..).collect();
     let conn = e.open(2, 2, a.reattach());
     e.settle();
-    assert_eq!(e.connected(conn).timeout_ms, 0);
+    assert_eq!(e.take_connect_reply(conn).timeout_ms, 0);
     for request in late {
-        e.zab(1, request);
+        e.handle_peer_input(1, request);
     }
     e.settle();
-    assert!(mark(&e, "upgrade-refused") && e.closed.contains(&a.conn));
+    assert!(reached_mark(&e, "upgrade-refused") && e.closed.contains(&a.conn));
     let b = e.connect(3, 0);
-    assert_eq!(e.op(&b, exists("/e", false)), GONE);
+    assert_eq!(e.op(&b, exists("/e", false)), NO_NODE);
     for server in &e.servers {
         assert!(server.service.db.sessions().is_empty());
     }
@@ -249,7 +255,7 @@ fn an_upgrade_of_a_session_that_was_called_expired_is_refused() {
 /// global.
 #[test]
 fn a_close_after_an_upgrade_is_a_transaction() {
-    let mut e = local(2, true);
+    let mut e = ensemble_with_local_sessions(2, true);
     e.hold_syncs = true;
     let a = e.connect(1, 1);
     e.submit(
@@ -263,8 +269,8 @@ fn a_close_after_an_upgrade_is_a_transaction() {
     e.submit(a.conn, Op::CloseSession);
     e.settle();
     assert!(e.log.is_empty());
-    let (at, id) = e.held_syncs.pop_front().expect("one sync");
-    e.with(at, |service, _, out| service.on_sync_done(id, out));
+    let (at, id) = e.held_syncs.pop_front().expect("the sync is pending");
+    e.with_service(at, |service, _, out| service.on_sync_done(id, out));
     e.settle();
     assert_eq!(
         e.received(a.conn),

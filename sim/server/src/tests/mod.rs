@@ -58,7 +58,7 @@ fn config(id: u8) -> Config {
     }
 }
 
-/// A fake ensemble in which server 1 is the leader.
+/// A fake ensemble. Methods identify servers by index, and index 0 (server 1) is the leader.
 struct Ensemble {
     now: Time,
     servers: Vec<Server>,
@@ -67,34 +67,36 @@ struct Ensemble {
     inbox: BTreeMap<ConnId, Vec<ServerFrame>>,
     /// The connections that a server closed.
     closed: BTreeSet<ConnId>,
-    home: BTreeMap<ConnId, usize>,
+    server_of_conn: BTreeMap<ConnId, usize>,
     notes: Vec<Note>,
-    xids: i32,
+    last_xid: i32,
     /// Whether syncs stay pending until the test completes them.
     hold_syncs: bool,
     held_syncs: VecDeque<(usize, zab::SyncId)>,
 }
 
+/// A service, with the work that it has requested from its peer and its driver.
 struct Server {
     service: Service,
     inputs: VecDeque<zab::Input>,
     stages: VecDeque<Stage>,
+    /// The number of log entries delivered to this server.
     delivered: usize,
     /// Whether commits are withheld from this server.
-    held: bool,
+    commits_withheld: bool,
     timers: BTreeMap<Timer, Time>,
 }
 
 impl Ensemble {
     fn new(servers: u8) -> Ensemble {
-        Ensemble::set_up(servers, |_| {})
+        Ensemble::with_config(servers, |_| {})
     }
 
-    /// An ensemble whose configuration is adjusted by `otherwise`.
-    fn set_up(servers: u8, otherwise: impl Fn(&mut Config)) -> Ensemble {
+    /// An ensemble whose configuration is adjusted by `adjust`.
+    fn with_config(servers: u8, adjust: impl Fn(&mut Config)) -> Ensemble {
         let config = |id| {
             let mut config = config(id);
-            otherwise(&mut config);
+            adjust(&mut config);
             config
         };
         let mut ensemble = Ensemble {
@@ -105,16 +107,16 @@ impl Ensemble {
                     inputs: VecDeque::new(),
                     stages: VecDeque::new(),
                     delivered: 0,
-                    held: false,
+                    commits_withheld: false,
                     timers: BTreeMap::new(),
                 })
                 .collect(),
             log: Vec::new(),
             inbox: BTreeMap::new(),
             closed: BTreeSet::new(),
-            home: BTreeMap::new(),
+            server_of_conn: BTreeMap::new(),
             notes: Vec::new(),
-            xids: 0,
+            last_xid: 0,
             hold_syncs: false,
             held_syncs: VecDeque::new(),
         };
@@ -129,23 +131,23 @@ impl Ensemble {
                 0 => PeerState::Leading,
                 _ => PeerState::Following,
             };
-            self.role(at, state, Phase::Broadcast, epoch);
+            self.set_role(at, state, Phase::Broadcast, epoch);
         }
         self.settle();
     }
 
-    fn role(&mut self, at: usize, state: PeerState, phase: Phase, epoch: Epoch) {
+    fn set_role(&mut self, at: usize, state: PeerState, phase: Phase, epoch: Epoch) {
         let role = Role {
             state,
             phase,
             epoch,
             leader: Some(PeerId(1)),
         };
-        self.with(at, |service, now, out| service.on_role(role, now, out));
+        self.with_service(at, |service, now, out| service.on_role(role, now, out));
     }
 
     /// Calls a server's service and handles its effects.
-    fn with(&mut self, at: usize, call: impl FnOnce(&mut Service, Time, &mut Out<'_>)) {
+    fn with_service(&mut self, at: usize, call: impl FnOnce(&mut Service, Time, &mut Out<'_>)) {
         let mut effects = Vec::new();
         let server = &mut self.servers[at];
         let mut out = Out {
@@ -176,25 +178,25 @@ impl Ensemble {
     }
 
     /// Performs one pending action. Returns false if there is none.
-    fn turn(&mut self) -> bool {
+    fn step(&mut self) -> bool {
         for at in 0..self.servers.len() {
             if let Some(input) = self.servers[at].inputs.pop_front() {
-                self.zab(at, input);
+                self.handle_peer_input(at, input);
                 return true;
             }
         }
         for at in 0..self.servers.len() {
             let server = &mut self.servers[at];
-            if server.delivered < self.log.len() && !server.held {
+            if server.delivered < self.log.len() && !server.commits_withheld {
                 let (zxid, payload) = self.log[server.delivered].clone();
                 server.delivered += 1;
-                self.with(at, |service, _, out| {
+                self.with_service(at, |service, _, out| {
                     service.deliver(zxid, &payload, Delivery::Committed, out);
                 });
                 return true;
             }
             if let Some(stage) = server.stages.pop_front() {
-                self.with(at, |service, now, out| {
+                self.with_service(at, |service, now, out| {
                     service.run(stage, now, &crate::prepare::Ensemble::FIXED, out)
                 });
                 return true;
@@ -203,12 +205,13 @@ impl Ensemble {
         false
     }
 
+    /// Runs until no action is pending, without advancing the clock.
     fn settle(&mut self) {
-        while self.turn() {}
+        while self.step() {}
     }
 
     /// Handles a peer input as ZAB would.
-    fn zab(&mut self, at: usize, input: zab::Input) {
+    fn handle_peer_input(&mut self, at: usize, input: zab::Input) {
         let from = PeerId(at as u8 + 1);
         match input {
             zab::Input::Propose { zxid, payload } => {
@@ -223,20 +226,20 @@ impl Ensemble {
                 self.log.push((zxid, payload));
             }
             zab::Input::Request { payload } => {
-                self.with(0, |service, _, out| service.on_request(&payload, out));
+                self.with_service(0, |service, _, out| service.on_request(&payload, out));
             }
-            zab::Input::ToLeader { payload } => self.with(0, |service, now, out| {
+            zab::Input::ToLeader { payload } => self.with_service(0, |service, now, out| {
                 service.on_from_learner(from, &payload, now, out);
             }),
             zab::Input::ToLearner { peer, payload } => {
-                self.with(usize::from(peer.0) - 1, |service, _, out| {
+                self.with_service(usize::from(peer.0) - 1, |service, _, out| {
                     service.on_from_leader(&payload, out);
                 });
             }
             zab::Input::Sync { id, .. } if self.hold_syncs => self.held_syncs.push_back((at, id)),
             zab::Input::Sync { id, .. } => {
                 // The sync completes immediately, after the deliveries so far.
-                self.with(at, |service, _, out| service.on_sync_done(id, out));
+                self.with_service(at, |service, _, out| service.on_sync_done(id, out));
             }
             zab::Input::Applied { zxid } => {
                 assert_eq!(zxid.0, self.servers[at].service.db.applied().0);
@@ -245,13 +248,13 @@ impl Ensemble {
         }
     }
 
-    /// Moves the clock, tick by tick, firing timers.
+    /// Advances the clock by `ms`, and fires the timers that become due.
     fn wait_ms(&mut self, ms: u64) {
         let end = Time(self.now.0 + ms * 1_000);
         while let Some((when, at, timer)) = self.next_timer().filter(|(when, ..)| *when <= end) {
             self.now = when;
             self.servers[at].timers.remove(&timer);
-            self.with(at, |service, now, out| match timer {
+            self.with_service(at, |service, now, out| match timer {
                 Timer::Sessions => service.on_sessions_timer(now, out),
                 Timer::ReadOnly => service.on_read_only_timer(now, out),
                 Timer::Zab(_) => unreachable!("the service alone sets no such timer"),
@@ -272,10 +275,11 @@ impl Ensemble {
             .min()
     }
 
+    /// Opens a connection and sends `request`, without running the ensemble.
     fn open(&mut self, conn: u64, server: usize, request: ConnectRequest) -> ConnId {
         let conn = ConnId(conn);
-        self.home.insert(conn, server);
-        self.with(server, |service, _, out| {
+        self.server_of_conn.insert(conn, server);
+        self.with_service(server, |service, _, out| {
             service.on_client_opened(conn, out)
         });
         self.send(conn, ClientFrame::Connect(request));
@@ -284,9 +288,9 @@ impl Ensemble {
 
     /// Opens a new session on `server`.
     fn connect(&mut self, conn: u64, server: usize) -> Client {
-        let conn = self.open(conn, server, fresh());
+        let conn = self.open(conn, server, new_session_request());
         self.settle();
-        let reply = self.connected(conn);
+        let reply = self.take_connect_reply(conn);
         assert_eq!(reply.timeout_ms, TIMEOUT_MS);
         Client {
             conn,
@@ -295,7 +299,7 @@ impl Ensemble {
         }
     }
 
-    fn connected(&mut self, conn: ConnId) -> ConnectReply {
+    fn take_connect_reply(&mut self, conn: ConnId) -> ConnectReply {
         match self.take(conn).as_slice() {
             [ServerFrame::Connected(reply)] => reply.clone(),
             other => panic!("{other:?} instead of one Connected"),
@@ -304,19 +308,20 @@ impl Ensemble {
 
     /// Sends a frame without running the ensemble.
     fn send(&mut self, conn: ConnId, frame: ClientFrame) {
-        let server = self.home[&conn];
-        self.with(server, |service, now, out| {
+        let server = self.server_of_conn[&conn];
+        self.with_service(server, |service, now, out| {
             service.on_client_frame(conn, frame, now, out);
         });
     }
 
     fn submit(&mut self, conn: ConnId, op: Op) -> Xid {
-        self.xids += 1;
-        let xid = Xid(self.xids);
+        self.last_xid += 1;
+        let xid = Xid(self.last_xid);
         self.send(conn, ClientFrame::Request { xid, op });
         xid
     }
 
+    /// Removes and returns the frames that the connection has received.
     fn take(&mut self, conn: ConnId) -> Vec<ServerFrame> {
         self.inbox.remove(&conn).unwrap_or_default()
     }
@@ -328,13 +333,16 @@ impl Ensemble {
         match self.take(client.conn).as_slice() {
             [
                 ServerFrame::Reply {
-                    xid: of, result, ..
+                    xid: reply_xid,
+                    result,
+                    ..
                 },
-            ] if *of == xid => result.clone(),
+            ] if *reply_xid == xid => result.clone(),
             other => panic!("{other:?} instead of one reply"),
         }
     }
 
+    /// Executes an operation that must succeed.
     fn ok(&mut self, client: &Client, op: Op) -> Reply {
         self.op(client, op)
             .unwrap_or_else(|error| panic!("{error}"))
@@ -342,7 +350,7 @@ impl Ensemble {
 
     /// Takes the connection's received frames, summarized as one line each.
     fn received(&mut self, conn: ConnId) -> Vec<String> {
-        self.take(conn).iter().map(line).collect()
+        self.take(conn).iter().map(summarize_frame).collect()
     }
 
     /// Asserts that all servers reported the same digest for each zxid.
@@ -368,12 +376,12 @@ impl Client {
         ConnectRequest {
             session: self.session,
             password: self.password,
-            ..fresh()
+            ..new_session_request()
         }
     }
 }
 
-fn fresh() -> ConnectRequest {
+fn new_session_request() -> ConnectRequest {
     ConnectRequest {
         last_zxid_seen: zabsim_types::Zxid::ZERO,
         timeout_ms: TIMEOUT_MS,
@@ -383,7 +391,8 @@ fn fresh() -> ConnectRequest {
     }
 }
 
-fn line(frame: &ServerFrame) -> String {
+/// Formats a frame as one line. `@N` is the counter of the frame's zxid.
+fn summarize_frame(frame: &ServerFrame) -> String {
     match frame {
         ServerFrame::Connected(reply) => format!("connected {}", reply.timeout_ms),
         ServerFrame::Reply { zxid, result, .. } => {
@@ -411,10 +420,10 @@ fn line(frame: &ServerFrame) -> String {
 }
 
 pub(crate) fn create(path: &str, mode: CreateMode) -> Op {
-    guarded(path, mode, Acl::OPEN)
+    create_with_acl(path, mode, Acl::OPEN)
 }
 
-pub(crate) fn guarded(path: &str, mode: CreateMode, acl: Acl) -> Op {
+pub(crate) fn create_with_acl(path: &str, mode: CreateMode, acl: Acl) -> Op {
     Op::Create {
         path: path.into(),
         data: Some(b"x".as_slice().into()),
@@ -457,4 +466,4 @@ fn children(path: &str, watch: bool) -> Op {
     }
 }
 
-const GONE: OpResult = Err(ErrorCode::NoNode);
+const NO_NODE: OpResult = Err(ErrorCode::NoNode);

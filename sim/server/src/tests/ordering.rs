@@ -68,7 +68,7 @@ fn a_failed_multi_returns_its_errors_and_changes_nothing() {
         e.op(&a, Op::Multi { ops }),
         Ok(Reply::MultiFailed { errors })
     );
-    assert_eq!(e.op(&a, exists("/a", false)), GONE);
+    assert_eq!(e.op(&a, exists("/a", false)), NO_NODE);
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_read_waits_only_for_its_own_sessions_writes() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
     let b = e.connect(2, 1);
-    e.servers[1].held = true;
+    e.servers[1].commits_withheld = true;
     e.submit(a.conn, create("/a", Persistent));
     e.submit(a.conn, exists("/a", false));
     e.send(a.conn, ClientFrame::Ping);
@@ -124,7 +124,7 @@ fn a_read_waits_only_for_its_own_sessions_writes() {
         ["NoNode @2"],
         "committed, but not applied here"
     );
-    e.servers[1].held = false;
+    e.servers[1].commits_withheld = false;
     e.settle();
     assert_eq!(
         e.received(a.conn),
@@ -132,13 +132,14 @@ fn a_read_waits_only_for_its_own_sessions_writes() {
     );
 }
 
-/// ZOOKEEPER-1412: the header's zxid is the last applied here, whatever was proposed.
+/// ZOOKEEPER-1412: the header's zxid is the last one that this server applied, not the last one
+/// proposed.
 #[test]
 fn a_replys_zxid_is_never_ahead_of_the_servers_state() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
     let b = e.connect(2, 0);
-    e.servers[1].held = true;
+    e.servers[1].commits_withheld = true;
     e.ok(&b, create("/a", Persistent));
     e.submit(a.conn, children("/", false));
     e.settle();
@@ -170,7 +171,7 @@ fn a_multis_events_come_in_the_order_of_its_parts_with_one_zxid() {
     e.ok(&b, create("/p", Persistent));
     e.ok(&a, children("/p", true));
     for path in ["/p/a", "/p/b"] {
-        assert_eq!(e.op(&a, exists(path, true)), GONE);
+        assert_eq!(e.op(&a, exists(path, true)), NO_NODE);
     }
     let ops = vec![
         create("/p/b", Persistent),
@@ -193,12 +194,12 @@ fn only_an_exists_watch_may_wait_for_a_node() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     let b = e.connect(2, 0);
-    assert_eq!(e.op(&a, get("/a", true)), GONE);
-    assert_eq!(e.op(&a, children("/a", true)), GONE);
+    assert_eq!(e.op(&a, get("/a", true)), NO_NODE);
+    assert_eq!(e.op(&a, children("/a", true)), NO_NODE);
     e.ok(&b, create("/a", Persistent));
     e.ok(&b, delete("/a"));
     assert!(e.received(a.conn).is_empty());
-    assert_eq!(e.op(&a, exists("/a", true)), GONE);
+    assert_eq!(e.op(&a, exists("/a", true)), NO_NODE);
     e.ok(&b, create("/a", Persistent));
     assert_eq!(e.received(a.conn), ["NodeCreated /a @5"]);
 }
@@ -265,7 +266,7 @@ fn set_watches_sends_catch_up_events_and_sets_the_rest() {
 fn set_watches_waits_for_an_earlier_write() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
-    e.servers[1].held = true;
+    e.servers[1].commits_withheld = true;
     e.submit(a.conn, create("/a", Persistent));
     e.send(
         a.conn,
@@ -280,7 +281,7 @@ fn set_watches_waits_for_an_earlier_write() {
     );
     e.settle();
     assert!(e.received(a.conn).is_empty());
-    e.servers[1].held = false;
+    e.servers[1].commits_withheld = false;
     e.settle();
     assert_eq!(
         e.received(a.conn),
@@ -334,11 +335,14 @@ fn a_write_waits_for_the_sync_before_it() {
     e.ok(&b, create("/other", Persistent));
     assert_eq!(e.received(a.conn), ["created /first @3"]);
     let (at, second) = e.held_syncs.pop_back().unwrap();
-    e.with(at, |s, _, out| s.on_sync_done(second, out));
+    e.with_service(at, |s, _, out| s.on_sync_done(second, out));
     e.settle();
-    assert!(e.received(a.conn).is_empty(), "in order");
+    assert!(
+        e.received(a.conn).is_empty(),
+        "the first sync still blocks all replies"
+    );
     let (at, first) = e.held_syncs.pop_back().unwrap();
-    e.with(at, |s, _, out| s.on_sync_done(first, out));
+    e.with_service(at, |s, _, out| s.on_sync_done(first, out));
     e.settle();
     let received = e.received(a.conn);
     let zxids: Vec<_> = received
@@ -372,18 +376,21 @@ fn a_bare_check_is_not_proposed_and_ends_the_connection() {
 fn no_client_is_served_before_the_history_is_applied() {
     let mut e = Ensemble::new(2);
     let b = e.connect(1, 0);
-    e.role(1, PeerState::Looking, Phase::Election, Epoch(1));
-    e.servers[1].held = true;
+    e.set_role(1, PeerState::Looking, Phase::Election, Epoch(1));
+    e.servers[1].commits_withheld = true;
     e.ok(&b, create("/a", Persistent));
     let (zxid, payload) = e.log[1].clone();
     e.servers[1].delivered = 2;
-    e.with(1, |s, _, out| {
+    e.with_service(1, |s, _, out| {
         s.deliver(zxid, &payload, Delivery::Committed, out)
     });
-    e.role(1, PeerState::Following, Phase::Broadcast, Epoch(1));
-    e.open(2, 1, fresh());
-    assert!(e.closed.contains(&ConnId(2)), "not yet");
-    e.servers[1].held = false;
+    e.set_role(1, PeerState::Following, Phase::Broadcast, Epoch(1));
+    e.open(2, 1, new_session_request());
+    assert!(
+        e.closed.contains(&ConnId(2)),
+        "the server is still catching up"
+    );
+    e.servers[1].commits_withheld = false;
     e.settle();
     let c = e.connect(3, 1);
     assert!(matches!(
@@ -397,17 +404,21 @@ fn a_new_leader_prepares_against_its_whole_history() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     e.ok(&a, create("/a", Persistent));
-    e.servers[0].held = true;
+    e.servers[0].commits_withheld = true;
     e.submit(a.conn, create("/b", Persistent));
     e.settle();
-    e.role(0, PeerState::Looking, Phase::Draining, Epoch(1));
-    assert!(e.closed.contains(&a.conn), "leaving broadcast closes all");
-    // The pending transaction is in its log; it becomes part of the new epoch's initial history.
-    e.servers[0].held = false;
+    e.set_role(0, PeerState::Looking, Phase::Draining, Epoch(1));
+    assert!(
+        e.closed.contains(&a.conn),
+        "leaving broadcast closes all connections"
+    );
+    // The pending transaction is in the leader's log, so it becomes part of the new epoch's initial
+    // history.
+    e.servers[0].commits_withheld = false;
     while e.servers[0].delivered < e.log.len() {
-        e.turn();
+        e.step();
     }
-    e.role(0, PeerState::Leading, Phase::Broadcast, Epoch(2));
+    e.set_role(0, PeerState::Leading, Phase::Broadcast, Epoch(2));
     e.settle();
     let b = e.connect(2, 0);
     assert_eq!(
@@ -420,7 +431,7 @@ fn a_new_leader_prepares_against_its_whole_history() {
 #[test]
 fn the_zxid_counter_never_exceeds_its_limit() {
     let mut e = Ensemble::new(1);
-    e.role(0, PeerState::Looking, Phase::Draining, Epoch(1));
+    e.set_role(0, PeerState::Looking, Phase::Draining, Epoch(1));
     e.servers[0].service.config.zab.counter_max = 2;
     e.establish(Epoch(2));
     let a = e.connect(1, 0);

@@ -10,7 +10,7 @@ use CreateMode::{Ephemeral, Persistent};
 use zab::SnapshotId;
 
 #[test]
-fn a_closed_session_takes_its_ephemerals_under_one_zxid() {
+fn closing_a_session_deletes_its_ephemerals_in_one_transaction() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
     let b = e.connect(2, 0);
@@ -25,13 +25,13 @@ fn a_closed_session_takes_its_ephemerals_under_one_zxid() {
     assert_eq!(
         e.received(a.conn),
         ["exists @5", "NodeDeleted /p/e @6", "closed @6"],
-        "the event of the own close precedes its reply"
+        "the watch event precedes the reply to the close"
     );
     assert!(e.closed.contains(&a.conn));
     assert_eq!(e.received(b.conn), ["NodeChildrenChanged /p @6"]);
     let again = e.open(3, 1, a.reattach());
     e.settle();
-    assert_eq!(e.connected(again).session, SessionId::NONE);
+    assert_eq!(e.take_connect_reply(again).session, SessionId::NONE);
     e.assert_digests_agree();
 }
 
@@ -60,8 +60,11 @@ fn a_silent_session_expires_and_its_connection_is_closed() {
     }
     let session = a.session;
     assert!(e.notes.contains(&Note::SessionExpiring { session }));
-    assert_eq!(e.op(&b, exists("/e", false)), GONE);
-    assert!(e.closed.contains(&a.conn), "at the server that holds it");
+    assert_eq!(e.op(&b, exists("/e", false)), NO_NODE);
+    assert!(
+        e.closed.contains(&a.conn),
+        "the learner closes the connection"
+    );
     assert!(!e.closed.contains(&b.conn));
 }
 
@@ -85,26 +88,26 @@ fn a_closing_session_can_do_nothing_more() {
     let a = e.connect(1, 1);
     e.submit(a.conn, create("/late", Ephemeral));
     let request = e.servers[1].inputs.pop_front().unwrap();
-    e.servers[1].held = true;
+    e.servers[1].commits_withheld = true;
     e.wait_ms(5_000);
     e.send(a.conn, ClientFrame::Ping);
     e.wait_ms(1_000);
-    e.zab(1, request);
-    e.servers[1].held = false;
+    e.handle_peer_input(1, request);
+    e.servers[1].commits_withheld = false;
     e.settle();
     assert!(e.closed.contains(&a.conn));
     let b = e.connect(2, 0);
-    assert_eq!(e.op(&b, exists("/late", false)), GONE);
+    assert_eq!(e.op(&b, exists("/late", false)), NO_NODE);
     e.assert_digests_agree();
 }
 
 #[test]
-fn a_new_leader_gives_everyone_a_full_timeout() {
+fn a_new_leader_gives_every_session_a_full_timeout() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     e.ok(&a, create("/e", Ephemeral));
     e.wait_ms(3_900);
-    e.role(0, PeerState::Looking, Phase::Draining, Epoch(1));
+    e.set_role(0, PeerState::Looking, Phase::Draining, Epoch(1));
     e.establish(Epoch(2));
     e.wait_ms(3_900);
     let b = e.connect(2, 0);
@@ -114,14 +117,14 @@ fn a_new_leader_gives_everyone_a_full_timeout() {
     ));
     let conn = e.open(3, 0, a.reattach());
     e.settle();
-    assert_eq!(e.connected(conn).session, a.session);
+    assert_eq!(e.take_connect_reply(conn).session, a.session);
     let moved = Client { conn, ..a };
     e.ok(&moved, set("/e", "y"));
     e.wait_ms(9_000);
     let c = e.connect(4, 0);
     assert_eq!(
         e.op(&c, exists("/e", false)),
-        GONE,
+        NO_NODE,
         "the timeout restarts afterward"
     );
 }
@@ -132,12 +135,12 @@ fn a_revalidation_waits_for_the_leader_to_catch_up() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
     for at in [0, 1] {
-        e.role(at, PeerState::Looking, Phase::Draining, Epoch(1));
+        e.set_role(at, PeerState::Looking, Phase::Draining, Epoch(1));
     }
     e.settle();
-    e.role(0, PeerState::Leading, Phase::Broadcast, Epoch(2));
+    e.set_role(0, PeerState::Leading, Phase::Broadcast, Epoch(2));
     let stages = std::mem::take(&mut e.servers[0].stages);
-    e.role(1, PeerState::Following, Phase::Broadcast, Epoch(2));
+    e.set_role(1, PeerState::Following, Phase::Broadcast, Epoch(2));
     e.settle();
     let conn = e.open(2, 1, a.reattach());
     e.settle();
@@ -148,7 +151,7 @@ fn a_revalidation_waits_for_the_leader_to_catch_up() {
 }
 
 #[test]
-fn a_client_cannot_use_an_ephemeral_of_its_former_session() {
+fn a_new_session_can_recreate_a_closed_sessions_ephemeral() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     e.ok(&a, create("/e", Ephemeral));
@@ -156,10 +159,10 @@ fn a_client_cannot_use_an_ephemeral_of_its_former_session() {
     e.settle();
     let b = e.connect(2, 0);
     let Reply::Created { .. } = e.ok(&b, create("/e", Ephemeral)) else {
-        panic!("the path is free again");
+        panic!("expected a create reply");
     };
     let Reply::Exists { stat } = e.ok(&b, exists("/e", false)) else {
-        panic!("it exists");
+        panic!("expected an exists reply");
     };
     assert_eq!(stat.ephemeral_owner, b.session);
 }
@@ -184,8 +187,8 @@ fn a_new_leader_removes_ephemerals_without_a_session() {
     let (chunk, last) = SnapshotWriter::new(SnapshotId(1), begun).next_chunk(&orphaned, 99);
     assert!(last);
     for at in 0..2 {
-        e.role(at, PeerState::Looking, Phase::Election, Epoch(1));
-        e.with(at, |service, _, out| {
+        e.set_role(at, PeerState::Looking, Phase::Election, Epoch(1));
+        e.with_service(at, |service, _, out| {
             service.restore(Zxid(begun.0), std::slice::from_ref(&chunk), out);
         });
     }

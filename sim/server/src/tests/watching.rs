@@ -20,7 +20,7 @@ fn check_watches(path: &str, kind: WatcherType) -> Op {
 }
 
 #[test]
-fn a_watch_is_added_fires_before_the_reply_is_checked_and_removed() {
+fn persistent_watches_fire_before_replies_until_removed() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     for op in [
@@ -58,7 +58,7 @@ fn a_watch_is_added_fires_before_the_reply_is_checked_and_removed() {
 }
 
 #[test]
-fn the_flags_within_a_multi_read_leave_no_watches() {
+fn multi_read_ignores_watch_flags() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     e.ok(&a, create("/a", Persistent));
@@ -71,14 +71,14 @@ fn the_flags_within_a_multi_read_leave_no_watches() {
 /// A connection cannot check or remove another's watches, and such requests wait for its earlier
 /// writes.
 #[test]
-fn watches_are_a_connections_own() {
+fn watches_are_private_to_their_connection() {
     let mut e = Ensemble::new(1);
     let (a, b) = (e.connect(1, 0), e.connect(2, 0));
     e.ok(&a, create("/p", Persistent));
     e.ok(&a, get("/p", true));
-    let none = Err(ErrorCode::NoWatcher);
-    assert_eq!(e.op(&b, check_watches("/p", WatcherType::Data)), none);
-    assert_eq!(e.op(&b, remove_watches("/p", WatcherType::Any)), none);
+    let no_watcher = Err(ErrorCode::NoWatcher);
+    assert_eq!(e.op(&b, check_watches("/p", WatcherType::Data)), no_watcher);
+    assert_eq!(e.op(&b, remove_watches("/p", WatcherType::Any)), no_watcher);
     e.submit(a.conn, set("/p", "y"));
     e.submit(a.conn, check_watches("/p", WatcherType::Data));
     e.settle();

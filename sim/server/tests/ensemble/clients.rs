@@ -10,9 +10,10 @@ use zabsim_types::{
 
 /// The clients.
 impl Cluster {
-    pub(crate) fn act(&mut self, at: usize) {
-        let after = self.latency(15_000);
-        self.schedule(after, Event::Act(at));
+    /// Performs the next action of client number `at`, and schedules the one after it.
+    pub(crate) fn step_client(&mut self, at: usize) {
+        let after = self.sample_latency_us(15_000);
+        self.schedule(after, Event::StepClient(at));
         match self.clients[at].conn {
             None => self.client_connects(at),
             // Occasionally move without closing, so the old connection stays half open for a while.
@@ -43,8 +44,8 @@ impl Cluster {
         let state = Conn {
             client: at,
             server,
-            life: self.nodes[&server].life,
-            arrives: [self.now; 2],
+            incarnation: self.nodes[&server].incarnation,
+            last_arrival_us: [self.now; 2],
             closed: false,
         };
         self.conns.insert(conn, state);
@@ -62,10 +63,10 @@ impl Cluster {
     }
 
     pub(crate) fn client_sends(&mut self, conn: ConnId, frame: ClientFrame) {
-        let after = self.latency(1_000);
+        let after = self.sample_latency_us(1_000);
         let state = self.conns.get_mut(&conn).unwrap();
-        let at = state.arrives[1].max(self.now + after);
-        state.arrives[1] = at;
+        let at = state.last_arrival_us[1].max(self.now + after);
+        state.last_arrival_us[1] = at;
         self.schedule_at(at, Event::ToServer(conn, frame));
     }
 
@@ -76,10 +77,10 @@ impl Cluster {
     }
 
     /// Notifies both ends that a connection has ended.
-    pub(crate) fn lose(&mut self, conn: ConnId) {
+    pub(crate) fn on_connection_lost(&mut self, conn: ConnId) {
         let state = self.conns.get_mut(&conn).unwrap();
-        let (client, server, life) = (state.client, state.server, state.life);
-        if !std::mem::replace(&mut state.closed, true) && self.alive(server, life) {
+        let (client, server, incarnation) = (state.client, state.server, state.incarnation);
+        if !std::mem::replace(&mut state.closed, true) && self.is_alive(server, incarnation) {
             self.step(server, Input::ClientClosed { conn });
         }
         if self.clients[client].conn == Some(conn) {
@@ -103,8 +104,8 @@ impl Cluster {
             }
             ServerFrame::Reply { xid, zxid, .. } => {
                 assert_eq!(client.in_flight.pop_front(), Some(xid), "replies in order");
-                client.sees(zxid);
-                client.done += 1;
+                client.observe_zxid(zxid);
+                client.replies_received += 1;
             }
             ServerFrame::Event { zxid, event } => {
                 let zxid = zxid.expect("this test never restores watches");
@@ -113,7 +114,9 @@ impl Cluster {
                     "{event:?} of {zxid} after a reply of that state"
                 );
             }
-            ServerFrame::Pong { zxid } | ServerFrame::WatchesSet { zxid } => client.sees(zxid),
+            ServerFrame::Pong { zxid } | ServerFrame::WatchesSet { zxid } => {
+                client.observe_zxid(zxid)
+            }
         }
     }
 }
@@ -125,7 +128,8 @@ impl Client {
         self.in_flight.clear();
     }
 
-    pub(crate) fn sees(&mut self, zxid: Zxid) {
+    /// Records a reply's zxid, and asserts that it has not decreased.
+    pub(crate) fn observe_zxid(&mut self, zxid: Zxid) {
         assert!(zxid >= self.last_zxid, "{zxid} after {}", self.last_zxid);
         self.last_zxid = zxid;
     }

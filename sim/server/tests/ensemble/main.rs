@@ -36,9 +36,11 @@ impl Rng {
 
 struct Node {
     config: Config,
+    /// The running server, or `None` after a crash.
     server: Option<Server>,
     disk: MemoryDisk,
-    life: u64,
+    /// Increases with each restart. Events for an earlier incarnation are ignored.
+    incarnation: u64,
     disk_queue: VecDeque<DiskOp>,
     timers: BTreeMap<Timer, zab::Time>,
 }
@@ -47,16 +49,16 @@ struct Link {
     /// The learner and the leader, each with its incarnation when the link was opened.
     ends: [(PeerId, u64); 2],
     /// The latest arrival at each end: links are FIFO.
-    arrives: [u64; 2],
+    last_arrival_us: [u64; 2],
     closed: bool,
 }
 
 struct Conn {
     client: usize,
     server: PeerId,
-    life: u64,
+    incarnation: u64,
     /// The latest arrival at client and server.
-    arrives: [u64; 2],
+    last_arrival_us: [u64; 2],
     closed: bool,
 }
 
@@ -69,9 +71,11 @@ struct Client {
     last_zxid: Zxid,
     next_xid: i32,
     in_flight: VecDeque<Xid>,
-    done: u32,
+    replies_received: u32,
 }
 
+/// A scheduled event. The first `PeerId` is the server that handles it, and a `u64` is that
+/// server's incarnation. A `usize` is the index of a link's end or of a client.
 enum Event {
     Datagram(PeerId, PeerId, Notification),
     Connect(PeerId, u64, PeerId),
@@ -84,14 +88,16 @@ enum Event {
     ToServer(ConnId, ClientFrame),
     ToClient(ConnId, ServerFrame),
     ClientLost(ConnId),
-    Act(usize),
+    StepClient(usize),
     Start(PeerId),
 }
 
 struct Cluster {
     rng: Rng,
+    /// The virtual time, in microseconds.
     now: u64,
     sequence: u64,
+    /// The scheduled events, by time and then by `sequence`.
     events: BTreeMap<(u64, u64), Event>,
     nodes: BTreeMap<PeerId, Node>,
     links: BTreeMap<LinkId, Link>,
@@ -103,9 +109,12 @@ struct Cluster {
     /// means never.
     crash: u64,
     breaks: u64,
+    /// The first digest reported for each zxid.
     digests: BTreeMap<Zxid, u64>,
     crashes: u32,
+    /// The number of snapshots that servers have restored.
     restored: u32,
+    /// The number of states that `check_disk` has rebuilt.
     rebuilt: u32,
 }
 
@@ -147,7 +156,7 @@ impl Cluster {
             config: config(id, &quorum),
             server: None,
             disk: MemoryDisk::formatted(),
-            life: 0,
+            incarnation: 0,
             disk_queue: VecDeque::new(),
             timers: BTreeMap::new(),
         };
@@ -159,7 +168,7 @@ impl Cluster {
             last_zxid: Zxid::ZERO,
             next_xid: 0,
             in_flight: VecDeque::new(),
-            done: 0,
+            replies_received: 0,
         };
         let mut cluster = Cluster {
             rng: Rng(seed),
@@ -183,7 +192,7 @@ impl Cluster {
             cluster.schedule(0, Event::Start(PeerId(id)));
         }
         for client in 0..clients {
-            cluster.schedule(10_000, Event::Act(client));
+            cluster.schedule(10_000, Event::StepClient(client));
         }
         cluster
     }
@@ -197,7 +206,7 @@ impl Cluster {
         self.schedule(at.saturating_sub(self.now), event);
     }
 
-    fn latency(&mut self, base: u64) -> u64 {
+    fn sample_latency_us(&mut self, base: u64) -> u64 {
         match self.rng.below(40) {
             0 => base + self.rng.below(100_000),
             _ => base + self.rng.below(base),
@@ -210,24 +219,26 @@ impl Cluster {
         {
             let ((at, _), event) = entry.remove_entry();
             self.now = self.now.max(at);
-            self.happen(event);
+            self.handle_event(event);
         }
         self.now = end;
     }
 
-    fn alive(&self, id: PeerId, life: u64) -> bool {
-        self.nodes[&id].life == life && self.nodes[&id].server.is_some()
+    fn is_alive(&self, id: PeerId, incarnation: u64) -> bool {
+        self.nodes[&id].incarnation == incarnation && self.nodes[&id].server.is_some()
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         match event {
             Event::Start(id) => self.start(id),
-            Event::Act(client) => self.act(client),
+            Event::StepClient(client) => self.step_client(client),
             Event::Datagram(to, from, notification) => {
                 let input = zab::Input::Notification { from, notification };
                 self.step(to, Input::Zab(input));
             }
-            Event::Connect(id, life, peer) if self.alive(id, life) => self.connect_link(id, peer),
+            Event::Connect(id, incarnation, peer) if self.is_alive(id, incarnation) => {
+                self.connect_link(id, peer)
+            }
             Event::LinkOpened(link, end) => {
                 let ends = self.links[&link].ends;
                 let input = zab::Input::LinkOpened {
@@ -243,30 +254,32 @@ impl Cluster {
             Event::LinkBroken(link, end) => {
                 self.link_input(link, end, zab::Input::LinkBroken { link });
             }
-            Event::Disk(id, life) if self.alive(id, life) => {
+            Event::Disk(id, incarnation) if self.is_alive(id, incarnation) => {
                 let node = self.nodes.get_mut(&id).unwrap();
                 let op = node.disk_queue.pop_front().unwrap();
-                if let Some(answer) = node.disk.perform(op) {
-                    self.step(id, Input::Zab(answer));
+                if let Some(completion) = node.disk.perform(op) {
+                    self.step(id, Input::Zab(completion));
                 }
             }
-            Event::Timer(id, life, timer, at) if self.alive(id, life) => {
+            Event::Timer(id, incarnation, timer, at) if self.is_alive(id, incarnation) => {
                 let node = self.nodes.get_mut(&id).unwrap();
                 if node.timers.get(&timer) == Some(&at) {
                     node.timers.remove(&timer);
                     self.step(id, Input::Timer(timer));
                 }
             }
-            Event::Run(id, life, stage) if self.alive(id, life) => self.step(id, Input::Run(stage)),
+            Event::Run(id, incarnation, stage) if self.is_alive(id, incarnation) => {
+                self.step(id, Input::Run(stage))
+            }
             Event::ToServer(conn, frame) => {
                 let state = &self.conns[&conn];
-                if !state.closed && self.alive(state.server, state.life) {
+                if !state.closed && self.is_alive(state.server, state.incarnation) {
                     let frame = Box::new(frame);
                     self.step(state.server, Input::ClientFrame { conn, frame });
                 }
             }
             Event::ToClient(conn, frame) => self.receive(conn, frame),
-            Event::ClientLost(conn) => self.lose(conn),
+            Event::ClientLost(conn) => self.on_connection_lost(conn),
             _ => {}
         }
     }
@@ -274,7 +287,7 @@ impl Cluster {
     fn start(&mut self, id: PeerId) {
         let node = self.nodes.get_mut(&id).unwrap();
         if node.server.is_none() {
-            node.life += 1;
+            node.incarnation += 1;
             node.server = Some(Server::new(node.config.clone()));
             self.step(id, Input::Zab(zab::Input::Boot));
         }
@@ -306,18 +319,18 @@ impl Cluster {
         let txns = found.txns.iter().map(|txn| (txn.zxid, txn.payload()));
         let (zxid, digest) = digest_of(zab::InjectedBugs::NONE, None, &found.chunks, txns).unwrap();
         self.rebuilt += 1;
-        self.same_digest(Zxid(zxid.0), digest);
+        self.assert_same_digest(Zxid(zxid.0), digest);
     }
 
     /// A server that does not serve, and what it waits for.
-    fn first_idle_server(&self) -> Option<(PeerId, String)> {
+    fn first_non_serving_server(&self) -> Option<(PeerId, String)> {
         self.nodes.iter().find_map(|(id, node)| {
-            let server = node.server.as_ref().expect("all are up");
+            let server = node.server.as_ref().expect("all servers have restarted");
             (!server.is_serving()).then(|| (*id, server.waiting_for()))
         })
     }
 
-    fn same_digest(&mut self, zxid: Zxid, digest: u64) {
+    fn assert_same_digest(&mut self, zxid: Zxid, digest: u64) {
         let first = *self.digests.entry(zxid).or_insert(digest);
         assert_eq!(first, digest, "two states of {zxid}");
     }
@@ -328,22 +341,22 @@ impl Cluster {
         links.map(|(id, _)| *id).collect()
     }
 
-    /// Breaks a link, and notifies each end that did not close it after a delay.
+    /// Breaks a link. After a delay, notifies each end other than `closed_by`.
     fn break_link(&mut self, link: LinkId, closed_by: Option<PeerId>) {
         if std::mem::replace(&mut self.links.get_mut(&link).unwrap().closed, true) {
             return;
         }
         for end in 0..2 {
             if closed_by != Some(self.links[&link].ends[end].0) {
-                let after = self.latency(500);
+                let after = self.sample_latency_us(500);
                 self.schedule(after, Event::LinkBroken(link, end));
             }
         }
     }
 
     fn link_input(&mut self, link: LinkId, end: usize, input: zab::Input) {
-        let (id, life) = self.links[&link].ends[end];
-        if self.alive(id, life) {
+        let (id, incarnation) = self.links[&link].ends[end];
+        if self.is_alive(id, incarnation) {
             self.step(id, Input::Zab(input));
         }
     }
@@ -355,11 +368,11 @@ impl Cluster {
         }
         self.next_link += 1;
         let link = LinkId(self.next_link);
-        let ends = [id, peer].map(|id| (id, self.nodes[&id].life));
-        let arrives = [self.now + 300; 2];
+        let ends = [id, peer].map(|id| (id, self.nodes[&id].incarnation));
+        let last_arrival_us = [self.now + 300; 2];
         let state = Link {
             ends,
-            arrives,
+            last_arrival_us,
             closed: false,
         };
         self.links.insert(link, state);
@@ -374,11 +387,11 @@ impl Cluster {
         let Some(server) = &mut node.server else {
             return;
         };
-        let life = node.life;
+        let incarnation = node.incarnation;
         let mut effects = Vec::new();
         server.step(now, input, &mut effects);
         for effect in effects {
-            self.carry_out(id, life, effect);
+            self.perform_effect(id, incarnation, effect);
             if self.rng.one_in(self.crash) {
                 self.crash(id);
                 let after = self.rng.below(600_000);
@@ -388,33 +401,33 @@ impl Cluster {
         }
     }
 
-    fn carry_out(&mut self, id: PeerId, life: u64, effect: Effect) {
+    fn perform_effect(&mut self, id: PeerId, incarnation: u64, effect: Effect) {
         match effect {
-            Effect::Zab(effect) => self.carry_out_zab(id, life, effect),
+            Effect::Zab(effect) => self.perform_peer_effect(id, incarnation, effect),
             Effect::SetTimer { timer, at } => {
                 self.nodes.get_mut(&id).unwrap().timers.insert(timer, at);
-                let world_time = at.0.saturating_sub(u64::from(id.0) * 77_000);
-                self.schedule_at(world_time, Event::Timer(id, life, timer, at));
+                let virtual_time = at.0.saturating_sub(u64::from(id.0) * 77_000);
+                self.schedule_at(virtual_time, Event::Timer(id, incarnation, timer, at));
             }
             Effect::Schedule(stage) => {
-                let after = self.latency(50);
-                self.schedule(after, Event::Run(id, life, stage));
+                let after = self.sample_latency_us(50);
+                self.schedule(after, Event::Run(id, incarnation, stage));
             }
             Effect::Frame { conn, frame } => {
-                let after = self.latency(1_000);
+                let after = self.sample_latency_us(1_000);
                 let state = self.conns.get_mut(&conn).unwrap();
-                let at = state.arrives[0].max(self.now + after);
-                state.arrives[0] = at;
+                let at = state.last_arrival_us[0].max(self.now + after);
+                state.last_arrival_us[0] = at;
                 self.schedule_at(at, Event::ToClient(conn, *frame));
             }
             Effect::CloseClient { conn } => {
-                let at = self.conns[&conn].arrives[0];
+                let at = self.conns[&conn].last_arrival_us[0];
                 self.conns.get_mut(&conn).unwrap().closed = true;
                 self.schedule_at(at, Event::ClientLost(conn));
             }
             Effect::Note(Note::Applied { zxid, digest, .. }) => {
                 if let Some(digest) = digest {
-                    self.same_digest(zxid, digest);
+                    self.assert_same_digest(zxid, digest);
                 }
             }
             Effect::Note(Note::Restored { .. }) => self.restored += 1,
@@ -433,19 +446,21 @@ impl Cluster {
         }
     }
 
-    fn carry_out_zab(&mut self, id: PeerId, life: u64, effect: zab::Effect) {
+    fn perform_peer_effect(&mut self, id: PeerId, incarnation: u64, effect: zab::Effect) {
         match effect {
             zab::Effect::Notify { to, notification } => {
-                let after = self.latency(1_000);
+                let after = self.sample_latency_us(1_000);
                 self.schedule(after, Event::Datagram(to, id, notification));
             }
-            zab::Effect::Connect { peer } => self.schedule(500, Event::Connect(id, life, peer)),
+            zab::Effect::Connect { peer } => {
+                self.schedule(500, Event::Connect(id, incarnation, peer))
+            }
             zab::Effect::Send { link, message } => {
-                let after = self.latency(500);
+                let after = self.sample_latency_us(500);
                 let state = self.links.get_mut(&link).unwrap();
                 let end = usize::from(state.ends[0].0 == id);
-                let at = state.arrives[end].max(self.now + after);
-                state.arrives[end] = at;
+                let at = state.last_arrival_us[end].max(self.now + after);
+                state.last_arrival_us[end] = at;
                 self.schedule_at(at, Event::LinkMessage(link, end, message));
                 if self.rng.one_in(self.breaks) {
                     self.break_link(link, None);
@@ -455,7 +470,7 @@ impl Cluster {
             zab::Effect::Disk(op) => {
                 self.nodes.get_mut(&id).unwrap().disk_queue.push_back(op);
                 // A constant delay keeps disk operations in order.
-                self.schedule(200, Event::Disk(id, life));
+                self.schedule(200, Event::Disk(id, incarnation));
             }
             zab::Effect::Fatal { reason } => panic!("{id}: {reason}"),
             zab::Effect::Note(zab::Note::IllegalMessage { message, why, .. }) => {
@@ -467,21 +482,22 @@ impl Cluster {
     }
 }
 
-fn finish(cluster: &mut Cluster) {
+/// Ends all faults, then asserts that all servers serve, clients make progress and disks agree.
+fn assert_recovers(cluster: &mut Cluster) {
     cluster.crash = 0;
     cluster.breaks = 0;
     let end = cluster.now + 6_000_000;
     cluster.run_until(end);
     for client in &cluster.clients {
-        assert!(client.done > 0, "served");
+        assert!(client.replies_received > 0, "every client received a reply");
     }
-    let before: u32 = cluster.clients.iter().map(|c| c.done).sum();
+    let before: u32 = cluster.clients.iter().map(|c| c.replies_received).sum();
     let end = cluster.now + 2_000_000;
     cluster.run_until(end);
-    let after: u32 = cluster.clients.iter().map(|c| c.done).sum();
+    let after: u32 = cluster.clients.iter().map(|c| c.replies_received).sum();
     // The epoch's counter occasionally runs out (`counter_max`), so allow time for an election.
     let deadline = cluster.now + 3_000_000;
-    while let Some((id, waits)) = cluster.first_idle_server() {
+    while let Some((id, waits)) = cluster.first_non_serving_server() {
         assert!(cluster.now < deadline, "{id} waits for: {waits}");
         let end = cluster.now + 20_000;
         cluster.run_until(end);
@@ -496,9 +512,9 @@ fn finish(cluster: &mut Cluster) {
 }
 
 #[test]
-fn a_quiet_ensemble_serves() {
+fn a_fault_free_ensemble_serves_clients() {
     let mut cluster = Cluster::new(1, 3, 4);
-    finish(&mut cluster);
+    assert_recovers(&mut cluster);
     assert!(cluster.digests.len() > 100);
 }
 
@@ -510,7 +526,7 @@ fn crashes_and_broken_links_preserve_consistency() {
         cluster.crash = 4_000;
         cluster.breaks = 3_000;
         cluster.run_until(15_000_000);
-        finish(&mut cluster);
+        assert_recovers(&mut cluster);
         crashes += cluster.crashes;
         restored += cluster.restored;
         digests += cluster.digests.len();

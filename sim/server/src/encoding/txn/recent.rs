@@ -11,11 +11,11 @@ use std::cell::RefCell;
 const CAPACITY: usize = 64;
 
 /// A cache slot: the encoded bytes and the decoded transaction, or `None` if empty.
-type Known = Option<(Box<[u8]>, Txn)>;
+type Slot = Option<(Box<[u8]>, Txn)>;
 
 thread_local! {
-    /// A direct-mapped cache, indexed by `place`.
-    static KNOWN: RefCell<[Known; CAPACITY]> = const { RefCell::new([const { None }; CAPACITY]) };
+    /// A direct-mapped cache, indexed by `slot_index`.
+    static CACHE: RefCell<[Slot; CAPACITY]> = const { RefCell::new([const { None }; CAPACITY]) };
 }
 
 /// Returns the cached transaction for `bytes`, or decodes and caches it.
@@ -23,24 +23,24 @@ pub(crate) fn read(
     bytes: &[u8],
     decode: impl FnOnce(&[u8]) -> Result<Txn, DecodeError>,
 ) -> Result<Txn, DecodeError> {
-    KNOWN.with_borrow_mut(|known| {
-        let place = &mut known[place(bytes)];
-        if let Some((from, txn)) = place
-            && **from == *bytes
+    CACHE.with_borrow_mut(|cache| {
+        let slot = &mut cache[slot_index(bytes)];
+        if let Some((cached_bytes, txn)) = slot
+            && **cached_bytes == *bytes
         {
             return Ok(txn.clone());
         }
         let txn = decode(bytes)?;
-        *place = Some((bytes.into(), txn.clone()));
+        *slot = Some((bytes.into(), txn.clone()));
         Ok(txn)
     })
 }
 
 /// The slot for a transaction: a hash of its header, which holds the session and xid.
-fn place(bytes: &[u8]) -> usize {
-    const FRONT: usize = 32;
+fn slot_index(bytes: &[u8]) -> usize {
+    const HASHED_PREFIX_LEN: usize = 32;
     const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
-    let words = bytes[..bytes.len().min(FRONT)].chunks_exact(8);
+    let words = bytes[..bytes.len().min(HASHED_PREFIX_LEN)].chunks_exact(8);
     let words = words.map(|word| u64::from_le_bytes(word.try_into().expect("eight bytes")));
     let mixed = words.fold(0_u64, |mixed, word| {
         (mixed.rotate_left(23) ^ word).wrapping_mul(MIX)

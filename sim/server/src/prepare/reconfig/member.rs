@@ -7,9 +7,11 @@ use std::net::IpAddr;
 /// A member's addresses and role.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Server {
+    /// The quorum address, to which learners connect.
     pub(super) peers: Address,
     pub(super) election_port: u16,
     pub(super) observer: bool,
+    /// The address to which clients connect, or `None` if the configuration omits it.
     pub(super) clients: Option<Address>,
 }
 
@@ -27,14 +29,14 @@ impl Server {
             2 => Some(Address::parse_client(parts[1])?),
             _ => None,
         };
-        let places = fields(parts[0], '|');
-        if places.len() > 1 || parts.len() > 2 {
+        let quorum_addresses = fields(parts[0], '|');
+        if quorum_addresses.len() > 1 || parts.len() > 2 {
             return bad_arguments();
         }
-        if places.is_empty() {
+        if quorum_addresses.is_empty() {
             return unsupported();
         }
-        let (host, ports) = split_address(places[0])?;
+        let (host, ports) = split_address(quorum_addresses[0])?;
         if !(2..=3).contains(&ports.len()) {
             return bad_arguments();
         }
@@ -44,14 +46,14 @@ impl Server {
             return bad_arguments();
         }
         let role = ports.get(2).map(|role| java_trim(role));
-        let is = |name: &str| role.is_some_and(|role| role.eq_ignore_ascii_case(name));
-        if role.is_some() && !is("observer") && !is("participant") {
+        let has_role = |name: &str| role.is_some_and(|role| role.eq_ignore_ascii_case(name));
+        if role.is_some() && !has_role("observer") && !has_role("participant") {
             return bad_arguments();
         }
         Ok(Server {
             peers: Address { host, port },
             election_port,
-            observer: is("observer"),
+            observer: has_role("observer"),
             clients,
         })
     }
@@ -70,9 +72,10 @@ impl Server {
     pub(super) fn shares_an_address_with(&self, other: &Server) -> bool {
         self.addresses()
             .filter(|address| !address.is_loopback_or_wildcard())
-            .any(|mine| {
-                other.addresses().any(|theirs| {
-                    mine.port == theirs.port && mine.host.eq_ignore_ascii_case(&theirs.host)
+            .any(|address| {
+                other.addresses().any(|other_address| {
+                    address.port == other_address.port
+                        && address.host.eq_ignore_ascii_case(&other_address.host)
                 })
             })
     }
@@ -127,8 +130,8 @@ impl fmt::Display for Address {
 /// As in ZooKeeper, the character after the closing bracket is skipped unchecked.
 fn split_address(text: &str) -> Parsed<(Option<&str>, Vec<&str>)> {
     let Some(bracketed) = text.strip_prefix('[') else {
-        let mut words = fields(text, ':').into_iter();
-        return Ok((words.next(), words.collect()));
+        let mut parts = fields(text, ':').into_iter();
+        return Ok((parts.next(), parts.collect()));
     };
     let Some((host, rest)) = bracketed.split_once(']') else {
         return bad_arguments();

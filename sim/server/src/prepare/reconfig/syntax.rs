@@ -23,6 +23,7 @@ pub(super) fn marshalling_error<T>() -> Parsed<T> {
     Err(Refused::AsByZooKeeper(ErrorCode::MarshallingError))
 }
 
+/// Rejects input that ZooKeeper accepts but this server does not support.
 pub(super) fn unsupported<T>() -> Parsed<T> {
     Err(Refused::HereOnly)
 }
@@ -31,6 +32,7 @@ pub(super) fn parse_long(text: &str) -> Parsed<i64> {
     text.parse().or_else(|_| marshalling_error())
 }
 
+/// Converts `number` to a server ID, which must be from 1 to 127.
 pub(super) fn member_id(number: i64) -> Parsed<u8> {
     match number {
         1.. if number <= i64::from(PeerSet::ID_MAX) => Ok(number as u8),
@@ -48,7 +50,8 @@ pub(super) fn fields(text: &str, separator: char) -> Vec<&str> {
     }
 }
 
-/// Calls `visit` with each part that is not blank, stripped of blanks, until it fails.
+/// Splits `text` at `separator` and calls `visit` with each trimmed, nonempty part. Stops at the
+/// first error.
 pub(super) fn for_each_part<'a>(
     text: &'a str,
     separator: char,

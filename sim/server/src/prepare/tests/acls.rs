@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::auth::digest;
-use crate::tests::guarded;
+use crate::tests::create_with_acl;
 use zabsim_types::{AclEntry, Id};
 
 fn ids(user_and_password: &str) -> Identities {
@@ -14,7 +14,7 @@ fn set_acl(path: &str, acl: Acl, version: i32) -> Op {
     Op::SetAcl { path, acl, version }
 }
 
-fn world(perms: Perms) -> Acl {
+fn world_acl(perms: Perms) -> Acl {
     Acl::one(perms, "world", "anyone")
 }
 
@@ -28,16 +28,16 @@ fn each_permission_allows_its_operations_and_no_other() {
         Perms::DELETE,
         Perms::ADMIN,
     ] {
-        let mut b = Bench::new();
+        let mut b = Fixture::new();
         b.create("/p", Persistent);
         b.create("/p/old", Persistent);
-        b.op(set_acl("/p", world(granted), 0));
+        b.op(set_acl("/p", world_acl(granted), 0));
         b.apply_all();
         for (op, needs) in [
             (set("/p", -1), Perms::WRITE),
             (create("/p/new", Persistent), Perms::CREATE),
             (delete("/p/old", -1), Perms::DELETE),
-            (set_acl("/p", world(granted), -1), Perms::ADMIN),
+            (set_acl("/p", world_acl(granted), -1), Perms::ADMIN),
         ] {
             let refused = b.op(op.clone()) == TxnBody::Error(NoAuth);
             assert_eq!(refused, needs != granted, "{op:?} with {granted:?}");
@@ -53,10 +53,10 @@ fn each_permission_allows_its_operations_and_no_other() {
 /// An ACL takes effect when it is prepared, before it is applied.
 #[test]
 fn an_acl_applies_as_soon_as_it_is_prepared() {
-    let mut b = Bench::new();
-    b.op(guarded("/a", Persistent, world(Perms::ADMIN)));
+    let mut b = Fixture::new();
+    b.op(create_with_acl("/a", Persistent, world_acl(Perms::ADMIN)));
     assert_eq!(b.error(set("/a", -1)), ErrorCode::NoAuth);
-    b.op(set_acl("/a", world(Perms::WRITE), 0));
+    b.op(set_acl("/a", world_acl(Perms::WRITE), 0));
     assert!(matches!(b.op(set("/a", -1)), TxnBody::SetData { .. }));
     assert_eq!(b.error(set_acl("/a", Acl::OPEN, -1)), ErrorCode::NoAuth);
     b.apply_all();
@@ -65,14 +65,14 @@ fn an_acl_applies_as_soon_as_it_is_prepared() {
 
 #[test]
 fn the_leader_checks_the_identities_in_the_request() {
-    let mut b = Bench::new();
-    let mine = Acl::one(Perms::ALL, "auth", "");
+    let mut b = Fixture::new();
+    let creator_acl = Acl::one(Perms::ALL, "auth", "");
     assert_eq!(
-        b.error(guarded("/a", Persistent, mine.clone())),
+        b.error(create_with_acl("/a", Persistent, creator_acl.clone())),
         ErrorCode::InvalidACL
     );
     b.ids = ids("me:secret");
-    let TxnBody::Create { acl, .. } = b.op(guarded("/a", Persistent, mine)) else {
+    let TxnBody::Create { acl, .. } = b.op(create_with_acl("/a", Persistent, creator_acl)) else {
         panic!("expected a create");
     };
     let entry = AclEntry {
@@ -88,21 +88,27 @@ fn the_leader_checks_the_identities_in_the_request() {
 }
 
 #[test]
-fn errors_come_in_the_recorded_order() {
+fn error_precedence_matches_zookeeper() {
     use ErrorCode::*;
-    let mut b = Bench::new();
-    b.op(guarded("/p", Persistent, world(Perms::READ)));
+    let mut b = Fixture::new();
+    b.op(create_with_acl("/p", Persistent, world_acl(Perms::READ)));
     b.create("/open", Persistent);
     b.create("/open/e", Ephemeral);
-    let nothing = || Acl::new(vec![]);
+    let empty_acl = || Acl::new(vec![]);
     let invalid = CreateMode::Invalid {
         flags: 9,
         ttl_ms: None,
     };
     for (op, error) in [
-        (guarded("/no/x", invalid, nothing()), BadArguments),
-        (guarded("noslash", Persistent, nothing()), BadArguments),
-        (guarded("/no/x", Persistent, nothing()), InvalidACL),
+        (create_with_acl("/no/x", invalid, empty_acl()), BadArguments),
+        (
+            create_with_acl("noslash", Persistent, empty_acl()),
+            BadArguments,
+        ),
+        (
+            create_with_acl("/no/x", Persistent, empty_acl()),
+            InvalidACL,
+        ),
         (create("/no//", Persistent), NoNode),
         (create("/p/", Persistent), NoAuth),
         (create("/open/", Persistent), BadArguments),
@@ -112,8 +118,8 @@ fn errors_come_in_the_recorded_order() {
         (delete("/open/none", 7), NoNode),
         (set("/p", 7), NoAuth),
         (set("/open", 7), BadVersion),
-        (set_acl("/a/", nothing(), -1), BadArguments),
-        (set_acl("/none", nothing(), -1), InvalidACL),
+        (set_acl("/a/", empty_acl(), -1), BadArguments),
+        (set_acl("/none", empty_acl(), -1), InvalidACL),
         (set_acl("/none", Acl::OPEN, -1), NoNode),
         (set_acl("/p", Acl::OPEN, 7), NoAuth),
         (set_acl("/open", Acl::OPEN, 7), BadVersion),
@@ -125,7 +131,7 @@ fn errors_come_in_the_recorded_order() {
 /// Invalid flags fail a single create, and make a whole multi malformed.
 #[test]
 fn invalid_create_flags_make_a_multi_malformed() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     let invalid = |flags, ttl_ms| create("/x", CreateMode::Invalid { flags, ttl_ms });
     assert_eq!(b.error(invalid(99, None)), ErrorCode::BadArguments);
     let mut multi = |part| {
@@ -142,7 +148,7 @@ fn invalid_create_flags_make_a_multi_malformed() {
 
 #[test]
 fn only_the_super_user_writes_the_configuration() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     assert_eq!(b.error(set("/zookeeper/config", -1)), ErrorCode::NoAuth);
     b.ids = Identities::new(vec![Id::new("super", "")]);
     assert!(matches!(
@@ -156,10 +162,10 @@ fn only_the_super_user_writes_the_configuration() {
 
 #[test]
 fn a_failed_multi_rolls_back_its_acls() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/a", Persistent);
     let multi = vec![
-        guarded("/a/x", Persistent, world(Perms::NONE)),
+        create_with_acl("/a/x", Persistent, world_acl(Perms::NONE)),
         create("/a/x/y", Persistent),
     ];
     b.op(Op::Multi { ops: multi });

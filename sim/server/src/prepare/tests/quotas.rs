@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn with(path: &str, data: &str) -> Op {
+fn create_with_data(path: &str, data: &str) -> Op {
     Op::Create {
         path: path.into(),
         data: Some(data.as_bytes().into()),
@@ -12,7 +12,7 @@ fn with(path: &str, data: &str) -> Op {
     }
 }
 
-fn set_to(path: &str, data: &str) -> Op {
+fn set_data(path: &str, data: &str) -> Op {
     Op::SetData {
         path: path.into(),
         data: Some(data.as_bytes().into()),
@@ -20,61 +20,65 @@ fn set_to(path: &str, data: &str) -> Op {
     }
 }
 
-fn put_quota(b: &mut Bench, on: &str, limits: &str) {
-    b.op(with(&format!("/zookeeper/quota{on}"), ""));
-    b.op(with(&quota::limits_of(on), limits));
-    b.op(with(&quota::stats_of(on), "count=0,bytes=0"));
+fn put_quota(b: &mut Fixture, path: &str, limits: &str) {
+    b.op(create_with_data(&format!("/zookeeper/quota{path}"), ""));
+    b.op(create_with_data(&quota::limits_path(path), limits));
+    b.op(create_with_data(
+        &quota::stats_path(path),
+        "count=0,bytes=0",
+    ));
 }
 
 /// The quota's counts, including outstanding changes.
-fn counts(b: &Bench, on: &str) -> String {
-    let node = b.overlay.node(&b.db, &quota::stats_of(on));
+fn counts(b: &Fixture, path: &str) -> String {
+    let node = b.overlay.node(&b.db, &quota::stats_path(path));
     let data = node.and_then(|node| node.data).unwrap_or_default();
     String::from_utf8_lossy(&data).into_owned()
 }
 
-/// Runs `script` twice: applying transactions at each pause, and only at the end.
-fn both_ways(script: impl Fn(&mut Bench, &dyn Fn(&mut Bench))) {
-    script(&mut Bench::new(), &|b| b.apply_all());
-    let mut b = Bench::new();
+/// Runs `script` twice. In the first run, its callback applies the prepared transactions. In the
+/// second, the callback does nothing, so they stay outstanding until the end.
+fn run_applied_and_outstanding(script: impl Fn(&mut Fixture, &dyn Fn(&mut Fixture))) {
+    script(&mut Fixture::new(), &|b| b.apply_all());
+    let mut b = Fixture::new();
     script(&mut b, &|_| {});
     b.apply_all();
 }
 
 #[test]
 fn existing_nodes_are_counted_once_and_then_tracked() {
-    both_ways(|b, pause| {
-        b.op(with("/a", "xx"));
-        b.op(with("/a/b", "yyy"));
-        b.op(with("/ab", "elsewhere"));
-        pause(b);
+    run_applied_and_outstanding(|b, maybe_apply| {
+        b.op(create_with_data("/a", "xx"));
+        b.op(create_with_data("/a/b", "yyy"));
+        b.op(create_with_data("/ab", "elsewhere"));
+        maybe_apply(b);
         put_quota(b, "/a", "count=2,bytes=10");
         assert_eq!(counts(b, "/a"), "count=2,bytes=5");
-        pause(b);
-        b.op(with("/a/c", "123456789"));
+        maybe_apply(b);
+        b.op(create_with_data("/a/c", "123456789"));
         assert_eq!(counts(b, "/a"), "count=3,bytes=14");
-        b.op(set_to("/a/c", "1"));
-        pause(b);
+        b.op(set_data("/a/c", "1"));
+        maybe_apply(b);
         b.op(delete("/a/b", -1));
-        b.op(with("/ab/c", "zz"));
+        b.op(create_with_data("/ab/c", "zz"));
         assert_eq!(counts(b, "/a"), "count=2,bytes=3");
-        pause(b);
-        b.op(delete(&quota::limits_of("/a"), -1));
-        b.op(with("/a/d", "zz"));
+        maybe_apply(b);
+        b.op(delete(&quota::limits_path("/a"), -1));
+        b.op(create_with_data("/a/d", "zz"));
         assert_eq!(counts(b, "/a"), "count=2,bytes=3");
     });
 }
 
 #[test]
 fn a_recount_excludes_pending_deletes() {
-    both_ways(|b, pause| {
-        b.op(with("/a", ""));
-        b.op(with("/a/b", "b"));
-        b.op(with("/a/c", "cc"));
-        pause(b);
+    run_applied_and_outstanding(|b, maybe_apply| {
+        b.op(create_with_data("/a", ""));
+        b.op(create_with_data("/a/b", "b"));
+        b.op(create_with_data("/a/c", "cc"));
+        maybe_apply(b);
         b.op(delete("/a/b", -1));
-        b.op(set_to("/a/c", "ccc"));
-        b.op(with("/a/c/d", "dddd"));
+        b.op(set_data("/a/c", "ccc"));
+        b.op(create_with_data("/a/c/d", "dddd"));
         put_quota(b, "/a", "count=2,bytes=10");
         assert_eq!(counts(b, "/a"), "count=3,bytes=7");
     });
@@ -82,27 +86,27 @@ fn a_recount_excludes_pending_deletes() {
 
 #[test]
 fn only_the_nearest_quota_counts() {
-    both_ways(|b, pause| {
-        b.op(with("/a", ""));
-        b.op(with("/a/b", "b"));
+    run_applied_and_outstanding(|b, maybe_apply| {
+        b.op(create_with_data("/a", ""));
+        b.op(create_with_data("/a/b", "b"));
         put_quota(b, "/a", "count=9");
         put_quota(b, "/a/b", "count=9");
-        pause(b);
-        b.op(with("/a/b/c", "cc"));
+        maybe_apply(b);
+        b.op(create_with_data("/a/b/c", "cc"));
         assert_eq!(counts(b, "/a"), "count=2,bytes=1");
         assert_eq!(counts(b, "/a/b"), "count=2,bytes=3");
     });
 }
 
 #[test]
-fn the_end_of_a_session_is_counted() {
-    both_ways(|b, pause| {
-        b.op(with("/a", ""));
+fn closing_a_session_subtracts_its_ephemerals() {
+    run_applied_and_outstanding(|b, maybe_apply| {
+        b.op(create_with_data("/a", ""));
         put_quota(b, "/a", "count=9");
         b.create("/a/e", Ephemeral);
         b.create("/a/f", Ephemeral);
         assert_eq!(counts(b, "/a"), "count=3,bytes=2");
-        pause(b);
+        maybe_apply(b);
         b.op(Op::CloseSession);
         assert_eq!(counts(b, "/a"), "count=1,bytes=0");
     });
@@ -110,28 +114,35 @@ fn the_end_of_a_session_is_counted() {
 
 #[test]
 fn a_failed_multi_counts_nothing() {
-    let mut b = Bench::new();
-    b.op(with("/a", ""));
+    let mut b = Fixture::new();
+    b.op(create_with_data("/a", ""));
     put_quota(&mut b, "/a", "count=9");
     b.op(Op::Multi {
-        ops: vec![with("/a/b", "b"), with("/none/c", "c")],
+        ops: vec![
+            create_with_data("/a/b", "b"),
+            create_with_data("/none/c", "c"),
+        ],
     });
     assert_eq!(counts(&b, "/a"), "count=1,bytes=0");
-    let counts = &b.prepared.last().expect("it takes a zxid").counts;
+    let counts = &b
+        .prepared
+        .last()
+        .expect("a failed multi is a transaction")
+        .counts;
     assert!(counts.is_empty());
 }
 
 #[test]
 fn updating_counts_changes_no_version_or_time() {
-    let mut b = Bench::new();
-    b.op(with("/a", ""));
+    let mut b = Fixture::new();
+    b.op(create_with_data("/a", ""));
     put_quota(&mut b, "/a", "count=9");
     b.apply_all();
-    let stats = quota::stats_of("/a");
+    let stats = quota::stats_path("/a");
     let before = b.db.tree.stat(&stats).expect("the node exists");
     b.now = Time(1_000_000);
-    b.op(with("/a/b", "b"));
-    b.op(set_to("/a/b", "0123456789"));
+    b.op(create_with_data("/a/b", "b"));
+    b.op(set_data("/a/b", "0123456789"));
     b.apply_all();
     let after = b.db.tree.stat(&stats).expect("the node exists");
     assert_eq!(after.data_length, before.data_length + 1);
@@ -146,35 +157,41 @@ fn updating_counts_changes_no_version_or_time() {
 }
 
 #[test]
-fn hard_limits_hold_where_they_are_enforced() {
-    both_ways(|b, pause| {
+fn hard_limits_apply_only_if_enforcement_is_enabled() {
+    run_applied_and_outstanding(|b, maybe_apply| {
         b.rules.enforce_quota = true;
-        b.op(with("/a", "x"));
+        b.op(create_with_data("/a", "x"));
         put_quota(
             b,
             "/a",
             "count=-1,bytes=-1=;byteHardLimit=9;countHardLimit=2",
         );
-        pause(b);
-        b.op(with("/a/b", "x"));
-        assert_eq!(b.error(with("/a/c", "")), ErrorCode::QuotaExceeded);
+        maybe_apply(b);
+        b.op(create_with_data("/a/b", "x"));
         assert_eq!(
-            b.error(set_to("/a/b", "123456789")),
+            b.error(create_with_data("/a/c", "")),
             ErrorCode::QuotaExceeded
         );
-        pause(b);
-        b.op(set_to("/a/b", "12345678"));
+        assert_eq!(
+            b.error(set_data("/a/b", "123456789")),
+            ErrorCode::QuotaExceeded
+        );
+        maybe_apply(b);
+        b.op(set_data("/a/b", "12345678"));
         assert_eq!(counts(b, "/a"), "count=2,bytes=9");
         b.op(delete("/a/b", -1));
-        pause(b);
+        maybe_apply(b);
         // Each operation of a multi is compared with the counts before the multi.
-        let ops = vec![with("/a/c", ""), with("/a/d", "")];
+        let ops = vec![create_with_data("/a/c", ""), create_with_data("/a/d", "")];
         assert!(matches!(
             b.op(Op::Multi { ops }),
             TxnBody::Multi(parts) if matches!(parts[0], TxnBody::Create { .. })
         ));
         assert_eq!(counts(b, "/a"), "count=3,bytes=1");
         b.rules.enforce_quota = false;
-        assert!(matches!(b.op(with("/a/e", "")), TxnBody::Create { .. }));
+        assert!(matches!(
+            b.op(create_with_data("/a/e", "")),
+            TxnBody::Create { .. }
+        ));
     });
 }

@@ -10,25 +10,25 @@ fn ms(ms: u64) -> Time {
     Time(ms * 1_000)
 }
 
-fn found(b: &Bench) -> Vec<String> {
-    let due = due(&b.overlay, &b.db, &b.rules, b.now);
+fn due_paths(b: &Fixture) -> Vec<String> {
+    let due = due_for_sweep(&b.overlay, &b.db, &b.rules, b.now);
     due.iter().map(ToString::to_string).collect()
 }
 
-fn sweep(b: &mut Bench, path: &str) -> TxnBody {
+fn sweep(b: &mut Fixture, path: &str) -> TxnBody {
     b.submit(SessionId::NONE, RequestKind::Sweep(path.into()))
 }
 
 #[test]
 fn a_ttl_is_from_one_millisecond_to_forty_bits() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     for bad in [0, -1, i64::MIN, CreateMode::MAX_TTL_MS + 1] {
         assert_eq!(b.error(create("/t", ttl(bad))), ErrorCode::BadArguments);
     }
     for good in [1, CreateMode::MAX_TTL_MS] {
-        let made = b.create(&format!("/t{good}"), ttl(good));
+        let created = b.create(&format!("/t{good}"), ttl(good));
         let owner = Owner::Ttl { ttl_ms: good };
-        assert!(matches!(made, TxnBody::Create { owner: of, .. } if of == owner));
+        assert!(matches!(created, TxnBody::Create { owner: actual, .. } if actual == owner));
     }
     let sequential = CreateMode::PersistentSequentialWithTtl { ttl_ms: 5 };
     assert_eq!(path_of(b.create("/s", sequential)), "/s0000000002");
@@ -44,49 +44,49 @@ fn a_ttl_is_from_one_millisecond_to_forty_bits() {
 
 #[test]
 fn a_used_container_is_removed_when_empty() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/c", CreateMode::Container);
     b.apply_all();
     b.now = ms(1_000_000);
-    assert!(found(&b).is_empty(), "it waits for its first child");
+    assert!(due_paths(&b).is_empty(), "it waits for its first child");
     b.create("/c/e", Ephemeral);
     b.apply_all();
-    assert!(found(&b).is_empty());
+    assert!(due_paths(&b).is_empty());
     b.op(delete("/c/e", -1));
     // The sweep sees the delete before it is applied.
-    assert_eq!(found(&b), ["/c"]);
+    assert_eq!(due_paths(&b), ["/c"]);
     b.apply_all();
-    assert_eq!(found(&b), ["/c"]);
+    assert_eq!(due_paths(&b), ["/c"]);
     assert!(matches!(sweep(&mut b, "/c"), TxnBody::Delete { .. }));
-    assert!(found(&b).is_empty(), "once");
+    assert!(due_paths(&b).is_empty(), "the removal is already prepared");
     b.apply_all();
-    assert_eq!(b.db.tree.swept().count(), 0);
-    assert_eq!(b.db.tree.stat("/").expect("the root").cversion, 1);
+    assert_eq!(b.db.tree.sweep_candidates().count(), 0);
+    assert_eq!(b.db.tree.stat("/").expect("the root exists").cversion, 1);
 }
 
 #[test]
 fn an_expired_ttl_node_is_removed_when_empty() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/t", ttl(100));
     b.apply_all();
     b.now = ms(100);
-    assert!(found(&b).is_empty(), "the TTL has not been exceeded");
+    assert!(due_paths(&b).is_empty(), "the TTL has not been exceeded");
     b.now = ms(101);
-    assert_eq!(found(&b), ["/t"]);
+    assert_eq!(due_paths(&b), ["/t"]);
     b.create("/t/x", Persistent);
-    assert!(found(&b).is_empty(), "it has a child");
+    assert!(due_paths(&b).is_empty(), "it has a child");
     b.op(delete("/t/x", -1));
     b.op(set("/t", -1));
-    assert!(found(&b).is_empty(), "it was set just now");
+    assert!(due_paths(&b).is_empty(), "it was set just now");
     b.apply_all();
     b.now = ms(202);
-    assert_eq!(found(&b), ["/t"]);
+    assert_eq!(due_paths(&b), ["/t"]);
 }
 
 /// ZooKeeper removes unused containers since 3.10 (ZOOKEEPER-4915).
 #[test]
 fn an_unused_container_is_removed_after_its_limit() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/c", CreateMode::Container);
     b.apply_all();
     b.now = ms(300_001);
@@ -98,14 +98,14 @@ fn an_unused_container_is_removed_after_its_limit() {
 /// A node that was due at the sweep is no longer due when its removal is prepared.
 #[test]
 fn the_sweep_rechecks_before_it_removes() {
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/t", ttl(100));
     b.create("/c", CreateMode::Container);
     b.create("/c/x", Persistent);
     b.op(delete("/c/x", -1));
     b.apply_all();
     b.now = ms(200);
-    assert_eq!(found(&b), ["/c", "/t"]);
+    assert_eq!(due_paths(&b), ["/c", "/t"]);
     b.create("/c/y", Persistent);
     b.op(set("/t", -1));
     let refused = |code| TxnBody::Error(code);
@@ -117,9 +117,9 @@ fn the_sweep_rechecks_before_it_removes() {
 }
 
 #[test]
-fn a_client_sweeps_only_what_it_may_delete() {
+fn delete_container_checks_node_type_and_permission_if_guarded() {
     let container = |path: &str| Op::DeleteContainer { path: path.into() };
-    let mut b = Bench::new();
+    let mut b = Fixture::new();
     b.create("/c", CreateMode::Container);
     b.create("/c/d", CreateMode::Container);
     b.create("/e", Ephemeral);
