@@ -51,18 +51,18 @@ fn print_recorded() {
         let bytes = std::fs::read(Path::new(data).join(format!("{name}.jsonl.gz")));
         let bytes = bytes.expect("the test data is readable");
         let (reading, recording) =
-            least(|| read(&bytes[..], &mut |_| {}).expect("a valid history"));
-        let (judging, operations) = least(|| operations(&recording));
+            fastest_of_three(|| read(&bytes[..], &mut |_| {}).expect("a valid history"));
+        let (checking, operations) = fastest_of_three(|| check_and_count_operations(&recording));
         println!(
             "{name:<28} {operations:>10} {:>9.1} {:>10.1} {:>16}",
             reading.as_secs_f64() * 1e3,
-            judging.as_secs_f64() * 1e3,
-            judging.as_nanos() / u128::from(operations)
+            checking.as_secs_f64() * 1e3,
+            checking.as_nanos() / u128::from(operations)
         );
     }
 }
 
-fn operations(recording: &Recording) -> u64 {
+fn check_and_count_operations(recording: &Recording) -> u64 {
     let judged = judge(recording, &Settings::default()).expect("completions match invocations");
     assert!(judged.is_legal());
     judged.understood.operations
@@ -74,9 +74,9 @@ fn print_generated() {
         "history", "operations", "with log, ns/op", "bytes", "without log, ns/op", "bytes"
     );
     for operations in [10_000, 100_000, 1_000_000] {
-        let (events, log) = store(operations);
+        let (events, log) = generate_history(operations);
         let options = Options::default();
-        let (with, bytes_with) = measured(|| {
+        let (with, bytes_with) = measure_time_and_memory(|| {
             let reports = check_all(&events, Some(&log), &options);
             assert!(reports.iter().all(|report| report.ok()));
             let examined = |name| {
@@ -91,7 +91,7 @@ fn print_generated() {
         drop((events, log));
         let recording = read(&lines[..], &mut |_| {}).expect("a valid history");
         drop(lines);
-        let (without, bytes_without) = measured(|| {
+        let (without, bytes_without) = measure_time_and_memory(|| {
             let judged =
                 judge(&recording, &Settings::default()).expect("completions match invocations");
             assert!(judged.is_legal());
@@ -115,7 +115,7 @@ const CLIENTS: u64 = 10;
 
 /// Converts a key-value history to a ZooKeeper history and its log. Writes become `setData`, and
 /// all other operations `getData`.
-fn store(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
+fn generate_history(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
     let (history, _) = generate(&Shape {
         operations,
         clients: CLIENTS as usize,
@@ -143,12 +143,12 @@ fn store(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
     }
     // Compute the responses in linearization order, with each update before its readers.
     let mut order: Vec<usize> = (0..operations).collect();
-    order.sort_by_key(|id| (history[*id].turn, written(&history[*id]).is_none()));
+    order.sort_by_key(|id| (history[*id].turn, written_value(&history[*id]).is_none()));
     let mut responses: Vec<Option<(Zxid, Reply)>> = vec![None; operations];
     for id in order {
         let done = &history[id];
         let zxid = Zxid(CLIENTS + NODES + done.turn.expect("every update took effect"));
-        let reply = match written(done) {
+        let reply = match written_value(done) {
             None => builder.get(done.key as usize),
             Some(value) => builder.set(done.key as usize, value, zxid, who[id]),
         };
@@ -159,7 +159,7 @@ fn store(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
         let call = CallId(NODES + id as u64 + 1);
         if begins(position, id) {
             let path = builder.paths[done.key as usize].clone();
-            let request = match written(done) {
+            let request = match written_value(done) {
                 None => Op::GetData { path, watch: false },
                 Some(value) => Op::SetData {
                     path,
@@ -170,13 +170,13 @@ fn store(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
             builder.invoke(client, call, request);
         } else {
             let (zxid, result) = responses[id].take().expect("every call has a response");
-            builder.response(client, call, xid, zxid, result);
+            builder.push_response(client, call, xid, zxid, result);
         }
     }
     (builder.events, builder.log)
 }
 
-fn written(done: &Generated) -> Option<u32> {
+fn written_value(done: &Generated) -> Option<u32> {
     match done.call.action {
         RegisterAction::Write(value) | RegisterAction::Swap(_, value) => Some(value),
         RegisterAction::Read(_) | RegisterAction::Refuse(_) => None,
@@ -193,6 +193,7 @@ struct HistoryBuilder {
     log: CommittedLog,
     paths: Vec<ZPath>,
     nodes: Vec<(Data, Stat)>,
+    /// The last xid of each client, indexed by client number.
     xids: Vec<i32>,
 }
 
@@ -215,17 +216,17 @@ impl HistoryBuilder {
                 reattached: false,
                 read_only: false,
             };
-            builder.event(client, HistoryKind::Session { change });
+            builder.push_event(client, HistoryKind::Session { change });
             let what = TxnKind::CreateSession { timeout_ms };
             builder.commit(Zxid(u64::from(client)), (client, Xid(0)), what);
         }
         for node in 1..=NODES {
-            builder.make(format!("/node-{node}").into(), CallId(node));
+            builder.create_node(format!("/node-{node}").into(), CallId(node));
         }
         builder
     }
 
-    fn event(&mut self, client: u32, kind: HistoryKind) {
+    fn push_event(&mut self, client: u32, kind: HistoryKind) {
         self.events.push(HistoryEvent {
             time: Time(self.events.len() as u64),
             process: ProcessId(client),
@@ -251,10 +252,10 @@ impl HistoryBuilder {
     }
 
     fn invoke(&mut self, client: u32, id: CallId, request: Op) {
-        self.event(client, HistoryKind::Invoke { id, request });
+        self.push_event(client, HistoryKind::Invoke { id, request });
     }
 
-    fn response(&mut self, client: u32, id: CallId, xid: Xid, zxid: Zxid, result: Reply) {
+    fn push_response(&mut self, client: u32, id: CallId, xid: Xid, zxid: Zxid, result: Reply) {
         let conn = 1;
         let response = HistoryKind::Ok {
             id,
@@ -263,11 +264,11 @@ impl HistoryBuilder {
             conn,
             result,
         };
-        self.event(client, response);
+        self.push_event(client, response);
     }
 
     /// Creates a node as the first client.
-    fn make(&mut self, path: ZPath, id: CallId) {
+    fn create_node(&mut self, path: ZPath, id: CallId) {
         let (client, zxid) = (1, Zxid(CLIENTS + id.0));
         let xid = self.next_xid(client);
         let request = Op::Create {
@@ -282,7 +283,7 @@ impl HistoryBuilder {
             path: path.clone(),
             stat: None,
         };
-        self.response(client, id, xid, zxid, created);
+        self.push_response(client, id, xid, zxid, created);
         let what = TxnKind::Create {
             path: path.clone(),
             data: data(0),
@@ -321,15 +322,15 @@ impl HistoryBuilder {
     }
 }
 
-/// Returns the minimum time of a few repetitions, and the peak of additional memory.
-fn measured(what: impl FnMut()) -> (Duration, usize) {
+/// Returns the minimum CPU time of three repetitions, and the peak additional memory in bytes.
+fn measure_time_and_memory(what: impl FnMut()) -> (Duration, usize) {
     ALLOCATOR.reset_peak_usage();
     let before = ALLOCATOR.current_usage();
-    let (time, ()) = least(what);
+    let (time, ()) = fastest_of_three(what);
     (time, ALLOCATOR.peak_usage() - before)
 }
 
-fn least<T>(mut what: impl FnMut() -> T) -> (Duration, T) {
+fn fastest_of_three<T>(mut what: impl FnMut() -> T) -> (Duration, T) {
     let mut best = Duration::MAX;
     let mut last = None;
     for _ in 0..3 {

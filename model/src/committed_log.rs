@@ -170,7 +170,8 @@ impl fmt::Display for TxnKind {
 const DATA_MAX: usize = 60;
 
 impl TxnKind {
-    /// False for creating or closing a session, which the servers may do without a request.
+    /// Whether the transaction is anything other than a session's creation or close. The servers
+    /// may generate those two without a request.
     pub fn is_of_client(&self) -> bool {
         !matches!(self, TxnKind::CreateSession { .. } | TxnKind::CloseSession)
     }
@@ -189,7 +190,7 @@ impl TxnKind {
                     life,
                 },
                 Op::Create {
-                    path: asked,
+                    path: requested,
                     data: with,
                     mode,
                     ..
@@ -199,30 +200,40 @@ impl TxnKind {
                     && *ephemeral == mode.is_ephemeral()
                     && *life == life_of(*mode)
                     && if mode.is_sequential() {
-                        sequence_of(path, asked).is_some()
+                        sequence_of(path, requested).is_some()
                     } else {
-                        path == asked
+                        path == requested
                     }
             }
-            (TxnKind::Delete { path }, Op::DeleteContainer { path: asked })
-            | (TxnKind::Delete { path }, Op::Delete { path: asked, .. })
-            | (TxnKind::Check { path }, Op::Check { path: asked, .. }) => path == asked,
+            (TxnKind::Delete { path }, Op::DeleteContainer { path: requested })
+            | (
+                TxnKind::Delete { path },
+                Op::Delete {
+                    path: requested, ..
+                },
+            )
+            | (
+                TxnKind::Check { path },
+                Op::Check {
+                    path: requested, ..
+                },
+            ) => path == requested,
             (
                 TxnKind::SetData { path, data },
                 Op::SetData {
-                    path: asked,
+                    path: requested,
                     data: with,
                     ..
                 },
-            ) => path == asked && data == with,
+            ) => path == requested && data == with,
             (
                 TxnKind::SetAcl { path, acl },
                 Op::SetAcl {
-                    path: asked,
+                    path: requested,
                     acl: with,
                     ..
                 },
-            ) => path == asked && may_become(with, acl),
+            ) => path == requested && acl_matches_request(with, acl),
             // The new configuration depends on the old one, so the data cannot be compared.
             (TxnKind::SetData { path, .. }, Op::Reconfig { .. }) => &**path == CONFIG_NODE,
             (TxnKind::Multi { parts }, Op::Multi { ops }) => {
@@ -250,16 +261,17 @@ pub(crate) fn life_of(mode: CreateMode) -> Life {
     }
 }
 
-/// Whether `logged` contains every entry of `asked`, except `auth:` entries, which are expanded.
-fn may_become(asked: &Acl, logged: &Acl) -> bool {
-    let mut named = asked.entries().iter();
+/// Whether `logged` contains every entry of `requested`, except `auth:` entries, which are
+/// expanded.
+fn acl_matches_request(requested: &Acl, logged: &Acl) -> bool {
+    let mut named = requested.entries().iter();
     named.all(|entry| &*entry.id.scheme == "auth" || logged.entries().contains(entry))
 }
 
-/// The sequence number in `path`, or `None` if `path` is not `asked` followed by one. A number has
-/// ten characters, or eleven for large negative values after overflow.
-pub(crate) fn sequence_of(path: &str, asked: &str) -> Option<i32> {
-    let suffix = path.strip_prefix(asked)?;
+/// The sequence number in `path`, or `None` if `path` is not `requested` followed by one. A number
+/// has ten characters, or eleven for large negative values after overflow.
+pub(crate) fn sequence_of(path: &str, requested: &str) -> Option<i32> {
+    let suffix = path.strip_prefix(requested)?;
     let digits = suffix.strip_prefix('-').unwrap_or(suffix);
     if digits.len() < 9 || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return None;

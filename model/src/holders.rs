@@ -140,8 +140,8 @@ impl fmt::Display for Vacancy {
     }
 }
 
-/// The first time that `what` had no holder for `within_us` microseconds within one of the
-/// fault-free periods in `calm`, if any.
+/// Finds the first period of `within_us` microseconds in which `what` had no holder. Searches only
+/// the fault-free periods listed in `calm`.
 pub fn vacancy(
     history: &[HistoryEvent],
     what: &str,
@@ -196,7 +196,7 @@ mod tests {
         spans.iter().map(|(a, b)| (time(*a), time(*b))).collect()
     }
 
-    fn gap(claims: &[(u64, &str, bool)], unrest: &[(u64, u64)]) -> Option<String> {
+    fn describe_vacancy(claims: &[(u64, &str, bool)], unrest: &[(u64, u64)]) -> Option<String> {
         let calm = calm(&seconds(unrest), Time::from_ms(60_000));
         let found = vacancy(&history(claims), "office", 10_000_000, &calm);
         found.map(|vacancy| vacancy.to_string())
@@ -215,22 +215,22 @@ mod tests {
     fn a_vacancy_without_faults_must_end_in_time() {
         let one = [(1, "one", true), (20, "one", false)];
         assert_eq!(
-            gap(&one, &[(18, 25)]).as_deref(),
+            describe_vacancy(&one, &[(18, 25)]).as_deref(),
             Some(
                 "no client holds \"office\" from 25.000s to 35.000s, although no fault has been \
                  active since 25.000s; one held it last, from 1.000s to 20.000s"
             )
         );
         let in_time = [one[0], one[1], (34, "two", true)];
-        assert_eq!(gap(&in_time, &[(18, 25)]), None);
+        assert_eq!(describe_vacancy(&in_time, &[(18, 25)]), None);
         let too_late = [one[0], one[1], (36, "two", true)];
-        assert!(gap(&too_late, &[(18, 25)]).is_some());
+        assert!(describe_vacancy(&too_late, &[(18, 25)]).is_some());
         // The resource is released and stays free for too long.
-        let why = gap(&one, &[]);
+        let why = describe_vacancy(&one, &[]);
         assert!(why.is_some_and(|why| why.contains("from 20.000s to 30.000s")));
-        let why = gap(&[], &[]);
+        let why = describe_vacancy(&[], &[]);
         assert!(why.is_some_and(|why| why.contains("\"office\" from 0.000s")));
         // No fault-free period is long enough for a violation.
-        assert_eq!(gap(&[], &[(5, 14), (20, 29), (35, 60)]), None);
+        assert_eq!(describe_vacancy(&[], &[(5, 14), (20, 29), (35, 60)]), None);
     }
 }

@@ -109,9 +109,9 @@ pub struct Mutator<'a> {
     /// The zxid and call index of each completed update, sorted.
     updates: Vec<(Zxid, u32)>,
     /// The highest zxid in any response, by epoch.
-    named: Lookup<u32, Zxid>,
+    newest_by_epoch: Lookup<u32, Zxid>,
     /// The nodes that updates with unknown outcomes may have changed, including parents.
-    doubtful: Vec<&'a str>,
+    uncertain_paths: Vec<&'a str>,
 }
 
 /// The SplitMix64 random number generator (Steele, Lea and Flood, OOPSLA 2014).
@@ -131,6 +131,7 @@ impl Rng {
     }
 }
 
+/// A reason for [`Corrupted::may_be_legal`].
 const UNKNOWN_WRITER: &str = "an update with an unknown outcome may explain the difference";
 const UNSEEN: &str = "no client observed the change";
 
@@ -144,8 +145,8 @@ impl<'a> Mutator<'a> {
             history,
             reads: BTreeMap::new(),
             updates: Vec::new(),
-            named: Lookup::new(),
-            doubtful: Vec::new(),
+            newest_by_epoch: Lookup::new(),
+            uncertain_paths: Vec::new(),
         };
         for at in &mutator.answers {
             let call = &mutator.history.calls[*at as usize];
@@ -156,7 +157,10 @@ impl<'a> Mutator<'a> {
             {
                 mutator.reads.entry((kind, path)).or_default().push(*at);
             }
-            let last = mutator.named.entry(call.zxid.epoch()).or_default();
+            let last = mutator
+                .newest_by_epoch
+                .entry(call.zxid.epoch())
+                .or_default();
             *last = call.zxid.max(*last);
         }
         mutator.updates.compact_sort();
@@ -168,7 +172,7 @@ impl<'a> Mutator<'a> {
             .iter()
             .filter(|call| call.outcome() == Outcome::Unknown)
         {
-            touched(call.op(), &mut mutator.doubtful);
+            collect_paths(call.op(), &mut mutator.uncertain_paths);
         }
         Some(mutator)
     }
@@ -185,8 +189,8 @@ impl<'a> Mutator<'a> {
             Corruption::StaleRead => self.stale_read(rng),
             Corruption::BackInTime => self.back_in_time(rng),
             Corruption::LostWrite => self.lost_write(rng),
-            Corruption::SwappedOrder => self.swapped(rng),
-            Corruption::SharedTransaction => self.shared(rng),
+            Corruption::SwappedOrder => self.swapped_order(rng),
+            Corruption::SharedTransaction => self.shared_transaction(rng),
             Corruption::DuplicateSequence => self.duplicate_sequence(rng),
             Corruption::WrongVersion => self.wrong_version(rng),
             Corruption::WrongTime => self.wrong_time(rng),
@@ -199,7 +203,7 @@ impl<'a> Mutator<'a> {
             Corruption::WatchTwice => self.watch_twice(rng),
             Corruption::WatchWrong => self.watch_wrong(rng),
             Corruption::FutureRead => self.future_read(rng),
-            Corruption::ResurrectedEphemeral => self.resurrected(rng),
+            Corruption::ResurrectedEphemeral => self.resurrected_ephemeral(rng),
             Corruption::HalfMulti => self.half_multi(rng),
             Corruption::WrongCulprit => self.wrong_culprit(rng),
         }
@@ -209,11 +213,13 @@ impl<'a> Mutator<'a> {
         &self.history.calls[at as usize]
     }
 
-    fn any(&self, rng: &mut Rng) -> &Call<'a> {
+    fn random_call(&self, rng: &mut Rng) -> &Call<'a> {
         self.call(self.answers[rng.below(self.answers.len())])
     }
 
-    fn any_read(&self, rng: &mut Rng) -> Option<(&Call<'a>, &[u32], usize)> {
+    /// Returns a random successful read, all reads of the same kind and path, and its index among
+    /// them.
+    fn random_read(&self, rng: &mut Rng) -> Option<(&Call<'a>, &[u32], usize)> {
         let lists = self.reads.len();
         let reads = self.reads.values().nth(rng.below(lists))?;
         let place = rng.below(reads.len());
@@ -221,18 +227,18 @@ impl<'a> Mutator<'a> {
     }
 
     /// Whether an update with an unknown outcome may have affected the node.
-    fn is_doubtful(&self, path: &str) -> bool {
+    fn is_uncertain(&self, path: &str) -> bool {
         let parent = parent_of(path).unwrap_or("/");
-        self.doubtful
+        self.uncertain_paths
             .iter()
             .any(|other| *other == path || *other == parent)
     }
 
-    fn doubt(&self, path: &str) -> Option<&'static str> {
-        self.is_doubtful(path).then_some(UNKNOWN_WRITER)
+    fn unknown_writer_caveat(&self, path: &str) -> Option<&'static str> {
+        self.is_uncertain(path).then_some(UNKNOWN_WRITER)
     }
 
-    fn changed(
+    fn with_edit(
         &self,
         what: String,
         may_be_legal: Option<&'static str>,
@@ -248,7 +254,7 @@ impl<'a> Mutator<'a> {
     }
 
     /// Changes the reply of a call.
-    fn answered(
+    fn with_reply(
         &self,
         call: &Call<'a>,
         what: &str,
@@ -261,13 +267,13 @@ impl<'a> Mutator<'a> {
             call.process().0,
             call.op()
         );
-        self.changed(what, may_be_legal, |events| {
+        self.with_edit(what, may_be_legal, |events| {
             set_reply(&mut events[call.done as usize], reply)
         })
     }
 
     /// Changes the zxid of a call's reply.
-    fn headed(
+    fn with_zxid(
         &self,
         call: &Call<'a>,
         what: &str,
@@ -281,7 +287,7 @@ impl<'a> Mutator<'a> {
             call.op(),
             call.zxid
         );
-        self.changed(what, may_be_legal, |events| {
+        self.with_edit(what, may_be_legal, |events| {
             set_zxid(&mut events[call.done as usize], to)
         })
     }
@@ -304,7 +310,7 @@ fn read_of(op: &Op) -> Option<(u8, &str)> {
 }
 
 /// Appends the paths that an operation involves, including the parent for a create or delete.
-fn touched<'a>(op: &'a Op, into: &mut Vec<&'a str>) {
+fn collect_paths<'a>(op: &'a Op, into: &mut Vec<&'a str>) {
     match op {
         Op::Create { path, .. } | Op::Delete { path, .. } | Op::DeleteContainer { path } => {
             into.push(path);
@@ -319,7 +325,7 @@ fn touched<'a>(op: &'a Op, into: &mut Vec<&'a str>) {
         | Op::GetAcl { path } => {
             into.push(path);
         }
-        Op::Multi { ops } => ops.iter().for_each(|op| touched(op, into)),
+        Op::Multi { ops } => ops.iter().for_each(|op| collect_paths(op, into)),
         _ => {}
     }
 }

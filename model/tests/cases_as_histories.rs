@@ -38,28 +38,29 @@ struct Recorder {
     /// The ID assigned to each session name in the case.
     sessions: BTreeMap<String, i64>,
     /// The number of frames that each process has received.
-    given: BTreeMap<usize, u64>,
+    received: BTreeMap<usize, u64>,
 }
 
 impl Recorder {
-    fn put(&mut self, mut line: Value) {
+    fn write_line(&mut self, mut line: Value) {
         self.time_ns += 1_000_000;
         line["time_ns"] = self.time_ns.into();
         self.lines.push(line);
     }
 
-    /// Writes an event on the named connection. `is_given` marks a frame that the client received.
-    fn put_of(&mut self, name: &str, mut line: Value, is_given: bool) {
+    /// Writes an event on the named connection. `is_received` marks a frame that the client
+    /// received.
+    fn write_conn_line(&mut self, name: &str, mut line: Value, is_received: bool) {
         let conn = &self.conns[name];
         line["process"] = conn.process.into();
         line["session"] = format!("{:#x}", conn.session).into();
         line["conn"] = conn.number.into();
-        if is_given {
-            let given = self.given.entry(conn.process).or_default();
-            *given += 1;
-            line["rseq"] = (*given).into();
+        if is_received {
+            let received = self.received.entry(conn.process).or_default();
+            *received += 1;
+            line["rseq"] = (*received).into();
         }
-        self.put(line);
+        self.write_line(line);
     }
 
     /// Converts one step. Returns `None` if a history cannot express it.
@@ -68,35 +69,35 @@ impl Recorder {
         let (args, reply) = (&step["args"], &step["reply"]);
         match step["op"].as_str()? {
             "connect" => self.connect(name, args, reply)?,
-            "drop" => self.ends(name, "disconnected"),
+            "drop" => self.close_connection(name, "disconnected"),
             "sleep" => self.time_ns += args["ms"].as_u64()? * 1_000_000,
             "restart" => return None,
             "pipeline" => {
-                let asked: Option<Vec<_>> = (args["ops"].as_array()?.iter())
+                let invoked: Option<Vec<_>> = (args["ops"].as_array()?.iter())
                     .map(|args| match args["c"] {
-                        Value::Null => self.ask(name, args["op"].as_str()?, args),
+                        Value::Null => self.write_invocation(name, args["op"].as_str()?, args),
                         _ => None,
                     })
                     .collect();
-                let mut asked = asked?.into_iter();
+                let mut invoked = invoked?.into_iter();
                 for item in reply["stream"].as_array()? {
                     match item["kind"].as_str()? {
-                        "reply" => self.answer(name, asked.next()?, item)?,
-                        _ => self.event(name, item),
+                        "reply" => self.write_response(name, invoked.next()?, item)?,
+                        _ => self.write_event(name, item),
                     }
                 }
             }
             op => {
-                let asked = self.ask(name, op, args)?;
+                let invoked = self.write_invocation(name, op, args)?;
                 for event in step["events_before_reply"].as_array().into_iter().flatten() {
-                    self.event(name, event);
+                    self.write_event(name, event);
                 }
-                self.answer(name, asked, reply)?;
+                self.write_response(name, invoked, reply)?;
             }
         }
         for (name, events) in step["events"].as_object().into_iter().flatten() {
             for event in events.as_array()? {
-                self.event(name, event);
+                self.write_event(name, event);
             }
         }
         Some(())
@@ -128,26 +129,31 @@ impl Recorder {
         };
         self.conns.insert(name.to_owned(), conn);
         let line = json!({"type": "session", "event": "connected", "server": "127.0.0.1:2181"});
-        self.put_of(name, line, true);
+        self.write_conn_line(name, line, true);
         Some(())
     }
 
-    fn ends(&mut self, name: &str, event: &str) {
+    fn close_connection(&mut self, name: &str, event: &str) {
         if std::mem::take(&mut self.conns.get_mut(name).expect("the client connected").open) {
-            self.put_of(name, json!({"type": "session", "event": event}), false);
+            self.write_conn_line(name, json!({"type": "session", "event": event}), false);
         }
     }
 
-    fn event(&mut self, name: &str, event: &Value) {
+    fn write_event(&mut self, name: &str, event: &Value) {
         if event["kind"] == "closed" {
-            return self.ends(name, "disconnected");
+            return self.close_connection(name, "disconnected");
         }
         let line = json!({"type": "watch", "event": event["type"], "path": event["path"], "zxid": event["zxid"]});
-        self.put_of(name, line, true);
+        self.write_conn_line(name, line, true);
     }
 
     /// Writes an invocation, and returns its call ID, xid and operation.
-    fn ask(&mut self, name: &str, op: &str, args: &Value) -> Option<(u64, u32, String)> {
+    fn write_invocation(
+        &mut self,
+        name: &str,
+        op: &str,
+        args: &Value,
+    ) -> Option<(u64, u32, String)> {
         let is_recorded = !["ping", "setWatches", "setWatches2"].contains(&op);
         // The recorded server's super user is unknown to a history.
         let is_known = args["auth"] != "super:test";
@@ -156,21 +162,26 @@ impl Recorder {
         line["type"] = "invoke".into();
         line["id"] = self.calls.into();
         line["op"] = op.into();
-        self.put_of(name, line, false);
+        self.write_conn_line(name, line, false);
         let conn = self.conns.get_mut(name)?;
         conn.xid += 1;
         Some((self.calls, conn.xid, op.to_owned()))
     }
 
-    fn answer(&mut self, name: &str, asked: (u64, u32, String), reply: &Value) -> Option<()> {
-        let (id, xid, op) = asked;
+    fn write_response(
+        &mut self,
+        name: &str,
+        invoked: (u64, u32, String),
+        reply: &Value,
+    ) -> Option<()> {
+        let (id, xid, op) = invoked;
         let line = |kind: &str| json!({"type": kind, "id": id, "op": op, "xid": xid});
         if reply["closed"] == true {
-            self.put_of(name, line("info"), false);
-            self.ends(name, "disconnected");
+            self.write_conn_line(name, line("info"), false);
+            self.close_connection(name, "disconnected");
             return Some(());
         }
-        let body = self.converted(reply)?;
+        let body = self.resolve_symbols(reply)?;
         let is_error = reply["err"] != 0;
         let mut parts = body["results"].as_array().into_iter().flatten();
         let has_failed = op == "multi" && parts.any(|part| part["type"] == "error");
@@ -180,16 +191,16 @@ impl Recorder {
             true => json!({"error": reply["name"], "code": reply["err"]}),
             false => body,
         };
-        self.put_of(name, line, true);
+        self.write_conn_line(name, line, true);
         if op == "closeSession" {
-            self.ends(name, "closed");
+            self.close_connection(name, "closed");
         }
         Some(())
     }
 
     /// Replaces session names and symbolic times in a reply with numbers. Returns `None` for
     /// truncated text or a path that is not a string.
-    fn converted(&self, value: &Value) -> Option<Value> {
+    fn resolve_symbols(&self, value: &Value) -> Option<Value> {
         Some(match value {
             Value::String(text) => match text.strip_prefix("t@") {
                 Some(zxid) => (1_700_000_000_000 + zxid.parse::<i64>().ok()?).into(),
@@ -197,7 +208,7 @@ impl Recorder {
             },
             Value::Array(all) => all
                 .iter()
-                .map(|one| self.converted(one))
+                .map(|one| self.resolve_symbols(one))
                 .collect::<Option<_>>()?,
             Value::Object(all)
                 if all.contains_key("head") || all.get("path").is_some_and(Value::is_object) =>
@@ -207,7 +218,7 @@ impl Recorder {
             Value::Object(all) => {
                 let converted = all
                     .iter()
-                    .map(|(key, one)| Some((key.clone(), self.converted(one)?)));
+                    .map(|(key, one)| Some((key.clone(), self.resolve_symbols(one)?)));
                 Value::Object(converted.collect::<Option<Map<_, _>>>()?)
             }
             _ => value.clone(),
@@ -243,18 +254,18 @@ fn request_fields(args: &Value) -> Option<Value> {
     Some(entries.into())
 }
 
-fn history(case: &Value) -> Option<String> {
+fn case_to_history(case: &Value) -> Option<String> {
     let mut recorder = Recorder::default();
-    recorder.put(json!({"type": "meta", "nodes": 1, "server": "3.9.5"}));
+    recorder.write_line(json!({"type": "meta", "nodes": 1, "server": "3.9.5"}));
     for step in case["steps"].as_array()? {
         recorder.step(step)?;
     }
-    recorder.put(json!({"type": "meta", "event": "end"}));
+    recorder.write_line(json!({"type": "meta", "event": "end"}));
     let lines = recorder.lines.iter().map(Value::to_string);
     Some(lines.collect::<Vec<_>>().join("\n"))
 }
 
-fn judged(history: &str) -> Result<Judged, String> {
+fn check_history(history: &str) -> Result<Judged, String> {
     znode::check(history.as_bytes(), &Settings::default(), &mut |_| {})
         .map_err(|fault| format!("{fault}"))
 }
@@ -270,11 +281,11 @@ fn cases() -> impl Iterator<Item = Value> {
 fn recorded_cases_are_legal_histories() {
     let (mut written, mut wrong) = (0, Vec::new());
     for case in cases() {
-        let Some(history) = history(&case) else {
+        let Some(history) = case_to_history(&case) else {
             continue;
         };
         written += 1;
-        match judged(&history) {
+        match check_history(&history) {
             Ok(judged) if judged.verdict() == Verdict::Pass => {}
             Ok(judged) => wrong.push(format!("{}: {:?}", case["id"], judged.conflict)),
             Err(fault) => wrong.push(format!("{}: {fault}", case["id"])),
@@ -289,7 +300,7 @@ fn recorded_cases_are_legal_histories() {
 fn a_read_in_flight_during_a_close_may_succeed() {
     let verdict_of = |args: Value, result: Value| {
         let mut recorder = Recorder::default();
-        recorder.put(json!({"type": "meta", "nodes": 3}));
+        recorder.write_line(json!({"type": "meta", "nodes": 3}));
         let connected = json!({"sessionId": "S:A"});
         let mut step = |op: &str, args: Value, reply: Value| {
             let step = json!({"c": "A", "op": op, "args": args, "reply": reply});
@@ -309,9 +320,9 @@ fn a_read_in_flight_during_a_close_may_succeed() {
         }
         let ops = json!({"ops": [{"op": "closeSession"}, args]});
         step("pipeline", ops, json!({"stream": [close, after]}));
-        recorder.put(json!({"type": "meta", "event": "end"}));
+        recorder.write_line(json!({"type": "meta", "event": "end"}));
         let lines = recorder.lines.iter().map(Value::to_string);
-        let judged = judged(&lines.collect::<Vec<_>>().join("\n"));
+        let judged = check_history(&lines.collect::<Vec<_>>().join("\n"));
         judged.expect("a valid history").verdict()
     };
     for (args, result) in [

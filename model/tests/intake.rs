@@ -33,8 +33,10 @@ fn runner(cases: u32) -> TestRunner {
 #[derive(Clone, Debug)]
 struct ProcessStep {
     process: i64,
+    /// The operation's name, as in Jepsen's `:f`.
     f: &'static str,
     value: Value,
+    /// The entry type if this step completes an operation: `ok`, `fail` or `info`.
     end: &'static str,
 }
 
@@ -47,7 +49,7 @@ struct Line {
     value: Value,
 }
 
-fn value() -> impl Strategy<Value = Value> {
+fn any_value() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Null),
         any::<bool>().prop_map(Value::from),
@@ -60,10 +62,10 @@ fn value() -> impl Strategy<Value = Value> {
     })
 }
 
-fn turn(operations: &'static [&'static str]) -> impl Strategy<Value = ProcessStep> {
+fn any_step(operations: &'static [&'static str]) -> impl Strategy<Value = ProcessStep> {
     let f = prop::sample::select(operations);
     let end = prop::sample::select(&["ok", "ok", "ok", "fail", "info"][..]);
-    (0i64..4, f, value(), end).prop_map(|(process, f, value, end)| ProcessStep {
+    (0i64..4, f, any_value(), end).prop_map(|(process, f, value, end)| ProcessStep {
         process,
         f,
         value,
@@ -71,27 +73,27 @@ fn turn(operations: &'static [&'static str]) -> impl Strategy<Value = ProcessSte
     })
 }
 
-fn turns() -> impl Strategy<Value = Vec<ProcessStep>> {
+fn any_steps() -> impl Strategy<Value = Vec<ProcessStep>> {
     let objects = prop::sample::select(&Object::ALL[..]);
-    objects.prop_flat_map(|object| prop::collection::vec(turn(object.operations()), 1..14))
+    objects.prop_flat_map(|object| prop::collection::vec(any_step(object.operations()), 1..14))
 }
 
-fn lines(turns: &[ProcessStep]) -> Vec<Line> {
+fn to_lines(steps: &[ProcessStep]) -> Vec<Line> {
     let mut open: [Option<&'static str>; 4] = [None; 4];
-    let line = |turn: &ProcessStep| {
-        let open = &mut open[turn.process as usize];
+    let line = |step: &ProcessStep| {
+        let open = &mut open[step.process as usize];
         let (kind, f) = match open.take() {
-            Some(f) => (turn.end, f),
-            None => ("invoke", *open.insert(turn.f)),
+            Some(f) => (step.end, f),
+            None => ("invoke", *open.insert(step.f)),
         };
         Line {
-            process: turn.process,
+            process: step.process,
             kind,
             f,
-            value: turn.value.clone(),
+            value: step.value.clone(),
         }
     };
-    turns.iter().map(line).collect()
+    steps.iter().map(line).collect()
 }
 
 /// A file format for histories.
@@ -126,7 +128,7 @@ fn edn(value: &Value) -> String {
     }
 }
 
-fn written(lines: &[Line], format: Format) -> Vec<u8> {
+fn serialize(lines: &[Line], format: Format) -> Vec<u8> {
     let each = lines.iter().enumerate().map(|(index, line)| {
         let Line {
             process,
@@ -154,9 +156,11 @@ fn written(lines: &[Line], format: Format) -> Vec<u8> {
     };
     match format {
         Format::Gzip => {
-            let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-            packed.write_all(text.as_bytes()).expect("memory");
-            packed.finish().expect("memory")
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+            encoder
+                .write_all(text.as_bytes())
+                .expect("writing to memory succeeds");
+            encoder.finish().expect("writing to memory succeeds")
         }
         _ => text.into_bytes(),
     }
@@ -194,7 +198,7 @@ fn summarize(calls: &Calls) -> Vec<CallSummary> {
 }
 
 /// The expected calls, computed directly from the entries.
-fn due(lines: &[Line]) -> Vec<CallSummary> {
+fn expected_calls(lines: &[Line]) -> Vec<CallSummary> {
     let mut calls: Vec<CallSummary> = Vec::new();
     let mut open = [None; 4];
     for (at, line) in (1u32..).zip(lines) {
@@ -234,14 +238,14 @@ fn due(lines: &[Line]) -> Vec<CallSummary> {
 #[test]
 fn a_history_is_read_as_it_was_written() {
     let formats = prop::sample::select(&FORMATS[..]);
-    let histories = (turns(), formats);
-    let same = |(turns, format): (Vec<ProcessStep>, Format)| {
-        let lines = lines(&turns);
-        let bytes = written(&lines, format);
+    let histories = (any_steps(), formats);
+    let same = |(steps, format): (Vec<ProcessStep>, Format)| {
+        let lines = to_lines(&steps);
+        let bytes = serialize(&lines, format);
         let calls = read(&bytes).map_err(|fault| TestCaseError::fail(fault.to_string()))?;
         prop_assert_eq!(
             summarize(&calls),
-            due(&lines),
+            expected_calls(&lines),
             "{}",
             String::from_utf8_lossy(&bytes)
         );
@@ -255,20 +259,20 @@ fn a_history_is_read_as_it_was_written() {
 /// One corruption of a file.
 #[derive(Clone, Copy, Debug)]
 enum Damage {
-    Cut,
+    Truncate,
     Flip(u8),
     Insert(u8),
-    LoseLine,
+    RemoveLine,
     RepeatLine,
     Swap,
 }
 
-fn damage() -> impl Strategy<Value = (Damage, Index)> {
+fn any_damage() -> impl Strategy<Value = (Damage, Index)> {
     let damage = prop_oneof![
-        Just(Damage::Cut),
+        Just(Damage::Truncate),
         any::<u8>().prop_map(Damage::Flip),
         prop::sample::select(&b"{}[]\"\\:,;# \n0-9nx"[..]).prop_map(Damage::Insert),
-        Just(Damage::LoseLine),
+        Just(Damage::RemoveLine),
         Just(Damage::RepeatLine),
         Just(Damage::Swap),
     ];
@@ -286,10 +290,10 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(Damage, Index)]) -> Vec<u8> {
         let to = bytes[at..].iter().position(|byte| *byte == b'\n');
         let to = to.map_or(bytes.len(), |end| at + end + 1);
         match damage {
-            Damage::Cut => bytes.truncate(at),
+            Damage::Truncate => bytes.truncate(at),
             Damage::Flip(byte) => bytes[at] ^= byte,
             Damage::Insert(byte) => bytes.insert(at, *byte),
-            Damage::LoseLine => drop(bytes.drain(from..to)),
+            Damage::RemoveLine => drop(bytes.drain(from..to)),
             Damage::RepeatLine => {
                 let line = bytes[from..to].to_vec();
                 drop(bytes.splice(from..from, line));
@@ -302,7 +306,7 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(Damage, Index)]) -> Vec<u8> {
 
 /// Checks that an error's line is in the file or just after its end, or that the error concerns the
 /// whole file.
-fn is_sane(fault: &Fault, bytes: &[u8]) -> Result<(), TestCaseError> {
+fn check_error_location(fault: &Fault, bytes: &[u8]) -> Result<(), TestCaseError> {
     prop_assert!(!fault.what.is_empty());
     if bytes.starts_with(&[0x1f, 0x8b]) {
         return Ok(());
@@ -317,19 +321,19 @@ fn is_sane(fault: &Fault, bytes: &[u8]) -> Result<(), TestCaseError> {
 
 #[test]
 fn damaged_histories_are_read_or_refused_with_their_line() {
-    let damages = prop::collection::vec(damage(), 1..4);
-    let histories = (turns(), prop::sample::select(&FORMATS[..]), damages);
+    let damages = prop::collection::vec(any_damage(), 1..4);
+    let histories = (any_steps(), prop::sample::select(&FORMATS[..]), damages);
     let mut refused = 0;
-    let read_damaged = |(turns, format, damages): (Vec<ProcessStep>, Format, Vec<_>)| {
-        let bytes = damaged(written(&lines(&turns), format), &damages);
+    let read_damaged = |(steps, format, damages): (Vec<ProcessStep>, Format, Vec<_>)| {
+        let bytes = damaged(serialize(&to_lines(&steps), format), &damages);
         let calls = match read(&bytes) {
             Ok(calls) => calls,
-            Err(fault) => return is_sane(&fault, &bytes),
+            Err(fault) => return check_error_location(&fault, &bytes),
         };
         for object in Object::ALL {
             match bind(&calls, object, None) {
                 Ok(bound) => drop(decide(&calls, bound, Effort(500))),
-                Err(fault) => is_sane(&fault, &bytes)?,
+                Err(fault) => check_error_location(&fault, &bytes)?,
             }
         }
         Ok(())
@@ -337,12 +341,12 @@ fn damaged_histories_are_read_or_refused_with_their_line() {
     runner(30_000)
         .run(&histories, read_damaged)
         .expect("nothing panics, and errors have lines");
-    let mut count = |(turns, damages): (Vec<ProcessStep>, Vec<(Damage, Index)>)| {
-        let bytes = damaged(written(&lines(&turns), Format::JsonArray), &damages);
+    let mut count = |(steps, damages): (Vec<ProcessStep>, Vec<(Damage, Index)>)| {
+        let bytes = damaged(serialize(&to_lines(&steps), Format::JsonArray), &damages);
         refused += u32::from(read(&bytes).is_err());
     };
     let mut runner = runner(1);
-    let some = (turns(), prop::collection::vec(damage(), 1..4));
+    let some = (any_steps(), prop::collection::vec(any_damage(), 1..4));
     for _ in 0..1_000 {
         let tree = some.new_tree(&mut runner).expect("nothing is filtered");
         count(proptest::strategy::ValueTree::current(&tree));
@@ -351,23 +355,26 @@ fn damaged_histories_are_read_or_refused_with_their_line() {
 }
 
 /// The lines of a recorded history with real faults.
-fn recorded() -> Vec<String> {
+fn recorded_lines() -> Vec<String> {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/histories");
     let file =
         File::open(data.join("r12-restart-5c-1n.jsonl.gz")).expect("the test data is readable");
     let lines = BufReader::new(flate2::read::GzDecoder::new(file)).lines();
-    lines.take(200).collect::<Result<_, _>>().expect("text")
+    lines
+        .take(200)
+        .collect::<Result<_, _>>()
+        .expect("the file is valid UTF-8")
 }
 
 const END: &str = r#"{"type":"meta","event":"end","time_ns":9000000000000000}"#;
 
 /// The first `count` lines, followed by the recorder's end marker.
-fn beginning(lines: &[String], count: usize) -> Vec<u8> {
+fn prefix_with_end_marker(lines: &[String], count: usize) -> Vec<u8> {
     (lines[..count].join("\n") + "\n" + END + "\n").into_bytes()
 }
 
 /// Converts a recorded history to zabsim's own format.
-fn as_ours(bytes: &[u8]) -> Vec<u8> {
+fn to_native_format(bytes: &[u8]) -> Vec<u8> {
     let recording = znode::read(bytes, &mut |_| {}).expect("a valid history");
     let mut file = Vec::new();
     let options = Default::default();
@@ -377,34 +384,35 @@ fn as_ours(bytes: &[u8]) -> Vec<u8> {
 
 /// Every prefix of a recording round-trips through zabsim's own format.
 #[test]
-fn our_own_histories_are_read_as_they_were_written() {
-    let lines = recorded();
+fn native_histories_round_trip() {
+    let lines = recorded_lines();
     for count in 1..=lines.len() {
-        let bytes = beginning(&lines, count);
+        let bytes = prefix_with_end_marker(&lines, count);
         let first = znode::read(&bytes[..], &mut |_| {}).expect("a valid history");
-        let again = znode::read(&as_ours(&bytes)[..], &mut |_| {}).expect("a valid history");
+        let again =
+            znode::read(&to_native_format(&bytes)[..], &mut |_| {}).expect("a valid history");
         assert_eq!(first.events, again.events, "{count} lines");
     }
 }
 
 #[test]
 fn damaged_histories_of_znodes_are_read_or_refused_with_their_line() {
-    let lines = recorded();
-    let damages = prop::collection::vec(damage(), 1..4);
+    let lines = recorded_lines();
+    let damages = prop::collection::vec(any_damage(), 1..4);
     let cases = (1..120usize, any::<bool>(), damages);
     let settings = Settings {
         effort: 200,
         ..Settings::default()
     };
-    let read_damaged = |(count, ours, damages): (usize, bool, Vec<_>)| {
-        let mut bytes = beginning(&lines, count);
-        if ours {
-            bytes = as_ours(&bytes);
+    let read_damaged = |(count, is_native, damages): (usize, bool, Vec<_>)| {
+        let mut bytes = prefix_with_end_marker(&lines, count);
+        if is_native {
+            bytes = to_native_format(&bytes);
         }
         let bytes = damaged(bytes, &damages);
         match znode::check(&bytes[..], &settings, &mut |_| {}) {
             Ok(_) => Ok(()),
-            Err(fault) => is_sane(&fault, &bytes),
+            Err(fault) => check_error_location(&fault, &bytes),
         }
     };
     runner(6_000)
@@ -415,7 +423,7 @@ fn damaged_histories_of_znodes_are_read_or_refused_with_their_line() {
 /// One corruption of a committed log.
 #[derive(Clone, Debug)]
 enum Forgery {
-    Lose,
+    Remove,
     /// Gives the transaction the effect of another one.
     Swap(Index),
     Path(&'static str),
@@ -423,7 +431,7 @@ enum Forgery {
     Time(i64),
     /// Adds this amount to the zxid of the transaction and all later ones.
     Zxid(u64),
-    Nest,
+    WrapInMulti,
 }
 
 /// Paths for corrupted transactions, some of them invalid.
@@ -438,15 +446,15 @@ const PATHS: &[&str] = &[
     "/q/s-2147483647",
 ];
 
-fn forgery() -> impl Strategy<Value = (Forgery, Index)> {
+fn any_forgery() -> impl Strategy<Value = (Forgery, Index)> {
     let forgery = prop_oneof![
-        Just(Forgery::Lose),
+        Just(Forgery::Remove),
         any::<Index>().prop_map(Forgery::Swap),
         prop::sample::select(PATHS).prop_map(Forgery::Path),
         prop::sample::select(&[0, -1, i64::MIN, 7][..]).prop_map(Forgery::Session),
         prop::sample::select(&[0, i64::MIN, i64::MAX][..]).prop_map(Forgery::Time),
         prop::sample::select(&[1, 1 << 32, u64::MAX - 9_000][..]).prop_map(Forgery::Zxid),
-        Just(Forgery::Nest),
+        Just(Forgery::WrapInMulti),
     ];
     (forgery, any::<Index>())
 }
@@ -457,7 +465,7 @@ fn forge(log: &mut CommittedLog, (forgery, index): &(Forgery, Index)) {
     }
     let at = index.index(log.txns.len());
     match forgery {
-        Forgery::Lose => drop(log.txns.remove(at)),
+        Forgery::Remove => drop(log.txns.remove(at)),
         Forgery::Swap(other) => {
             let other = other.get(&log.txns).what.clone();
             log.txns[at].what = other;
@@ -478,7 +486,7 @@ fn forge(log: &mut CommittedLog, (forgery, index): &(Forgery, Index)) {
             }
             log.txns.dedup_by_key(|txn| txn.zxid);
         }
-        Forgery::Nest => {
+        Forgery::WrapInMulti => {
             let parts = vec![log.txns[at].what.clone()];
             log.txns[at].what = TxnKind::Multi { parts };
         }
@@ -487,8 +495,8 @@ fn forge(log: &mut CommittedLog, (forgery, index): &(Forgery, Index)) {
 
 /// Replaying an arbitrary log yields a verdict, never a panic.
 #[test]
-fn forged_logs_explain_the_history_or_do_not() {
-    let lines = recorded();
+fn corrupted_logs_always_yield_a_verdict() {
+    let lines = recorded_lines();
     let settings = Settings {
         effort: 200,
         ..Settings::default()
@@ -496,7 +504,7 @@ fn forged_logs_explain_the_history_or_do_not() {
     let explained: Vec<(znode::Recording, CommittedLog)> = [15, 40, 119]
         .into_iter()
         .map(|count| {
-            let recording = znode::read(&beginning(&lines, count)[..], &mut |_| {});
+            let recording = znode::read(&prefix_with_end_marker(&lines, count)[..], &mut |_| {});
             let recording = recording.expect("a valid history");
             let judged = znode::judge(&recording, &Settings::default())
                 .expect("the history matches the model");
@@ -504,7 +512,7 @@ fn forged_logs_explain_the_history_or_do_not() {
             (recording, judged.filled.witness)
         })
         .collect();
-    let forgeries = prop::collection::vec(forgery(), 0..4);
+    let forgeries = prop::collection::vec(any_forgery(), 0..4);
     let verdicts = [Cell::new(0), Cell::new(0)];
     let judge_forged = |(which, forgeries): (Index, Vec<_>)| {
         let (recording, log) = which.get(&explained);
@@ -535,7 +543,7 @@ fn damaged_cases_are_read_or_refused_with_their_line() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/conformance/cases.jsonl");
     let text = std::fs::read_to_string(file).expect("the test data is readable");
     let short: Vec<&str> = text.lines().filter(|line| line.len() < 1_500).collect();
-    let damages = prop::collection::vec(damage(), 1..4);
+    let damages = prop::collection::vec(any_damage(), 1..4);
     let cases = (any::<Index>(), any::<Index>(), damages);
     let read_damaged = |(one, other, damages): (Index, Index, Vec<_>)| {
         let two = [*one.get(&short), *other.get(&short)].join("\n");
@@ -545,7 +553,7 @@ fn damaged_cases_are_read_or_refused_with_their_line() {
         };
         match conformance::parse(text) {
             Ok(_) => Ok(()),
-            Err(fault) => is_sane(&fault, &bytes),
+            Err(fault) => check_error_location(&fault, &bytes),
         }
     };
     runner(10_000)

@@ -5,7 +5,7 @@ use zabsim_types::{
     Acl, AddWatchMode, CreateMode, ErrorCode, Id, Op, Perms, Reply, Stat, WatcherType,
 };
 
-fn again<T>(value: &T) -> T
+fn round_trip<T>(value: &T) -> T
 where
     T: serde::Serialize + serde::de::DeserializeOwned,
 {
@@ -89,7 +89,7 @@ fn every_operation_and_reply_round_trips() {
         },
     ];
     for op in &ops {
-        assert_eq!(again(op), *op);
+        assert_eq!(round_trip(op), *op);
     }
     let stat = Stat::default();
     let replies = [
@@ -113,6 +113,6 @@ fn every_operation_and_reply_round_trips() {
         Reply::Reconfigured { data: None, stat },
     ];
     for reply in &replies {
-        assert_eq!(again(reply), *reply);
+        assert_eq!(round_trip(reply), *reply);
     }
 }

@@ -296,10 +296,11 @@ impl Check {
 /// The input of every check.
 struct Evidence<'a> {
     history: History<'a>,
+    /// The replay of the committed log, or `None` if no log is available.
     replay: Option<Replay<'a>>,
     options: &'a Options,
-    /// Violations before this time are ignored. The checks continue past them from what clients saw
-    /// and what the log contains.
+    /// Violations before this time are ignored. After such a violation, the checks resume from the
+    /// state that the clients observed and the log contains.
     since: Time,
 }
 
@@ -333,7 +334,7 @@ impl<'a> Evidence<'a> {
                 return Err(Box::new(finding));
             }
         };
-        if let Some(pair) = witness.and_then(out_of_order) {
+        if let Some(pair) = witness.and_then(find_unordered_zxids) {
             finding.examined = 1;
             finding.fail(Time::ZERO, || {
                 diagnosis!(
@@ -384,9 +385,9 @@ impl Evidence<'_> {
     }
 
     /// The replay if it completed, or the reason why it is unavailable.
-    fn whole_replay(&self) -> Result<&Replay<'_>, String> {
+    fn completed_replay(&self) -> Result<&Replay<'_>, String> {
         match &self.replay {
-            None => Err(NO_WITNESS.to_owned()),
+            None => Err(NO_COMMITTED_LOG.to_owned()),
             Some(replay) => match &replay.wrong_write {
                 None => Ok(replay),
                 Some(wrong) => Err(format!("the replay stopped at {}", wrong.zxid)),
@@ -395,7 +396,7 @@ impl Evidence<'_> {
     }
 }
 
-fn out_of_order(witness: &CommittedLog) -> Option<(Zxid, Zxid)> {
+fn find_unordered_zxids(witness: &CommittedLog) -> Option<(Zxid, Zxid)> {
     let mut pairs = witness.txns.windows(2);
     pairs
         .find(|pair| pair[0].zxid >= pair[1].zxid)
@@ -423,7 +424,7 @@ struct Violated {
 
 impl Finding {
     /// The finding of a check that could not run, with the reason.
-    fn nothing(why: &str) -> Finding {
+    fn skipped(why: &str) -> Finding {
         Finding {
             detail: why.to_owned(),
             ..Finding::default()
@@ -432,17 +433,17 @@ impl Finding {
 
     /// Records a violation. Calls `found` only if it is the earliest so far.
     fn fail(&mut self, at: Time, found: impl FnOnce() -> Diagnosis) {
-        self.fail_about(at, &[], found);
+        self.fail_with_events(at, &[], found);
     }
 
     /// Like `fail`, with the events involved.
-    fn fail_about(&mut self, at: Time, about: &[At], found: impl FnOnce() -> Diagnosis) {
-        self.fail_shown(at, at, about, found);
+    fn fail_with_events(&mut self, at: Time, about: &[At], found: impl FnOnce() -> Diagnosis) {
+        self.fail_detected_at(at, at, about, found);
     }
 
-    /// Like `fail_about`, for a violation at `at` that becomes evident at `shown`. The latter is
-    /// compared with `since`.
-    fn fail_shown(
+    /// Like `fail_with_events`, for a violation that happens at `at` but becomes evident only at
+    /// `shown`. It is ignored if `shown` is before `since`.
+    fn fail_detected_at(
         &mut self,
         shown: Time,
         at: Time,
@@ -469,7 +470,7 @@ impl Finding {
 }
 
 /// The reason that a check reports if it needs a committed log and has none.
-const NO_WITNESS: &str = "no committed log is available";
+const NO_COMMITTED_LOG: &str = "no committed log is available";
 
 /// The `Stat` of the requested node in a reply, if there is one.
 pub(crate) fn stat_of(reply: &Reply) -> Option<&Stat> {

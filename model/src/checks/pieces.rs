@@ -1,8 +1,8 @@
 //! Checks a growing history incrementally, with a separate verdict for each period.
 //!
-//! Violations before a period are ignored. The checks continue past them from what clients saw, and
-//! the replay from the log. Each test in a suite thus gets its own verdict while clients stay
-//! connected.
+//! Violations before a period are ignored. After such a violation, the checks resume from the state
+//! that clients observed, and the replay resumes from the log. Each test in a suite thus gets its
+//! own verdict while clients stay connected.
 //!
 //! A finished *piece* of the history is never examined again. A piece may end when no session is
 //! open, nothing is in flight and all servers have applied the same zxid. Later events then depend
@@ -19,8 +19,9 @@ use zabsim_types::{HistoryEvent, Time};
 /// The end of the last finished piece, and the tree at that point.
 #[derive(Debug, Default)]
 pub struct Pieces {
-    events: usize,
-    txns: usize,
+    finished_events: usize,
+    finished_txns: usize,
+    /// The model after the last finished piece, or `None` if no piece has finished.
     tree: Option<Model>,
     /// How much of the current piece each check had examined at the previous call.
     examined: Lookup<&'static str, u64>,
@@ -56,8 +57,8 @@ impl Pieces {
         since: Time,
         ends: bool,
     ) -> (Vec<super::Diagnosed>, bool) {
-        let events = &history[self.events..];
-        let txns = log.txns[self.txns..].to_vec();
+        let events = &history[self.finished_events..];
+        let txns = log.txns[self.finished_txns..].to_vec();
         let witness = CommittedLog { txns };
         let tree = self.tree.clone();
         let evidence = match Evidence::from_tree(events, Some(&witness), options, tree, since) {
@@ -77,7 +78,8 @@ impl Pieces {
         let tree = replay.map(|replay| replay.tree).filter(|_| ends);
         let has_ended = tree.is_some();
         if has_ended {
-            (self.events, self.txns, self.tree) = (history.len(), log.txns.len(), tree);
+            (self.finished_events, self.finished_txns, self.tree) =
+                (history.len(), log.txns.len(), tree);
             self.examined.clear();
         }
         (reports, has_ended)
@@ -91,22 +93,22 @@ mod tests {
     use zabsim_types::Op;
 
     /// A client connects, works on existing nodes and closes its session.
-    fn visit(ensemble: &mut TestEnsemble, client: u32) {
+    fn run_client_session(ensemble: &mut TestEnsemble, client: u32) {
         ensemble.reconnect(client, 0);
-        ensemble.now(client, get("/kept"));
-        ensemble.now(client, set("/kept", "again"));
-        ensemble.now(client, sequential("/kept/n-"));
-        ensemble.now(client, list("/kept"));
-        ensemble.now(client, Op::CloseSession);
+        ensemble.execute(client, get("/kept"));
+        ensemble.execute(client, set("/kept", "again"));
+        ensemble.execute(client, sequential("/kept/n-"));
+        ensemble.execute(client, list("/kept"));
+        ensemble.execute(client, Op::CloseSession);
     }
 
     #[test]
     fn the_tree_carries_over_to_the_next_piece() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/kept"));
-        ensemble.now(1, create("/gone"));
-        ensemble.now(1, delete("/gone"));
-        ensemble.now(1, Op::CloseSession);
+        ensemble.execute(1, create("/kept"));
+        ensemble.execute(1, create("/gone"));
+        ensemble.execute(1, delete("/gone"));
+        ensemble.execute(1, Op::CloseSession);
         let mut pieces = Pieces::default();
         let mut examined = Vec::new();
         for _ in 0..3 {
@@ -115,7 +117,7 @@ mod tests {
                 pieces.check(&run.history, &run.witness, &run.options, Time::ZERO, true);
             assert!(ended && reports.iter().all(Report::ok), "{reports:?}");
             examined.push(reports.iter().map(|report| report.examined).sum::<u64>());
-            visit(&mut ensemble, 1);
+            run_client_session(&mut ensemble, 1);
         }
         assert!(
             examined[1] > 0 && examined[1] == examined[2],

@@ -39,13 +39,13 @@ fn op(byte: u8) -> Op {
 
 /// Generates a run whose requests, proposals, applies, deliveries and connection losses interleave
 /// according to `script`.
-pub(super) fn play(script: &[(u8, u8)]) -> Run {
+pub(super) fn generate_run(script: &[(u8, u8)]) -> Run {
     let mut ensemble = TestEnsemble::new(CLIENTS as usize, REPLICAS);
-    go_on(&mut ensemble, script);
-    ensemble.come_to_rest()
+    run_script(&mut ensemble, script);
+    ensemble.quiesce_and_finish()
 }
 
-fn go_on(ensemble: &mut TestEnsemble, script: &[(u8, u8)]) {
+fn run_script(ensemble: &mut TestEnsemble, script: &[(u8, u8)]) {
     for (what, arg) in script {
         let client = u32::from(arg % CLIENTS as u8) + 1;
         let replica = usize::from(arg / 8) % REPLICAS;
@@ -59,7 +59,7 @@ fn go_on(ensemble: &mut TestEnsemble, script: &[(u8, u8)]) {
             0..=6 if ensemble.outstanding(client) < 4 => {
                 let op = op(what.wrapping_mul(31) ^ arg);
                 if matches!(op, Op::Sync { .. }) {
-                    ensemble.now(client, op);
+                    ensemble.execute(client, op);
                 } else {
                     ensemble.invoke(client, op);
                 }
@@ -73,9 +73,9 @@ fn go_on(ensemble: &mut TestEnsemble, script: &[(u8, u8)]) {
             13 => {
                 ensemble.deliver(client);
             }
-            14 if arg % 4 == 0 => ensemble.lose(client),
+            14 if arg % 4 == 0 => ensemble.disconnect(client),
             15 if arg % 16 == 0 => {
-                ensemble.lose(client);
+                ensemble.disconnect(client);
                 ensemble.expire(client);
             }
             _ => ensemble.deliver_all(client),
@@ -95,18 +95,18 @@ fn violations_before_the_checked_period_are_ignored() {
             bytes.map(|bytes| (bytes[0], bytes[1])).take(150).collect()
         };
         let mut ensemble = TestEnsemble::new(CLIENTS as usize, REPLICAS);
-        go_on(&mut ensemble, &script());
-        ensemble.rest();
+        run_script(&mut ensemble, &script());
+        ensemble.quiesce();
         // Let each client see the first test's result before that test ends.
         for client in 1..=CLIENTS {
-            ensemble.now(client, get("/a"));
+            ensemble.execute(client, get("/a"));
         }
         let first = ensemble.clone().finish().history;
         ensemble.pause(10);
-        go_on(&mut ensemble, &script());
-        let run = ensemble.come_to_rest();
+        run_script(&mut ensemble, &script());
+        let run = ensemble.quiesce_and_finish();
         let second = &run.history[first.len()..];
-        let since = Time(first.last().expect("events").time.0 + 1);
+        let since = Time(first.last().expect("the history is not empty").time.0 + 1);
         let violated = |events: &[HistoryEvent], since| {
             let (log, options) = (&run.witness, &run.options);
             let (reports, _) = Pieces::default().check(events, log, options, since, true);
@@ -160,14 +160,14 @@ pub(super) fn script(len: usize) -> impl Strategy<Value = Vec<(u8, u8)>> {
     prop::collection::vec(any::<(u8, u8)>(), len..len * 2)
 }
 
-fn broken(run: &Run) -> Vec<&'static str> {
+fn failed_checks(run: &Run) -> Vec<&'static str> {
     let reports = run.reports();
     let broken = reports.iter().filter(|report| !report.ok());
     broken.map(|report| report.name).collect()
 }
 
 /// The positions of the replies that satisfy `fits`.
-fn replies(run: &Run, fits: impl Fn(&Reply) -> bool) -> Vec<usize> {
+fn reply_positions(run: &Run, fits: impl Fn(&Reply) -> bool) -> Vec<usize> {
     let fitting =
         run.history.iter().enumerate().filter(
             |(_, event)| matches!(&event.kind, HistoryKind::Ok { result, .. } if fits(result)),
@@ -185,7 +185,7 @@ proptest! {
 
     #[test]
     fn legal_runs_are_accepted(script in script(200)) {
-        let run = play(&script);
+        let run = generate_run(&script);
         for report in run.reports() {
             prop_assert!(report.ok(), "{}: {}", report.name, report.detail);
         }
@@ -194,7 +194,7 @@ proptest! {
 
     #[test]
     fn legal_runs_are_accepted_without_their_log(script in script(200)) {
-        let run = play(&script);
+        let run = generate_run(&script);
         for report in super::check_all(&run.history, None, &run.options) {
             prop_assert!(report.ok(), "{}: {}", report.name, report.detail);
         }
@@ -202,8 +202,8 @@ proptest! {
 
     #[test]
     fn a_stale_value_is_found(script in script(200), pick in any::<prop::sample::Index>()) {
-        let mut run = play(&script);
-        let reads = replies(&run, |reply| matches!(reply, Reply::Data { .. } | Reply::Children { stat: Some(_), .. }));
+        let mut run = generate_run(&script);
+        let reads = reply_positions(&run, |reply| matches!(reply, Reply::Data { .. } | Reply::Children { stat: Some(_), .. }));
         prop_assume!(!reads.is_empty());
         let at = reads[pick.index(reads.len())];
         if let HistoryKind::Ok { result, .. } = &mut run.history[at].kind {
@@ -213,13 +213,13 @@ proptest! {
                 _ => {}
             }
         }
-        prop_assert!(broken(&run).contains(&"snapshot-reads"));
+        prop_assert!(failed_checks(&run).contains(&"snapshot-reads"));
     }
 
     /// Two updates swap their log positions and their responses' zxids.
     #[test]
     fn swapped_zxids_are_found(script in script(200), pick in any::<prop::sample::Index>()) {
-        let mut run = play(&script);
+        let mut run = generate_run(&script);
         // Find pairs of updates where the first completed before the second was invoked.
         let mut last_done = None;
         let mut pairs = Vec::new();
@@ -251,12 +251,13 @@ proptest! {
         run.witness.txns.swap(a, b);
         run.witness.txns[a].zxid = one;
         run.witness.txns[b].zxid = other;
-        prop_assert!(broken(&run).contains(&"linearizable-writes"), "{:?}", broken(&run));
+        let failed = failed_checks(&run);
+        prop_assert!(failed.contains(&"linearizable-writes"), "{:?}", failed);
     }
 
     #[test]
     fn a_write_applied_twice_is_found(script in script(200), pick in any::<prop::sample::Index>()) {
-        let mut run = play(&script);
+        let mut run = generate_run(&script);
         let set = |what: &crate::TxnKind| matches!(what, crate::TxnKind::SetData { .. });
         let sets: Vec<_> = run.witness.txns.iter().filter(|txn| set(&txn.what)).cloned().collect();
         prop_assume!(!sets.is_empty());
@@ -265,16 +266,16 @@ proptest! {
         let same = |event: &&HistoryEvent| event.session == again.session
             && matches!(&event.kind, HistoryKind::Invoke { request, .. } if again.what.is_effect_of(request));
         prop_assume!(run.history.iter().filter(same).count() == 1);
-        again.zxid = Zxid(run.witness.txns.last().expect("a log").zxid.0 + 1);
+        again.zxid = Zxid(run.witness.txns.last().expect("the log is not empty").zxid.0 + 1);
         run.witness.txns.push(again);
-        let broken = broken(&run);
+        let broken = failed_checks(&run);
         let named = ["linearizable-writes", "unknown-outcomes", "sessions"];
         prop_assert!(broken.iter().any(|name| named.contains(name)), "{broken:?}");
     }
 
     #[test]
     fn a_dropped_event_is_found(script in script(300), pick in any::<prop::sample::Index>()) {
-        let mut run = play(&script);
+        let mut run = generate_run(&script);
         // Choose an event that is followed by a response on the same connection.
         let mut events = Vec::new();
         for (at, event) in run.history.iter().enumerate() {
@@ -290,12 +291,12 @@ proptest! {
         }
         prop_assume!(!events.is_empty());
         run.history.remove(events[pick.index(events.len())]);
-        prop_assert!(broken(&run).contains(&"watches"), "{:?}", run.reports());
+        prop_assert!(failed_checks(&run).contains(&"watches"), "{:?}", run.reports());
     }
 
     #[test]
     fn a_read_before_ones_own_write_is_found(script in script(200), pick in any::<prop::sample::Index>()) {
-        let mut run = play(&script);
+        let mut run = generate_run(&script);
         let mut written = std::collections::BTreeMap::new();
         let mut updates = std::collections::BTreeSet::new();
         let mut reads = Vec::new();
@@ -320,6 +321,6 @@ proptest! {
         if let HistoryKind::Ok { zxid, .. } = &mut run.history[at].kind {
             *zxid = Zxid(own.0 - 1);
         }
-        prop_assert!(broken(&run).contains(&"fifo-client-order"));
+        prop_assert!(failed_checks(&run).contains(&"fifo-client-order"));
     }
 }

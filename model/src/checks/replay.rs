@@ -35,7 +35,7 @@ mod writes;
 
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use crate::reference::{Model, Rights, Settings, Stamp, Trigger, WatchList, grants, watch_of};
-use contenders::{Contended, Contender};
+use contenders::{Contender, ContenderTracker};
 use history::{Call, History};
 use permissions::{Mismatch, could_return};
 use zabsim_collections::{CompactSort, Lookup};
@@ -47,11 +47,11 @@ use zabsim_types::{
 
 /// The origin of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Claim {
+pub(crate) enum TxnOrigin {
     /// The call with this index, matched by its reply or by session order.
     Call(u32),
     /// No call is needed, because the servers generated the transaction or rejected the session.
-    Nobody,
+    Server,
     /// The transaction needs a call, but none matches.
     Missing(Blame),
 }
@@ -66,7 +66,7 @@ pub(crate) enum Blame {
     /// This call has the same effect, but was never sent.
     Unsent(u32),
     /// No call of the session is similar.
-    Nobody,
+    NoSimilarCall,
 }
 
 /// A transaction that no reply names, and the requests without a reply that could have caused it.
@@ -121,15 +121,16 @@ pub(crate) struct WatchRequest {
     /// The path's index in [`Replay::triggers`].
     pub place: u32,
     /// Whether the watch is set even if the node does not exist.
-    pub of_absent: bool,
+    pub applies_if_absent: bool,
 }
 
 /// The result of the replay.
 #[derive(Debug)]
 pub(crate) struct Replay<'a> {
+    /// The committed log that was replayed.
     pub witness: &'a CommittedLog,
     /// The origin of each transaction.
-    pub claims: Vec<Claim>,
+    pub origins: Vec<TxnOrigin>,
     /// For each call, its transaction's index in the log, if it has one.
     pub txn_of: Vec<Option<u32>>,
     /// The transactions of clients that no reply names, in log order.
@@ -138,8 +139,9 @@ pub(crate) struct Replay<'a> {
     pub wrong_write: Option<Mismatch>,
     /// The reads whose response differs from the state at their zxid, in zxid order.
     pub wrong_reads: Vec<Mismatch>,
-    /// The number of writes compared. `reads` is the number of reads.
+    /// The number of writes compared with the model.
     pub writes: u64,
+    /// The number of reads compared with the model.
     pub reads: u64,
     /// All triggers at or below watched paths, in log order.
     pub fired: Vec<Fired>,
@@ -161,9 +163,9 @@ pub(crate) struct Replay<'a> {
 impl<'a> Replay<'a> {
     /// The call that caused the transaction `zxid`, if known.
     pub fn author<'h>(&self, history: &'h History<'a>, zxid: Zxid) -> Option<&'h Call<'a>> {
-        match self.claims.get(self.witness.position(zxid)?)? {
-            Claim::Call(at) => history.calls.get(*at as usize),
-            Claim::Nobody | Claim::Missing(_) => None,
+        match self.origins.get(self.witness.position(zxid)?)? {
+            TxnOrigin::Call(at) => history.calls.get(*at as usize),
+            TxnOrigin::Server | TxnOrigin::Missing(_) => None,
         }
     }
 
@@ -190,7 +192,7 @@ impl<'a> Replay<'a> {
     ) -> Replay<'a> {
         let mut replay = Replay {
             witness,
-            claims: vec![Claim::Nobody; witness.txns.len()],
+            origins: vec![TxnOrigin::Server; witness.txns.len()],
             txn_of: vec![None; history.calls.len()],
             unanswered: Vec::new(),
             wrong_write: None,
@@ -207,14 +209,14 @@ impl<'a> Replay<'a> {
         };
         let calls = history.calls.iter().enumerate();
         let watching: Vec<(usize, &Call<'a>)> = calls.filter(|(_, call)| call.watches()).collect();
-        let few = watching.chunks(prefetch::AT_ONCE);
+        let few = watching.chunks(prefetch::BATCH_SIZE);
         let fetched = few.inspect(|few| prefetch::requests(few.iter().map(|(_, call)| *call)));
         for (at, call) in fetched.flatten().copied() {
             if let Some((list, path)) = watch_of(call.op(), true) {
                 replay.asked[at] = Some(WatchRequest {
                     list,
                     place: replay.watch(path),
-                    of_absent: watch_of(call.op(), false).is_some(),
+                    applies_if_absent: watch_of(call.op(), false).is_some(),
                 });
                 continue;
             }
@@ -239,7 +241,7 @@ impl<'a> Replay<'a> {
                 }
             }
         }
-        replay.claim_by_reply(history);
+        replay.match_txns_by_reply(history);
         replay.run(history, since);
         replay
     }
@@ -264,7 +266,7 @@ impl<'a> Replay<'a> {
         self.triggers[place as usize].0
     }
 
-    fn claim_by_reply(&mut self, history: &History<'a>) {
+    fn match_txns_by_reply(&mut self, history: &History<'a>) {
         let mut near = 0;
         for at in &history.answered {
             let call = &history.calls[*at as usize];
@@ -275,8 +277,8 @@ impl<'a> Replay<'a> {
                 near = position;
                 // If two replies name one transaction, the first wins and `linearizable-writes`
                 // reports the second.
-                if self.claims[position] == Claim::Nobody {
-                    self.claims[position] = Claim::Call(*at);
+                if self.origins[position] == TxnOrigin::Server {
+                    self.origins[position] = TxnOrigin::Call(*at);
                 }
                 self.txn_of[*at as usize] = Some(position as u32);
             }
@@ -297,21 +299,21 @@ impl<'a> Replay<'a> {
         // The reads are already nearly sorted.
         reads.compact_sort();
         let call = |(_, at): &(Zxid, u32)| &history.calls[*at as usize];
-        let few = reads.chunks(prefetch::AT_ONCE);
+        let few = reads.chunks(prefetch::BATCH_SIZE);
         let fetched = few.inspect(|few| prefetch::calls(few.iter().map(call)));
         let mut reads = fetched.flatten().copied().peekable();
         let witness = self.witness;
         let mut cursors = vec![Cursor::default(); history.sessions.len()];
-        let mut contended = Contended::new(history);
+        let mut tracker = ContenderTracker::new(history);
         for (position, txn) in witness.txns.iter().enumerate() {
-            if position.is_multiple_of(prefetch::AT_ONCE) {
-                self.fetch_writes(history, position);
+            if position.is_multiple_of(prefetch::BATCH_SIZE) {
+                self.prefetch_writes(history, position);
             }
             while let Some((_, at)) = reads.next_if(|(zxid, _)| *zxid < txn.zxid) {
-                self.read(history, &model, at);
+                self.check_read(history, &model, at);
             }
             let before = model.mark();
-            if let Err(wrong) = self.write(history, &mut model, position, &mut cursors) {
+            if let Err(wrong) = self.replay_txn(history, &mut model, position, &mut cursors) {
                 let call = wrong.call.map(|at| &history.calls[at as usize]);
                 let at =
                     call.map_or_else(|| history.seen(txn.zxid), |call| history.time(call.done));
@@ -319,36 +321,36 @@ impl<'a> Replay<'a> {
                     self.wrong_write = Some(wrong);
                     break;
                 }
-                model.back_to(before);
-                writes::follow(&mut model, txn, history, call);
+                model.roll_back_to(before);
+                writes::force_apply(&mut model, txn, history, call);
             }
             model.clear_journal();
-            self.note_triggers(&model, txn);
-            contended.note(&model, txn);
+            self.record_triggers(&model, txn);
+            tracker.record_txn(&model, txn);
         }
         model.stop_journal();
-        self.contenders = contended.all;
+        self.contenders = tracker.all;
         if self.wrong_write.is_none() {
             for (_, at) in reads {
-                self.read(history, &model, at);
+                self.check_read(history, &model, at);
             }
         }
         self.tree = model;
     }
 
     /// Prefetches the next batch of writes into the CPU cache.
-    fn fetch_writes(&self, history: &History<'a>, position: usize) {
-        let end = self.claims.len().min(position + prefetch::AT_ONCE);
-        let calls = self.claims[position..end].iter();
-        prefetch::calls(calls.filter_map(|claim| match claim {
-            Claim::Call(at) => Some(&history.calls[*at as usize]),
+    fn prefetch_writes(&self, history: &History<'a>, position: usize) {
+        let end = self.origins.len().min(position + prefetch::BATCH_SIZE);
+        let calls = self.origins[position..end].iter();
+        prefetch::calls(calls.filter_map(|origin| match origin {
+            TxnOrigin::Call(at) => Some(&history.calls[*at as usize]),
             _ => None,
         }));
         let txns = self.witness.txns[position..end].iter();
         prefetch::txns(txns.map(|txn| &txn.what));
     }
 
-    fn read(&mut self, history: &History<'a>, model: &Model, at: u32) {
+    fn check_read(&mut self, history: &History<'a>, model: &Model, at: u32) {
         let call = &history.calls[at as usize];
         let Some(observed) = call.observed() else {
             return;
@@ -372,7 +374,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    fn note_triggers(&mut self, model: &Model, txn: &CommittedTxn) {
+    fn record_triggers(&mut self, model: &Model, txn: &CommittedTxn) {
         let first = self.fired.len();
         for Trigger {
             list,

@@ -15,11 +15,13 @@ pub(super) use run::{Run, report};
 use std::collections::{BTreeMap, VecDeque};
 use zabsim_types::*;
 
+/// A log entry that replicas apply.
 #[derive(Clone)]
 enum Entry {
-    Open,
-    Close,
+    CreateSession,
+    CloseSession,
     Swept(ZPath),
+    /// An update with its client's index, its call ID and its permissions.
     Request(Op, usize, CallId, Authorization),
 }
 
@@ -43,15 +45,18 @@ impl Authorization {
 struct Replica {
     model: Model,
     watches: WatchTable,
+    /// The number of log entries that the replica has applied.
     applied: usize,
 }
 
+/// A request that its replica has not responded to yet.
 #[derive(Clone)]
 struct Pending {
     call: CallId,
     op: Op,
     xid: Xid,
     proposed: bool,
+    /// An update's result, or `None` until the replica has applied it.
     result: Option<OpResult>,
 }
 
@@ -69,14 +74,14 @@ struct Client {
     /// The zxid of the last reply, including that to `SetWatches`. Watches are re-registered
     /// relative to it.
     replied: Zxid,
-    line: VecDeque<Pending>,
+    queue: VecDeque<Pending>,
     inbox: VecDeque<HistoryKind>,
     /// The client's data watches, each with whether the node existed.
     data: BTreeMap<ZPath, bool>,
     child: BTreeMap<ZPath, ()>,
     /// For each path, whether it has a persistent and a recursive watch.
-    stays: BTreeMap<ZPath, [bool; 2]>,
-    asked: BTreeMap<CallId, Op>,
+    persistent: BTreeMap<ZPath, [bool; 2]>,
+    in_flight: BTreeMap<CallId, Op>,
     /// The identities that the client has added.
     ids: Vec<Id>,
 }
@@ -96,7 +101,7 @@ pub(super) struct TestEnsemble {
     /// The minimum epoch of the next transaction.
     epoch: u32,
     /// The earlier zxid whose ACLs the leader still uses, or `None` for the current ACLs.
-    pub behind: Option<Zxid>,
+    pub acls_as_of: Option<Zxid>,
 }
 
 impl TestEnsemble {
@@ -117,12 +122,12 @@ impl TestEnsemble {
             xid: 0,
             seen: Zxid::ZERO,
             replied: Zxid::ZERO,
-            line: VecDeque::new(),
+            queue: VecDeque::new(),
             inbox: VecDeque::new(),
             data: BTreeMap::new(),
             child: BTreeMap::new(),
-            stays: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            persistent: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             ids: Vec::new(),
         };
         let mut ensemble = TestEnsemble {
@@ -136,38 +141,38 @@ impl TestEnsemble {
             sessions: 0x100,
             now_ms: 0,
             epoch: 0,
-            behind: None,
+            acls_as_of: None,
         };
         for at in 0..clients {
-            ensemble.open(at as u32 + 1, at % replicas);
+            ensemble.open_session(at as u32 + 1, at % replicas);
         }
         ensemble
     }
 
     /// A run that exercises most kinds of operations.
-    pub fn tour() -> Run {
+    pub fn sample_run() -> Run {
         let mut ensemble = TestEnsemble::new(3, 2);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, watch("/a"));
-        ensemble.now(2, create("/a"));
-        ensemble.now(2, set("/a", "1"));
-        ensemble.now(1, get("/a"));
-        ensemble.now(2, multi([set("/a", "2"), create("/b")]));
-        ensemble.now(3, list("/"));
-        ensemble.now(3, sequential("/b/n-"));
-        ensemble.now(3, ephemeral("/b/e"));
-        ensemble.now(1, list("/b"));
-        ensemble.now(1, watch_children("/b"));
-        ensemble.now(1, delete("/b"));
-        ensemble.now(3, sync(SyncMode::Leader));
-        ensemble.now(3, exists("/none"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, watch("/a"));
+        ensemble.execute(2, create("/a"));
+        ensemble.execute(2, set("/a", "1"));
+        ensemble.execute(1, get("/a"));
+        ensemble.execute(2, multi([set("/a", "2"), create("/b")]));
+        ensemble.execute(3, list("/"));
+        ensemble.execute(3, sequential("/b/n-"));
+        ensemble.execute(3, ephemeral("/b/e"));
+        ensemble.execute(1, list("/b"));
+        ensemble.execute(1, watch_children("/b"));
+        ensemble.execute(1, delete("/b"));
+        ensemble.execute(3, sync(SyncMode::Leader));
+        ensemble.execute(3, exists("/none"));
         ensemble.invoke(3, set("/a", "lost"));
         ensemble.propose(3);
-        ensemble.lose(3);
+        ensemble.disconnect(3);
         ensemble.reconnect(3, 0);
-        ensemble.now(3, get("/a"));
-        ensemble.now(3, Op::CloseSession);
-        ensemble.now(1, list("/b"));
+        ensemble.execute(3, get("/a"));
+        ensemble.execute(3, Op::CloseSession);
+        ensemble.execute(1, list("/b"));
         ensemble.finish()
     }
 
@@ -180,8 +185,8 @@ impl TestEnsemble {
     }
 
     /// Executes a request to completion and returns its reply's zxid.
-    pub fn now(&mut self, client: u32, op: Op) -> Zxid {
-        let replica = self.at(client).replica;
+    pub fn execute(&mut self, client: u32, op: Op) -> Zxid {
+        let replica = self.client_mut(client).replica;
         self.catch_up(replica);
         let update = op.is_update();
         self.invoke(client, op);
@@ -190,11 +195,11 @@ impl TestEnsemble {
             self.catch_up(replica);
         }
         self.deliver_all(client);
-        self.at(client).seen
+        self.client_mut(client).seen
     }
 
     /// Executes a read without letting the client's replica catch up.
-    pub fn read_where_it_is(&mut self, client: u32, op: Op) {
+    pub fn read_without_catch_up(&mut self, client: u32, op: Op) {
         self.invoke(client, op);
         self.deliver_all(client);
     }
@@ -204,10 +209,10 @@ impl TestEnsemble {
         let id = CallId(self.calls);
         let request = op.clone();
         self.record(client, HistoryKind::Invoke { id, request });
-        let own = self.at(client);
+        let own = self.client_mut(client);
         assert!(own.connected, "client {client} is not connected");
         own.xid += 1;
-        own.asked.insert(id, op.clone());
+        own.in_flight.insert(id, op.clone());
         let pending = Pending {
             call: id,
             op,
@@ -215,44 +220,45 @@ impl TestEnsemble {
             proposed: false,
             result: None,
         };
-        own.line.push_back(pending);
+        own.queue.push_back(pending);
         self.serve(client);
         id
     }
 
     /// Commits the client's first unproposed update at the leader. Returns whether there was one.
     pub fn propose(&mut self, client: u32) -> bool {
-        let session = self.at(client).session;
-        let mut line = self.at(client).line.iter_mut();
-        let Some(pending) = line.find(|pending| pending.op.is_update() && !pending.proposed) else {
+        let session = self.client_mut(client).session;
+        let mut queue = self.client_mut(client).queue.iter_mut();
+        let Some(pending) = queue.find(|pending| pending.op.is_update() && !pending.proposed)
+        else {
             return false;
         };
         pending.proposed = true;
         let (op, call, xid) = (pending.op.clone(), pending.call, pending.xid);
-        let stamp = self.stamp(session);
-        let judged = Authorization {
-            ids: self.at(client).ids.clone(),
-            as_of: self.behind,
+        let stamp = self.next_stamp(session);
+        let authorization = Authorization {
+            ids: self.client_mut(client).ids.clone(),
+            as_of: self.acls_as_of,
         };
-        let result = self.leader.write_as(&op, stamp, judged.rights());
-        self.note(stamp, xid, effect_of(&op, Some(&result)));
-        let entry = Entry::Request(op, client as usize - 1, call, judged);
+        let result = self.leader.write_as(&op, stamp, authorization.rights());
+        self.append_txn(stamp, xid, effect_of(&op, Some(&result)));
+        let entry = Entry::Request(op, client as usize - 1, call, authorization);
         self.log.push((stamp, entry));
         true
     }
 
     /// Grants the client an identity without recording an `addAuth`.
-    pub fn prove_unseen(&mut self, client: u32, scheme: &str) {
-        self.at(client).ids.push(Id::new(scheme, ""));
+    pub fn grant_identity(&mut self, client: u32, scheme: &str) {
+        self.client_mut(client).ids.push(Id::new(scheme, ""));
     }
 
     /// Makes the leader's sweep try to remove a node.
     pub fn sweep(&mut self, path: &str) {
-        let stamp = self.stamp(SessionId::NONE);
+        let stamp = self.next_stamp(SessionId::NONE);
         let path: ZPath = path.into();
         let op = Op::DeleteContainer { path: path.clone() };
         let result = self.leader.write(&op, stamp);
-        self.note(stamp, Xid(0), effect_of(&op, Some(&result)));
+        self.append_txn(stamp, Xid(0), effect_of(&op, Some(&result)));
         self.log.push((stamp, Entry::Swept(path)));
     }
 
@@ -264,16 +270,16 @@ impl TestEnsemble {
         };
         own.applied += 1;
         let answer = match entry {
-            Entry::Open => {
+            Entry::CreateSession => {
                 own.model.create_session(stamp);
                 None
             }
-            Entry::Close => {
+            Entry::CloseSession => {
                 own.model.close_session(stamp);
                 None
             }
-            Entry::Request(op, client, call, judged) => {
-                let result = own.model.write_as(&op, stamp, judged.rights());
+            Entry::Request(op, client, call, authorization) => {
+                let result = own.model.write_as(&op, stamp, authorization.rights());
                 Some((client, call, result))
             }
             Entry::Swept(path) => {
@@ -300,8 +306,8 @@ impl TestEnsemble {
         if let Some((client, call, result)) = answer
             && self.clients[client].replica == replica
         {
-            let mut line = self.clients[client].line.iter_mut();
-            if let Some(pending) = line.find(|pending| pending.call == call) {
+            let mut queue = self.clients[client].queue.iter_mut();
+            if let Some(pending) = queue.find(|pending| pending.call == call) {
                 pending.result = Some(result);
             }
         }
@@ -319,11 +325,11 @@ impl TestEnsemble {
 
     /// Delivers the client's next pending frame. Returns whether there was one.
     pub fn deliver(&mut self, client: u32) -> bool {
-        let own = self.at(client);
+        let own = self.client_mut(client);
         let Some(kind) = own.inbox.pop_front() else {
             return false;
         };
-        own.learn(&kind);
+        own.on_frame(&kind);
         self.record(client, kind);
         true
     }
@@ -342,13 +348,13 @@ impl TestEnsemble {
     }
 
     /// Reconnects all clients, completes everything pending and ends the run.
-    pub fn come_to_rest(mut self) -> Run {
-        self.rest();
+    pub fn quiesce_and_finish(mut self) -> Run {
+        self.quiesce();
         self.finish()
     }
 
-    /// Like `come_to_rest`, without ending the run.
-    pub fn rest(&mut self) {
+    /// Like `quiesce_and_finish`, without ending the run.
+    pub fn quiesce(&mut self) {
         for client in 1..=self.clients.len() as u32 {
             while !self.is_connected(client) {
                 self.catch_up(0);
@@ -360,13 +366,13 @@ impl TestEnsemble {
     }
 
     /// Breaks the client's connection, losing everything in flight.
-    pub fn lose(&mut self, client: u32) {
-        let own = self.at(client);
+    pub fn disconnect(&mut self, client: u32) {
+        let own = self.client_mut(client);
         let (session, replica) = (own.session, own.replica);
         own.inbox.clear();
         own.connected = false;
-        own.line.clear();
-        let lost: Vec<CallId> = std::mem::take(&mut own.asked).into_keys().collect();
+        own.queue.clear();
+        let lost: Vec<CallId> = std::mem::take(&mut own.in_flight).into_keys().collect();
         self.replicas[replica].watches.forget(session);
         for id in lost {
             let error = ErrorCode::ConnectionLoss;
@@ -386,18 +392,17 @@ impl TestEnsemble {
         self.record(client, HistoryKind::Session { change });
     }
 
-    /// Reconnects the client to `replica`, or notifies it of its session's expiry, or opens a new
-    /// session if it knows that the old one has ended. Returns false if the replica lags the
-    /// client.
+    /// Reconnects the client to `replica`. If its session has expired, only notifies the client,
+    /// and the next call opens a new session. Returns false if the replica lags the client.
     pub fn reconnect(&mut self, client: u32, replica: usize) -> bool {
-        if self.at(client).closed {
-            self.open(client, replica);
+        if self.client_mut(client).closed {
+            self.open_session(client, replica);
             return true;
         }
-        let own = self.at(client);
+        let own = self.client_mut(client);
         let (session, seen) = (own.session, own.seen);
         if !self.leader.has_session(session) {
-            self.at(client).closed = true;
+            self.client_mut(client).closed = true;
             let change = SessionChange::Expired;
             self.record(client, HistoryKind::Session { change });
             return true;
@@ -417,11 +422,11 @@ impl TestEnsemble {
 
     /// Expires the client's session.
     pub fn expire(&mut self, client: u32) {
-        let session = self.at(client).session;
-        let stamp = self.stamp(session);
+        let session = self.client_mut(client).session;
+        let stamp = self.next_stamp(session);
         self.leader.close_session(stamp);
-        self.note(stamp, Xid(0), TxnKind::CloseSession);
-        self.log.push((stamp, Entry::Close));
+        self.append_txn(stamp, Xid(0), TxnKind::CloseSession);
+        self.log.push((stamp, Entry::CloseSession));
     }
 
     pub fn is_connected(&self, client: u32) -> bool {
@@ -429,7 +434,7 @@ impl TestEnsemble {
     }
 
     pub fn outstanding(&self, client: u32) -> usize {
-        self.clients[client as usize - 1].asked.len()
+        self.clients[client as usize - 1].in_flight.len()
     }
 
     /// Records a recipe step.
@@ -442,27 +447,27 @@ impl TestEnsemble {
         self.now_ms += ms;
     }
 
-    fn open(&mut self, client: u32, replica: usize) {
+    fn open_session(&mut self, client: u32, replica: usize) {
         self.sessions += 1;
         let session = SessionId(self.sessions);
-        let stamp = self.stamp(session);
+        let stamp = self.next_stamp(session);
         self.leader.create_session(stamp);
-        self.note(stamp, Xid(0), TxnKind::CreateSession { timeout_ms: 4_000 });
-        self.log.push((stamp, Entry::Open));
+        self.append_txn(stamp, Xid(0), TxnKind::CreateSession { timeout_ms: 4_000 });
+        self.log.push((stamp, Entry::CreateSession));
         self.catch_up(replica);
-        let own = self.at(client);
+        let own = self.client_mut(client);
         own.session = session;
         own.closed = false;
         (own.seen, own.replied) = (Zxid::ZERO, Zxid::ZERO);
         own.data.clear();
         own.child.clear();
-        own.stays.clear();
+        own.persistent.clear();
         self.connect(client, replica, false);
         self.deliver_all(client);
     }
 
     fn connect(&mut self, client: u32, replica: usize, reattached: bool) {
-        let own = self.at(client);
+        let own = self.client_mut(client);
         own.replica = replica;
         own.connected = true;
         own.conn += 1;
@@ -480,10 +485,10 @@ impl TestEnsemble {
     fn set_watches(&mut self, client: u32, replica: usize) {
         let server = &mut self.replicas[replica];
         let own = &mut self.clients[client as usize - 1];
-        if own.data.is_empty() && own.child.is_empty() && own.stays.is_empty() {
+        if own.data.is_empty() && own.child.is_empty() && own.persistent.is_empty() {
             return;
         }
-        for (path, modes) in &own.stays {
+        for (path, modes) in &own.persistent {
             let all = [AddWatchMode::Persistent, AddWatchMode::PersistentRecursive];
             for (mode, _) in all.into_iter().zip(modes).filter(|(_, set)| **set) {
                 server.watches.add(own.session, path, mode);
@@ -553,7 +558,7 @@ impl TestEnsemble {
         let own = &mut self.clients[client as usize - 1];
         let server = &mut self.replicas[own.replica];
         while own.connected {
-            let Some(first) = own.line.front() else {
+            let Some(first) = own.queue.front() else {
                 return;
             };
             let result = if first.op.is_update() {
@@ -582,7 +587,7 @@ impl TestEnsemble {
                 server.watches.register(own.session, &first.op, &result);
                 result
             };
-            let pending = own.line.pop_front().expect("the entry exists");
+            let pending = own.queue.pop_front().expect("the entry exists");
             let (id, xid, conn) = (pending.call, pending.xid, own.conn);
             let zxid = match pending.op {
                 Op::AddAuth { .. } => Zxid::ZERO,
@@ -633,7 +638,7 @@ impl TestEnsemble {
         });
     }
 
-    fn note(&mut self, stamp: Stamp, cxid: Xid, what: TxnKind) {
+    fn append_txn(&mut self, stamp: Stamp, cxid: Xid, what: TxnKind) {
         self.witness.txns.push(CommittedTxn {
             zxid: stamp.zxid,
             session: stamp.session,
@@ -643,7 +648,7 @@ impl TestEnsemble {
         });
     }
 
-    fn stamp(&self, session: SessionId) -> Stamp {
+    fn next_stamp(&self, session: SessionId) -> Stamp {
         let next = Zxid(self.leader.last_zxid().0 + 1);
         Stamp {
             session,
@@ -652,23 +657,23 @@ impl TestEnsemble {
         }
     }
 
-    fn at(&mut self, client: u32) -> &mut Client {
+    fn client_mut(&mut self, client: u32) -> &mut Client {
         &mut self.clients[client as usize - 1]
     }
 }
 
 impl Client {
     /// Updates the client library's state for a received frame.
-    fn learn(&mut self, kind: &HistoryKind) {
+    fn on_frame(&mut self, kind: &HistoryKind) {
         match kind {
             HistoryKind::Ok { id, zxid, .. } | HistoryKind::Fail { id, zxid, .. } => {
                 self.seen = self.seen.max(*zxid);
                 if *zxid != Zxid::ZERO {
                     self.replied = *zxid;
                 }
-                let op = self.asked.remove(id).expect("the request was sent");
+                let op = self.in_flight.remove(id).expect("the request was sent");
                 let found = matches!(kind, HistoryKind::Ok { .. });
-                self.learn_of_stays(&op, found);
+                self.apply_watch_request(&op, found);
                 match watch_of(&op, found) {
                     Some((crate::WatchList::Data, path)) => {
                         self.data.entry(path.clone()).or_insert(found);
@@ -707,10 +712,10 @@ impl Client {
         }
     }
 
-    fn learn_of_stays(&mut self, op: &Op, done: bool) {
+    fn apply_watch_request(&mut self, op: &Op, done: bool) {
         match op {
             Op::AddWatch { path, mode } if done => {
-                let modes = self.stays.entry(path.clone()).or_default();
+                let modes = self.persistent.entry(path.clone()).or_default();
                 modes[usize::from(*mode == AddWatchMode::PersistentRecursive)] = true;
             }
             Op::RemoveWatches { path, kind } if done => {
@@ -721,11 +726,11 @@ impl Client {
                 if any || *kind == WatcherType::Children {
                     self.child.remove(path);
                 }
-                let modes = self.stays.entry(path.clone()).or_default();
+                let modes = self.persistent.entry(path.clone()).or_default();
                 modes[0] &= !any && *kind != WatcherType::Persistent;
                 modes[1] &= !any && *kind != WatcherType::PersistentRecursive;
                 if *modes == [false; 2] {
-                    self.stays.remove(path);
+                    self.persistent.remove(path);
                 }
             }
             _ => {}

@@ -45,6 +45,7 @@ impl std::error::Error for Mismatch {}
 /// The comparison state of one case, which maps recorded zxids and sessions to actual ones.
 #[derive(Clone, Debug)]
 pub struct Comparison {
+    /// Whether zxids and times must equal the recorded ones. If false, zxids are compared by rank.
     exact: bool,
     /// Whether watch events carry the triggering zxid.
     events_name_changes: bool,
@@ -117,7 +118,7 @@ impl Comparison {
 
     /// Compares one value. `at` names the field in a mismatch.
     pub fn value(&self, at: &str, recorded: &Value, got: impl Into<Value>) -> Result<(), Mismatch> {
-        same(at, recorded, got)
+        compare_value(at, recorded, got)
     }
 
     /// Compares the error, header zxid and body of the reply to `op`.
@@ -128,33 +129,33 @@ impl Comparison {
         zxid: Zxid,
         got: &OpResult,
     ) -> Result<(), Mismatch> {
-        self.error(recorded, got)?;
+        self.compare_error(recorded, got)?;
         if self.exact || op.is_update() {
-            self.zxid("zxid", &recorded["zxid"], zxid)?;
+            self.compare_zxid("zxid", &recorded["zxid"], zxid)?;
         }
         match got {
-            Ok(reply) => self.body("", recorded, reply),
-            Err(_) => no_more_than(recorded, &["err", "name", "zxid", "kind", "xid", "op"]),
+            Ok(reply) => self.compare_body("", recorded, reply),
+            Err(_) => reject_extra_fields(recorded, &["err", "name", "zxid", "kind", "xid", "op"]),
         }
     }
 
     /// Compares a reply without a body, as to a ping or `setWatches`.
     pub fn bare_reply(&mut self, recorded: &Value, zxid: Zxid) -> Result<(), Mismatch> {
-        same("err", &recorded["err"], 0)?;
+        compare_value("err", &recorded["err"], 0)?;
         if self.exact {
-            self.zxid("zxid", &recorded["zxid"], zxid)?;
+            self.compare_zxid("zxid", &recorded["zxid"], zxid)?;
         }
-        no_more_than(recorded, &["err", "name", "zxid", "kind", "xid", "op"])
+        reject_extra_fields(recorded, &["err", "name", "zxid", "kind", "xid", "op"])
     }
 
     /// Compares the reply to a malformed request. Its zxid is compared only in exact mode, because
     /// in an ensemble such a request may take none.
     pub fn unread(&mut self, recorded: &Value, zxid: Zxid) -> Result<(), Mismatch> {
-        self.error(recorded, &Err(ErrorCode::MarshallingError))?;
+        self.compare_error(recorded, &Err(ErrorCode::MarshallingError))?;
         if self.exact {
-            self.zxid("zxid", &recorded["zxid"], zxid)?;
+            self.compare_zxid("zxid", &recorded["zxid"], zxid)?;
         }
-        no_more_than(recorded, &["err", "name", "zxid", "kind", "xid", "op"])
+        reject_extra_fields(recorded, &["err", "name", "zxid", "kind", "xid", "op"])
     }
 
     /// Compares the type, path and zxid of a watch event. `zxid` is `None` if the event carries
@@ -174,13 +175,13 @@ impl Comparison {
             WatchKind::ChildWatchRemoved => "ChildWatchRemoved",
             WatchKind::PersistentWatchRemoved => "PersistentWatchRemoved",
         };
-        same("event.type", &recorded["type"], kind)?;
-        same_text("event.path", &recorded["path"], &got.path)?;
+        compare_value("event.type", &recorded["type"], kind)?;
+        compare_text("event.path", &recorded["path"], &got.path)?;
         match zxid {
-            Some(zxid) => self.zxid("event.zxid", &recorded["zxid"], zxid),
+            Some(zxid) => self.compare_zxid("event.zxid", &recorded["zxid"], zxid),
             None if !self.events_name_changes => Ok(()),
             // A catch-up event from setWatches.
-            None => same("event.zxid", &recorded["zxid"], -1),
+            None => compare_value("event.zxid", &recorded["zxid"], -1),
         }
     }
 
@@ -212,46 +213,46 @@ impl Comparison {
         Ok(())
     }
 
-    fn error(&self, recorded: &Value, got: &OpResult) -> Result<(), Mismatch> {
+    fn compare_error(&self, recorded: &Value, got: &OpResult) -> Result<(), Mismatch> {
         let got = match got {
             // A failed multi has no error in its header, only in its results.
             Ok(_) => ErrorCode::Ok,
             Err(code) => *code,
         };
-        same("err", &recorded["err"], got.code())?;
+        compare_value("err", &recorded["err"], got.code())?;
         match recorded.get("name") {
-            Some(name) if got == ErrorCode::Ok => same("name", name, "OK"),
-            Some(name) => same("name", name, got.name()),
+            Some(name) if got == ErrorCode::Ok => compare_value("name", name, "OK"),
+            Some(name) => compare_value("name", name, got.name()),
             None => Ok(()),
         }
     }
 
-    fn body(&mut self, at: &str, recorded: &Value, reply: &Reply) -> Result<(), Mismatch> {
+    fn compare_body(&mut self, at: &str, recorded: &Value, reply: &Reply) -> Result<(), Mismatch> {
         let head = [
             "err", "name", "zxid", "type", "hdr_err", "kind", "xid", "op",
         ];
         let keys: &[&str] = match reply {
             Reply::Created { path, stat } => {
-                same_text(&under(at, "path"), &recorded["path"], path)?;
-                self.optional_stat(at, recorded, stat.as_ref())?;
+                compare_text(&field_path(at, "path"), &recorded["path"], path)?;
+                self.compare_optional_stat(at, recorded, stat.as_ref())?;
                 &["path", "stat"]
             }
             Reply::Set { stat } | Reply::AclSet { stat } | Reply::Exists { stat } => {
-                self.optional_stat(at, recorded, Some(stat))?;
+                self.compare_optional_stat(at, recorded, Some(stat))?;
                 &["stat"]
             }
             Reply::Data { data, stat } | Reply::Reconfigured { data, stat } => {
-                same_data(&under(at, "data"), &recorded["data"], data)?;
-                self.optional_stat(at, recorded, Some(stat))?;
+                compare_data(&field_path(at, "data"), &recorded["data"], data)?;
+                self.compare_optional_stat(at, recorded, Some(stat))?;
                 &["data", "stat"]
             }
             Reply::Children { names, stat } => {
-                same_names(&under(at, "children"), &recorded["children"], names)?;
-                self.optional_stat(at, recorded, stat.as_ref())?;
+                compare_names(&field_path(at, "children"), &recorded["children"], names)?;
+                self.compare_optional_stat(at, recorded, stat.as_ref())?;
                 &["children", "stat"]
             }
             Reply::Synced { path } => {
-                same_text(&under(at, "path"), &recorded["path"], path)?;
+                compare_text(&field_path(at, "path"), &recorded["path"], path)?;
                 &["path"]
             }
             Reply::Deleted
@@ -262,8 +263,8 @@ impl Comparison {
             | Reply::WatchesChecked => &[],
             Reply::Acl { acl, stat } => {
                 let got: Vec<Value> = acl.entries().iter().map(acl_entry).collect();
-                same(&under(at, "acl"), &recorded["acl"], got)?;
-                self.optional_stat(at, recorded, Some(stat))?;
+                compare_value(&field_path(at, "acl"), &recorded["acl"], got)?;
+                self.compare_optional_stat(at, recorded, Some(stat))?;
                 &["acl", "stat"]
             }
             Reply::Identities { ids } => {
@@ -275,11 +276,11 @@ impl Comparison {
                 expected.compact_sort_by_key(Value::to_string);
                 let mut got: Vec<Value> = ids.iter().map(|id| json!([id.scheme, id.id])).collect();
                 got.compact_sort_by_key(Value::to_string);
-                same(&under(at, "clientInfo"), &Value::from(expected), got)?;
+                compare_value(&field_path(at, "clientInfo"), &Value::from(expected), got)?;
                 &["clientInfo"]
             }
             Reply::WatchAdded => {
-                same(&under(at, "err_body"), &recorded["err_body"], 0)?;
+                compare_value(&field_path(at, "err_body"), &recorded["err_body"], 0)?;
                 &["err_body"]
             }
             Reply::Ephemerals { paths } => {
@@ -290,62 +291,70 @@ impl Comparison {
                 expected.compact_sort_by_key(Value::to_string);
                 let mut got: Vec<Value> = paths.iter().map(|path| json!(path)).collect();
                 got.compact_sort_by_key(Value::to_string);
-                same(&under(at, "ephemerals"), &Value::from(expected), got)?;
+                compare_value(&field_path(at, "ephemerals"), &Value::from(expected), got)?;
                 &["ephemerals"]
             }
             Reply::ChildrenNumber { number } => {
-                same(&under(at, "totalNumber"), &recorded["totalNumber"], *number)?;
+                compare_value(
+                    &field_path(at, "totalNumber"),
+                    &recorded["totalNumber"],
+                    *number,
+                )?;
                 &["totalNumber"]
             }
             Reply::MultiRead { results } => {
-                let expected = parts(recorded, results.len())?;
+                let expected = recorded_results(recorded, results.len())?;
                 for (i, (recorded, result)) in expected.iter().zip(results).enumerate() {
                     let at = format!("results[{i}]");
                     match result {
                         Ok(reply) => {
-                            same(&under(&at, "type"), &recorded["type"], type_of(reply))?;
-                            self.body(&at, recorded, reply)?;
+                            compare_value(
+                                &field_path(&at, "type"),
+                                &recorded["type"],
+                                type_of(reply),
+                            )?;
+                            self.compare_body(&at, recorded, reply)?;
                         }
                         Err(error) => {
-                            same(&under(&at, "type"), &recorded["type"], "error")?;
-                            same(&under(&at, "err"), &recorded["err"], error.code())?;
+                            compare_value(&field_path(&at, "type"), &recorded["type"], "error")?;
+                            compare_value(&field_path(&at, "err"), &recorded["err"], error.code())?;
                         }
                     }
                 }
                 &["results"]
             }
             Reply::Multi { results } => {
-                let expected = parts(recorded, results.len())?;
+                let expected = recorded_results(recorded, results.len())?;
                 for (i, (recorded, reply)) in expected.iter().zip(results).enumerate() {
                     let at = format!("results[{i}]");
-                    same(&under(&at, "type"), &recorded["type"], type_of(reply))?;
-                    self.body(&at, recorded, reply)?;
+                    compare_value(&field_path(&at, "type"), &recorded["type"], type_of(reply))?;
+                    self.compare_body(&at, recorded, reply)?;
                 }
                 &["results"]
             }
             Reply::MultiFailed { errors } => {
-                let expected = parts(recorded, errors.len())?;
+                let expected = recorded_results(recorded, errors.len())?;
                 for (i, (recorded, error)) in expected.iter().zip(errors).enumerate() {
                     let at = format!("results[{i}]");
-                    same(&under(&at, "type"), &recorded["type"], "error")?;
-                    same(&under(&at, "err"), &recorded["err"], error.code())?;
+                    compare_value(&field_path(&at, "type"), &recorded["type"], "error")?;
+                    compare_value(&field_path(&at, "err"), &recorded["err"], error.code())?;
                 }
                 &["results"]
             }
         };
-        no_more_than(recorded, &[&head, keys].concat())
+        reject_extra_fields(recorded, &[&head, keys].concat())
     }
 
-    fn optional_stat(
+    fn compare_optional_stat(
         &mut self,
         at: &str,
         recorded: &Value,
         got: Option<&Stat>,
     ) -> Result<(), Mismatch> {
-        let at = under(at, "stat");
+        let at = field_path(at, "stat");
         match (recorded.get("stat"), got) {
             (None, None) => Ok(()),
-            (Some(recorded), Some(got)) => self.stat(&at, recorded, got),
+            (Some(recorded), Some(got)) => self.compare_stat(&at, recorded, got),
             (recorded, got) => {
                 let recorded = recorded.cloned().unwrap_or(Value::Null);
                 let got = got.map_or("none".to_owned(), |stat| {
@@ -356,13 +365,13 @@ impl Comparison {
         }
     }
 
-    fn stat(&mut self, at: &str, recorded: &Value, got: &Stat) -> Result<(), Mismatch> {
+    fn compare_stat(&mut self, at: &str, recorded: &Value, got: &Stat) -> Result<(), Mismatch> {
         for (key, zxid) in [
             ("czxid", got.czxid),
             ("mzxid", got.mzxid),
             ("pzxid", got.pzxid),
         ] {
-            self.zxid(&under(at, key), &recorded[key], zxid)?;
+            self.compare_zxid(&field_path(at, key), &recorded[key], zxid)?;
         }
         for (key, number) in [
             ("version", got.version),
@@ -371,11 +380,11 @@ impl Comparison {
             ("dataLength", got.data_length),
             ("numChildren", got.num_children),
         ] {
-            same(&under(at, key), &recorded[key], number)?;
+            compare_value(&field_path(at, key), &recorded[key], number)?;
         }
         if self.exact {
             for (key, time) in [("ctime", got.ctime), ("mtime", got.mtime)] {
-                self.time(&under(at, key), &recorded[key], time)?;
+                self.compare_time(&field_path(at, key), &recorded[key], time)?;
             }
         }
         let owner = &recorded["ephemeralOwner"];
@@ -384,13 +393,13 @@ impl Comparison {
             None => owner.as_i64().map(SessionId),
         };
         if expected != Some(got.ephemeral_owner) {
-            let at = under(at, "ephemeralOwner");
+            let at = field_path(at, "ephemeralOwner");
             return Err(Mismatch::new(&at, owner.clone(), got.ephemeral_owner));
         }
         Ok(())
     }
 
-    fn zxid(&mut self, at: &str, recorded: &Value, got: Zxid) -> Result<(), Mismatch> {
+    fn compare_zxid(&mut self, at: &str, recorded: &Value, got: Zxid) -> Result<(), Mismatch> {
         let fail = |why: &str| Err(Mismatch::new(at, recorded.clone(), format!("{got}{why}")));
         if got == Zxid::NO_STATE || recorded == -1 {
             let both = got == Zxid::NO_STATE && recorded == -1;
@@ -428,7 +437,7 @@ impl Comparison {
     }
 
     /// Compares a timestamp. The recorded form `t@z` means the time of transaction z.
-    fn time(&self, at: &str, recorded: &Value, got: i64) -> Result<(), Mismatch> {
+    fn compare_time(&self, at: &str, recorded: &Value, got: i64) -> Result<(), Mismatch> {
         let expected = match recorded.as_str().and_then(|t| t.strip_prefix("t@")) {
             Some(zxid) => {
                 let zxid = zxid.parse().ok().map(Zxid);
@@ -461,7 +470,7 @@ fn acl_entry(entry: &AclEntry) -> Value {
     json!([entry.perms.0, entry.id.scheme, entry.id.id])
 }
 
-fn parts(recorded: &Value, got: usize) -> Result<&Vec<Value>, Mismatch> {
+fn recorded_results(recorded: &Value, got: usize) -> Result<&Vec<Value>, Mismatch> {
     match recorded["results"].as_array() {
         Some(results) if results.len() == got => Ok(results),
         _ => Err(Mismatch::new(
@@ -473,7 +482,7 @@ fn parts(recorded: &Value, got: usize) -> Result<&Vec<Value>, Mismatch> {
 }
 
 /// Fails if the recorded reply has a field outside `keys`.
-fn no_more_than(recorded: &Value, keys: &[&str]) -> Result<(), Mismatch> {
+fn reject_extra_fields(recorded: &Value, keys: &[&str]) -> Result<(), Mismatch> {
     let extra = recorded
         .as_object()
         .and_then(|all| all.iter().find(|(key, _)| !keys.contains(&key.as_str())));
@@ -483,7 +492,7 @@ fn no_more_than(recorded: &Value, keys: &[&str]) -> Result<(), Mismatch> {
     }
 }
 
-fn same<T: Into<Value>>(at: &str, recorded: &Value, got: T) -> Result<(), Mismatch> {
+fn compare_value<T: Into<Value>>(at: &str, recorded: &Value, got: T) -> Result<(), Mismatch> {
     let got = got.into();
     if *recorded == got {
         Ok(())
@@ -494,7 +503,7 @@ fn same<T: Into<Value>>(at: &str, recorded: &Value, got: T) -> Result<(), Mismat
 
 /// Encodes text as ZooKeeper does: each UTF-16 unit separately, so a character above U+FFFF takes
 /// six bytes.
-fn on_the_wire(text: &str) -> Vec<u8> {
+fn encode_wire_text(text: &str) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len());
     for unit in text.encode_utf16() {
         let (high, middle, low) = (unit >> 12, unit >> 6 & 0x3f, unit & 0x3f);
@@ -509,14 +518,14 @@ fn on_the_wire(text: &str) -> Vec<u8> {
 
 /// Matches text against its recorded form: a string, a length and prefix, or hex bytes if it is not
 /// valid UTF-8 on the wire.
-fn text_fits(recorded: &Value, got: &str) -> bool {
+fn text_matches(recorded: &Value, got: &str) -> bool {
     match recorded {
         Value::String(text) => text == got,
         // Null and empty strings are not distinguished.
         Value::Null => got.is_empty(),
         Value::Object(spec) => {
             if let Some(hex) = spec.get("hex").and_then(Value::as_str) {
-                return bytes_of_hex(hex).is_ok_and(|bytes| bytes == on_the_wire(got));
+                return bytes_of_hex(hex).is_ok_and(|bytes| bytes == encode_wire_text(got));
             }
             let len = spec.get("len").and_then(Value::as_u64);
             let head = spec.get("head").and_then(Value::as_str);
@@ -526,8 +535,8 @@ fn text_fits(recorded: &Value, got: &str) -> bool {
     }
 }
 
-fn same_text(at: &str, recorded: &Value, got: &str) -> Result<(), Mismatch> {
-    if text_fits(recorded, got) {
+fn compare_text(at: &str, recorded: &Value, got: &str) -> Result<(), Mismatch> {
+    if text_matches(recorded, got) {
         Ok(())
     } else {
         Err(Mismatch::new(at, recorded, Value::from(got).to_string()))
@@ -535,11 +544,11 @@ fn same_text(at: &str, recorded: &Value, got: &str) -> Result<(), Mismatch> {
 }
 
 /// Compares lists of names, ignoring order.
-fn same_names(at: &str, recorded: &Value, got: &[Arc<str>]) -> Result<(), Mismatch> {
+fn compare_names(at: &str, recorded: &Value, got: &[Arc<str>]) -> Result<(), Mismatch> {
     let expected = recorded.as_array().map_or(&[][..], Vec::as_slice);
     let mut left: Vec<&Arc<str>> = got.iter().collect();
     let all_found = expected.iter().all(|name| {
-        let found = left.iter().position(|other| text_fits(name, other));
+        let found = left.iter().position(|other| text_matches(name, other));
         found.map(|at| left.swap_remove(at)).is_some()
     });
     if all_found && left.is_empty() {
@@ -560,7 +569,7 @@ pub(super) fn describe_events<'e>(events: impl Iterator<Item = &'e WatchEvent>) 
     }
 }
 
-fn same_data(at: &str, recorded: &Value, got: &Data) -> Result<(), Mismatch> {
+fn compare_data(at: &str, recorded: &Value, got: &Data) -> Result<(), Mismatch> {
     let bytes: &[u8] = got.as_deref().unwrap_or_default();
     let fits = match recorded {
         Value::Null => got.is_none(),
@@ -585,7 +594,7 @@ fn same_data(at: &str, recorded: &Value, got: &Data) -> Result<(), Mismatch> {
     }
 }
 
-fn under(at: &str, key: &str) -> String {
+fn field_path(at: &str, key: &str) -> String {
     if at.is_empty() {
         key.to_owned()
     } else {

@@ -19,7 +19,7 @@ enum Race {
     None,
     /// All requests are prepared before any is applied, so they see the earlier ACLs and the
     /// ephemerals of closed sessions.
-    Former,
+    PreparedTogether,
     /// An `addAuth` overtakes the requests before it.
     AuthFirst,
     /// This many writes after a closeSession take a zxid and get no reply.
@@ -29,7 +29,7 @@ enum Race {
 impl Race {
     /// All resolutions other than `None`.
     const OTHERS: [Race; 5] = [
-        Race::Former,
+        Race::PreparedTogether,
         Race::AuthFirst,
         Race::Silent(1),
         Race::Silent(2),
@@ -45,7 +45,7 @@ impl Race {
 }
 
 /// The digest of `super:test`, the super user of the recorded servers.
-const SUPER: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
+const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 /// The session timeout bounds: 2 and 20 of the recorded servers' 250 ms ticks.
 const TIMEOUTS_MS: (i64, i64) = (500, 5_000);
 /// The timeout that the recorded clients requested by default.
@@ -79,7 +79,7 @@ fn run_with(case: &Case, race: Race) -> Outcome {
     let mut replay = Replay::new(settings, race);
     let steps = case.steps.iter().enumerate();
     let differences = steps.filter_map(|(at, step)| {
-        let mismatch = replay.step(step).err()?;
+        let mismatch = replay.run_step(step).err()?;
         Some(Difference::at_step(at, step, mismatch))
     });
     Outcome {
@@ -93,7 +93,7 @@ fn run_with(case: &Case, race: Race) -> Outcome {
 /// Returns an error if the configuration has an unknown setting.
 pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
     let mut settings = Settings {
-        super_digest: Some(SUPER.into()),
+        super_digest: Some(SUPER_DIGEST.into()),
         ..Settings::zookeeper_3_9_5()
     };
     for (place, words) in config.and_then(Value::as_object).into_iter().flatten() {
@@ -112,11 +112,13 @@ pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
     Ok(settings)
 }
 
+/// The state of one case's execution.
 struct Replay {
     service: Service,
     comparison: Comparison,
     conns: BTreeMap<String, Conn>,
     race: Race,
+    /// The number of sessions opened so far.
     sessions: i64,
     now_ms: i64,
 }
@@ -144,15 +146,15 @@ impl Replay {
         }
     }
 
-    fn step(&mut self, step: &Step) -> Result<(), Mismatch> {
+    fn run_step(&mut self, step: &Step) -> Result<(), Mismatch> {
         let mut received = Inbox::new();
         let mut any_order = false;
         match &step.action {
             Action::Connect(connect) => self.connect(step, connect, &mut received)?,
-            Action::Drop => self.cut(&step.conn),
+            Action::Drop => self.disconnect(&step.conn),
             Action::Restart => {
                 for name in self.conns.keys().cloned().collect::<Vec<_>>() {
-                    self.cut(&name);
+                    self.disconnect(&name);
                 }
             }
             Action::Sleep { ms, silent } => {
@@ -162,9 +164,9 @@ impl Replay {
             }
             Action::Request(request) => {
                 any_order = *request == Request::Op(Op::CloseSession);
-                self.request(step, request, any_order, &mut received)?;
+                self.run_request(step, request, any_order, &mut received)?;
             }
-            Action::Pipeline(_) | Action::Together(_) => self.several(step, &mut received)?,
+            Action::Pipeline(_) | Action::Together(_) => self.run_pipeline(step, &mut received)?,
         }
         self.compare_received(step, received, any_order)
     }
@@ -183,7 +185,7 @@ impl Replay {
         let requested = connect.timeout_ms.unwrap_or(TIMEOUT_MS);
         let timeout_ms = requested.clamp(TIMEOUTS_MS.0, TIMEOUTS_MS.1);
         let session = match &connect.resume {
-            Some(resume) => self.resumed(resume),
+            Some(resume) => self.resumed_session(resume),
             None => {
                 self.sessions += 1;
                 let session = SessionId(0x0100_0000_0000_0000 + self.sessions);
@@ -221,7 +223,7 @@ impl Replay {
         self.compare_connected(step, connect, session, timeout_ms)
     }
 
-    fn resumed(&self, resume: &Resume) -> Option<SessionId> {
+    fn resumed_session(&self, resume: &Resume) -> Option<SessionId> {
         let Resume::Of {
             conn,
             password_fits: true,
@@ -263,7 +265,7 @@ impl Replay {
             .handshake(step, connect, timeout_ms, &password, false)
     }
 
-    fn cut(&mut self, name: &str) {
+    fn disconnect(&mut self, name: &str) {
         if let Some(conn) = self.conns.get_mut(name).filter(|conn| conn.open) {
             conn.open = false;
             conn.last_active_ms = self.now_ms;
@@ -299,8 +301,8 @@ impl Replay {
         for session in over {
             self.tick();
             let notices = self.service.expire(session);
-            self.stamp();
-            self.route(notices, received);
+            self.record_txn_time();
+            self.deliver_notices(notices, received);
         }
         self.tick();
         let before = self.service.next_zxid();
@@ -308,10 +310,10 @@ impl Replay {
         for zxid in before.0..self.service.next_zxid().0 {
             self.comparison.bind_time(Zxid(zxid), self.now_ms);
         }
-        self.route(notices, received);
+        self.deliver_notices(notices, received);
     }
 
-    fn request(
+    fn run_request(
         &mut self,
         step: &Step,
         request: &Request,
@@ -324,10 +326,10 @@ impl Replay {
             _ => true,
         };
         if !open || !read {
-            self.cut(&step.conn);
+            self.disconnect(&step.conn);
             return self.comparison.value("closed", &step.reply["closed"], true);
         }
-        let xid = self.number(&step.conn, request);
+        let xid = self.assign_xid(&step.conn, request);
         let response = self.serve(&step.conn, (xid, request), None, received);
         let before = received
             .get_mut(&step.conn)
@@ -341,9 +343,9 @@ impl Replay {
     }
 
     /// Executes pipelined requests. Each connection's replies and watch events form one stream.
-    fn several(&mut self, step: &Step, received: &mut Inbox) -> Result<(), Mismatch> {
+    fn run_pipeline(&mut self, step: &Step, received: &mut Inbox) -> Result<(), Mismatch> {
         let prepared_at = match self.race {
-            Race::Former => Some(self.service.model().last_zxid()),
+            Race::PreparedTogether => Some(self.service.model().last_zxid()),
             _ => None,
         };
         let mut sent: Vec<(&str, &Request)> = step.sent().collect();
@@ -354,10 +356,10 @@ impl Replay {
         let (mut over, mut silent) = (None, self.race.silent());
         for (name, request) in sent {
             let stream = streams.get(name);
-            let xid = self.number(name, request);
+            let xid = self.assign_xid(name, request);
             if over == Some(name) {
                 let recorded = stream.reply_to(xid);
-                if recorded.is_none() && silent > 0 && writes(request) {
+                if recorded.is_none() && silent > 0 && is_update(request) {
                     silent -= 1;
                     self.serve(name, (xid, request), None, received);
                 }
@@ -394,7 +396,7 @@ impl Replay {
         recorded: &Value,
         received: &mut Inbox,
     ) -> Result<(), Mismatch> {
-        let takes_zxid = writes(numbered.1) && recorded["zxid"] == self.service.next_zxid().0;
+        let takes_zxid = is_update(numbered.1) && recorded["zxid"] == self.service.next_zxid().0;
         let refused = recorded["err"] == ErrorCode::SessionExpired.code();
         if refused && !takes_zxid {
             return Ok(());
@@ -404,7 +406,7 @@ impl Replay {
     }
 
     /// Assigns the request's xid.
-    fn number(&mut self, name: &str, request: &Request) -> i32 {
+    fn assign_xid(&mut self, name: &str, request: &Request) -> i32 {
         match request {
             Request::Ping => -2,
             Request::Op(Op::AddAuth { .. }) => -4,
@@ -429,24 +431,24 @@ impl Replay {
         conn.last_active_ms = self.now_ms;
         let session = conn.session;
         match request {
-            Request::Ping => self.present(xid),
+            Request::Ping => self.empty_response(xid),
             Request::Unreadable(request) => {
                 let served = self.service.cannot_read(session, request.takes_zxid);
-                self.stamp();
+                self.record_txn_time();
                 Response::new(xid, served.zxid, Some(served.result))
             }
             Request::SetWatches(set) => {
                 let notices = self.service.set_watches(session, set);
-                self.route(notices, received);
-                self.present(xid)
+                self.deliver_notices(notices, received);
+                self.empty_response(xid)
             }
             Request::Op(op) => {
                 let served = self.service.request_as_of(session, op, as_of);
-                self.stamp();
-                self.route(served.notices, received);
+                self.record_txn_time();
+                self.deliver_notices(served.notices, received);
                 if served.closes {
                     received.entry(name.to_owned()).or_default().closed = true;
-                    self.cut(name);
+                    self.disconnect(name);
                 }
                 Response::new(xid, served.zxid, Some(served.result))
             }
@@ -454,7 +456,7 @@ impl Replay {
     }
 
     /// The reply to a ping or `setWatches`, at the current zxid.
-    fn present(&self, xid: i32) -> Response {
+    fn empty_response(&self, xid: i32) -> Response {
         Response::new(xid, self.service.model().last_zxid(), None)
     }
 
@@ -465,14 +467,14 @@ impl Replay {
     }
 
     /// Records the current time for the last transaction, if it is new.
-    fn stamp(&mut self) {
+    fn record_txn_time(&mut self) {
         let last = self.service.model().last_zxid();
         if self.comparison.time_of(last).is_none() {
             self.comparison.bind_time(last, self.now_ms);
         }
     }
 
-    fn route(&self, notices: Vec<Notice>, received: &mut Inbox) {
+    fn deliver_notices(&self, notices: Vec<Notice>, received: &mut Inbox) {
         for notice in notices {
             let to = self
                 .conns
@@ -513,6 +515,6 @@ impl Replay {
     }
 }
 
-fn writes(request: &Request) -> bool {
+fn is_update(request: &Request) -> bool {
     matches!(request, Request::Op(op) if op.is_update())
 }

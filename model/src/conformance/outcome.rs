@@ -11,7 +11,7 @@ pub struct Difference {
     pub step: usize,
     /// The step's connection and action, as text.
     pub what: String,
-    /// The field that with the recorded and actual values.
+    /// The field that differs, with its recorded and actual values.
     pub mismatch: Mismatch,
 }
 

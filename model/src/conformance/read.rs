@@ -1,12 +1,12 @@
 //! Parses conformance cases from JSON Lines.
 
-use super::request::{Request, request, text, texts};
+use super::request::{Request, parse_request, string_field, string_list};
 use crate::intake::json_lines::is_around;
 use crate::intake::{Fault, json, said_of_json};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
-use zabsim_types::text::op as in_words;
+use zabsim_types::text::op as format_op;
 
 /// A recorded case.
 #[derive(Clone, PartialEq, Debug)]
@@ -88,7 +88,7 @@ impl Step {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |request: &Request| match request {
-            Request::Op(op) => in_words(op),
+            Request::Op(op) => format_op(op),
             Request::Ping => "ping".to_owned(),
             Request::SetWatches(_) => "setWatches".to_owned(),
             Request::Unreadable(request) => format!("{} with a null", request.name),
@@ -186,18 +186,18 @@ pub fn parse_each(text: &str) -> impl Iterator<Item = Result<Case, Fault>> {
                 let what = "invalid case: expected one JSON object per line";
                 fail(format!("{what} ({})", said_of_json(&error)))
             })?;
-            case(&value).map_err(fail)
+            parse_case(&value).map_err(fail)
         })
 }
 
-fn case(value: &Value) -> Result<Case, String> {
+fn parse_case(value: &Value) -> Result<Case, String> {
     let flag = |key: &str| value[key].as_bool().unwrap_or(false);
-    let id = text(value, "id").map_err(|why| format!("invalid case: {why}"))?;
+    let id = string_field(value, "id").map_err(|why| format!("invalid case: {why}"))?;
     let steps = value["steps"]
         .as_array()
         .ok_or(format!("case {id}: `steps` must be a list"))?;
     Ok(Case {
-        title: text(value, "title")?,
+        title: string_field(value, "title")?,
         config: value.get("config").cloned(),
         timing: flag("timing"),
         racy: flag("racy"),
@@ -205,19 +205,21 @@ fn case(value: &Value) -> Result<Case, String> {
         steps: steps
             .iter()
             .enumerate()
-            .map(|(at, value)| step(value).map_err(|e| format!("case {id}, step {}: {e}", at + 1)))
+            .map(|(at, value)| {
+                parse_step(value).map_err(|e| format!("case {id}, step {}: {e}", at + 1))
+            })
             .collect::<Result<_, _>>()?,
         id,
     })
 }
 
-fn step(value: &Value) -> Result<Step, String> {
+fn parse_step(value: &Value) -> Result<Step, String> {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let by_conn = value["events"].as_object();
     let conn = value["c"].as_str().unwrap_or_default();
     Ok(Step {
         conn: conn.to_owned(),
-        action: action(conn, &text(value, "op")?, &value["args"])?,
+        action: parse_action(conn, &string_field(value, "op")?, &value["args"])?,
         reply: value["reply"].clone(),
         events_before_reply: list(&value["events_before_reply"]),
         events: by_conn
@@ -228,20 +230,20 @@ fn step(value: &Value) -> Result<Step, String> {
     })
 }
 
-fn action(conn: &str, name: &str, args: &Value) -> Result<Action, String> {
+fn parse_action(conn: &str, name: &str, args: &Value) -> Result<Action, String> {
     Ok(match name {
-        "connect" => Action::Connect(connect(args)?),
+        "connect" => Action::Connect(parse_connect(args)?),
         "drop" => Action::Drop,
         "restart" => Action::Restart,
         "sleep" => Action::Sleep {
             ms: args["ms"].as_u64().ok_or("sleep: `ms` must be a number")?,
-            silent: texts(&args["noping"]),
+            silent: string_list(&args["noping"]),
         },
         "pipeline" => {
             let ops = args["ops"]
                 .as_array()
                 .ok_or("pipeline: `ops` must be a list")?;
-            let read = |args: &Value| request(args["op"].as_str().unwrap_or(""), args);
+            let read = |args: &Value| parse_request(args["op"].as_str().unwrap_or(""), args);
             if ops.iter().all(|args| args["c"].is_null()) {
                 Action::Pipeline(ops.iter().map(read).collect::<Result<_, _>>()?)
             } else {
@@ -252,11 +254,11 @@ fn action(conn: &str, name: &str, args: &Value) -> Result<Action, String> {
                 Action::Together(joint.collect::<Result<_, String>>()?)
             }
         }
-        _ => Action::Request(request(name, args)?),
+        _ => Action::Request(parse_request(name, args)?),
     })
 }
 
-fn connect(args: &Value) -> Result<Connect, String> {
+fn parse_connect(args: &Value) -> Result<Connect, String> {
     let mut connect = Connect::default();
     let (mut of, mut number, mut password_fits) = (None, None, true);
     for (key, value) in args.as_object().into_iter().flatten() {
@@ -317,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_line_is_named() {
+    fn errors_report_the_invalid_line() {
         let error = parse("\n{\"id\": 3}\n").expect_err("an invalid case");
         assert_eq!(
             error.to_string(),

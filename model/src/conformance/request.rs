@@ -37,13 +37,13 @@ enum Place {
 }
 
 /// Parses the request of a step or pipeline entry.
-pub(super) fn request(name: &str, args: &Value) -> Result<Request, String> {
-    if let Some(takes_zxid) = unreadable(name, args) {
+pub(super) fn parse_request(name: &str, args: &Value) -> Result<Request, String> {
+    if let Some(takes_zxid) = malformed_takes_zxid(name, args) {
         let name = name.to_owned();
         return Ok(Request::Unreadable(Unreadable { name, takes_zxid }));
     }
     let paths = |key: &str| -> Vec<ZPath> {
-        let paths = texts(&args[key]).into_iter();
+        let paths = string_list(&args[key]).into_iter();
         paths.map(ZPath::from).collect()
     };
     Ok(match name {
@@ -60,13 +60,13 @@ pub(super) fn request(name: &str, args: &Value) -> Result<Request, String> {
             persistent: paths("persistent"),
             recursive: paths("persistentRecursive"),
         }),
-        _ => Request::Op(op(name, args, Place::Alone)?),
+        _ => Request::Op(parse_op(name, args, Place::Alone)?),
     })
 }
 
 /// If a null makes the request malformed, returns whether a real server still assigns it a zxid.
 /// Returns `None` if it is well-formed.
-fn unreadable(name: &str, args: &Value) -> Option<bool> {
+fn malformed_takes_zxid(name: &str, args: &Value) -> Option<bool> {
     if name == "multi" {
         let parts = args["ops"].as_array()?;
         // ZooKeeper examines ACLs while it parses the parts, before it assigns a zxid.
@@ -77,23 +77,24 @@ fn unreadable(name: &str, args: &Value) -> Option<bool> {
             return Some(false);
         }
         let mut parts = parts.iter();
-        return parts.find_map(|part| unreadable(part["op"].as_str()?, part).map(|_| true));
+        return parts
+            .find_map(|part| malformed_takes_zxid(part["op"].as_str()?, part).map(|_| true));
     }
-    let takes_any = matches!(name, "sync" | "getEphemerals" | "addWatch");
-    if args.get("path") == Some(&Value::Null) && !takes_any {
+    let accepts_null_path = matches!(name, "sync" | "getEphemerals" | "addWatch");
+    if args.get("path") == Some(&Value::Null) && !accepts_null_path {
         let reads = name.starts_with("get") || name == "exists" || name.ends_with("Watches");
         return Some(!reads);
     }
-    let nobody = |entry: &Value| {
+    let has_null_id = |entry: &Value| {
         let scheme = entry[1].as_str();
         entry[2].is_null() && scheme.is_some_and(|scheme| scheme != "auth")
     };
     let mut entries = args["acl"].as_array().into_iter().flatten();
-    entries.any(nobody).then_some(true)
+    entries.any(has_null_id).then_some(true)
 }
 
 /// Parses an operation, alone or as part of a multi.
-fn op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
+fn parse_op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
     let watch = args["watch"].as_bool().unwrap_or(false);
     let version = || {
         let version = args["version"].as_i64();
@@ -106,26 +107,30 @@ fn op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
     };
     Ok(match name {
         "create" | "create2" | "createContainer" | "createTTL" => Op::Create {
-            path: path(args)?,
-            data: data(&args["data"])?,
-            mode: mode(name, args, place)?,
+            path: parse_path(args)?,
+            data: parse_data(&args["data"])?,
+            mode: parse_create_mode(name, args, place)?,
             with_stat: name != "create",
-            acl: acl(args)?,
+            acl: parse_acl(args)?,
         },
-        "deleteContainer" => Op::DeleteContainer { path: path(args)? },
-        "getACL" => Op::GetAcl { path: path(args)? },
+        "deleteContainer" => Op::DeleteContainer {
+            path: parse_path(args)?,
+        },
+        "getACL" => Op::GetAcl {
+            path: parse_path(args)?,
+        },
         "setACL" => Op::SetAcl {
-            path: path(args)?,
-            acl: acl(args)?,
+            path: parse_path(args)?,
+            acl: parse_acl(args)?,
             version: version()?,
         },
         "auth" => Op::AddAuth {
-            scheme: text(args, "scheme")?.into(),
-            auth: text(args, "auth")?.into(),
+            scheme: string_field(args, "scheme")?.into(),
+            auth: string_field(args, "auth")?.into(),
         },
         "whoAmI" => Op::WhoAmI,
         "addWatch" => Op::AddWatch {
-            path: path_or_none(args, "path")?,
+            path: parse_nullable_path(args, "path")?,
             mode: match args["mode"].as_str() {
                 Some("persistent") => AddWatchMode::Persistent,
                 Some("persistentRecursive") => AddWatchMode::PersistentRecursive,
@@ -133,20 +138,22 @@ fn op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
             },
         },
         "removeWatches" => Op::RemoveWatches {
-            path: path(args)?,
+            path: parse_path(args)?,
             kind: watcher_type(&args["type"])?,
         },
         "checkWatches" => Op::CheckWatches {
-            path: path(args)?,
+            path: parse_path(args)?,
             kind: watcher_type(&args["type"])?,
         },
         "getEphemerals" => Op::GetEphemerals {
             prefix: match args.get("prefix") {
-                Some(_) => path_or_none(args, "prefix")?,
-                None => path_or_none(args, "path")?,
+                Some(_) => parse_nullable_path(args, "prefix")?,
+                None => parse_nullable_path(args, "path")?,
             },
         },
-        "getAllChildrenNumber" => Op::GetAllChildrenNumber { path: path(args)? },
+        "getAllChildrenNumber" => Op::GetAllChildrenNumber {
+            path: parse_path(args)?,
+        },
         "reconfig" => {
             let words = |key: &str| args[key].as_str().map(Arc::from);
             Op::Reconfig {
@@ -157,33 +164,33 @@ fn op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
             }
         }
         "delete" => Op::Delete {
-            path: path(args)?,
+            path: parse_path(args)?,
             version: version()?,
         },
         "setData" => Op::SetData {
-            path: path(args)?,
-            data: data(&args["data"])?,
+            path: parse_path(args)?,
+            data: parse_data(&args["data"])?,
             version: version()?,
         },
         "check" => Op::Check {
-            path: path(args)?,
+            path: parse_path(args)?,
             version: version()?,
         },
         "getData" => Op::GetData {
-            path: path(args)?,
+            path: parse_path(args)?,
             watch,
         },
         "exists" => Op::Exists {
-            path: path(args)?,
+            path: parse_path(args)?,
             watch,
         },
         "getChildren" | "getChildren2" => Op::GetChildren {
-            path: path(args)?,
+            path: parse_path(args)?,
             watch,
             with_stat: name == "getChildren2",
         },
         "sync" => Op::Sync {
-            path: path_or_none(args, "path")?,
+            path: parse_nullable_path(args, "path")?,
             mode: SyncMode::Leader,
         },
         "multi" | "multiRead" => {
@@ -192,7 +199,7 @@ fn op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
                 .ok_or(format!("{name}: `ops` is missing"))?;
             let parts = ops.iter().map(|args| {
                 let part = args["op"].as_str().unwrap_or("");
-                op(part, args, Place::Part).map_err(|e| format!("{name}: {e}"))
+                parse_op(part, args, Place::Part).map_err(|e| format!("{name}: {e}"))
             });
             let ops = parts.collect::<Result<_, _>>()?;
             match name {
@@ -205,19 +212,19 @@ fn op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
     })
 }
 
-fn path(args: &Value) -> Result<ZPath, String> {
-    path_at(args, "path")
+fn parse_path(args: &Value) -> Result<ZPath, String> {
+    parse_path_field(args, "path")
 }
 
 /// Parses a path that may be null, which is equivalent to the empty string.
-fn path_or_none(args: &Value, key: &str) -> Result<ZPath, String> {
+fn parse_nullable_path(args: &Value, key: &str) -> Result<ZPath, String> {
     match &args[key] {
         Value::Null => Ok("".into()),
-        _ => path_at(args, key),
+        _ => parse_path_field(args, key),
     }
 }
 
-fn path_at(args: &Value, key: &str) -> Result<ZPath, String> {
+fn parse_path_field(args: &Value, key: &str) -> Result<ZPath, String> {
     match &args[key] {
         Value::String(path) => Ok(path.as_str().into()),
         Value::Object(spec) => {
@@ -242,7 +249,7 @@ const FLAGS: [(&str, i32); 9] = [
     ("persistent_sequential_with_ttl", 6),
 ];
 
-fn flags(mode: &Value) -> Result<Option<i32>, String> {
+fn parse_create_flags(mode: &Value) -> Result<Option<i32>, String> {
     let unknown = || format!("unknown create mode {mode}");
     match mode {
         Value::Null => Ok(None),
@@ -258,8 +265,8 @@ fn flags(mode: &Value) -> Result<Option<i32>, String> {
 }
 
 /// The effective create mode. The operation's name takes precedence over its flags.
-fn mode(name: &str, args: &Value, place: Place) -> Result<CreateMode, String> {
-    let flags = flags(&args["mode"])?;
+fn parse_create_mode(name: &str, args: &Value, place: Place) -> Result<CreateMode, String> {
+    let flags = parse_create_flags(&args["mode"])?;
     let invalid = |flags, ttl_ms| CreateMode::Invalid { flags, ttl_ms };
     Ok(match (name, flags) {
         // A container is never ephemeral, regardless of the flags.
@@ -286,7 +293,7 @@ fn mode(name: &str, args: &Value, place: Place) -> Result<CreateMode, String> {
 
 /// Parses an ACL such as `[[31, "world", "anyone"]]`, which is also the default. A null list
 /// becomes an empty one, and a null field an empty string. Servers reject both alike.
-fn acl(args: &Value) -> Result<Acl, String> {
+fn parse_acl(args: &Value) -> Result<Acl, String> {
     let list = match args.get("acl") {
         None => return Ok(Acl::OPEN),
         Some(Value::Null) => return Ok(Acl::new(Vec::new())),
@@ -315,7 +322,7 @@ fn watcher_type(value: &Value) -> Result<WatcherType, String> {
 }
 
 /// The data that a request carries: text, bytes in hexadecimal, a repetition, or null.
-fn data(value: &Value) -> Result<Data, String> {
+fn parse_data(value: &Value) -> Result<Data, String> {
     match value {
         Value::Null => Ok(None),
         Value::String(text) => Ok(Some(text.as_bytes().into())),
@@ -345,12 +352,12 @@ pub(super) fn bytes_of_hex(hex: &str) -> Result<Vec<u8>, String> {
     }
 }
 
-pub(super) fn texts(value: &Value) -> Vec<String> {
+pub(super) fn string_list(value: &Value) -> Vec<String> {
     let texts = value.as_array().into_iter().flatten();
     texts.filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-pub(super) fn text(value: &Value, key: &str) -> Result<String, String> {
+pub(super) fn string_field(value: &Value, key: &str) -> Result<String, String> {
     value[key]
         .as_str()
         .map(str::to_owned)

@@ -1,8 +1,8 @@
 //! Corruptions of a reply's content or zxid.
 
 use super::{
-    Corrupted, Mutator, Rng, UNKNOWN_WRITER, UNSEEN, each_stat, read_of, set_reply, stat_mut,
-    touched,
+    Corrupted, Mutator, Rng, UNKNOWN_WRITER, UNSEEN, collect_paths, each_stat, read_of, set_reply,
+    stat_mut,
 };
 use crate::checks::replay::history::{Call, Outcome};
 use crate::checks::stat_of;
@@ -12,7 +12,7 @@ use zabsim_types::{ErrorCode, HistoryKind, Op, Reply, SessionId, Stat, Zxid};
 
 impl<'a> Mutator<'a> {
     pub(super) fn stale_read(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let (call, reads, place) = self.any_read(rng)?;
+        let (call, reads, place) = self.random_read(rng)?;
         let Outcome::Ok(reply) = call.outcome() else {
             return None;
         };
@@ -23,11 +23,16 @@ impl<'a> Mutator<'a> {
             return None;
         };
         let (_, path) = read_of(call.op())?;
-        self.answered(call, "stale response", self.doubt(path), old.clone())
+        self.with_reply(
+            call,
+            "stale response",
+            self.unknown_writer_caveat(path),
+            old.clone(),
+        )
     }
 
     pub(super) fn back_in_time(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let call = self.any(rng);
+        let call = self.random_call(rng);
         if call.is_update() {
             return None;
         }
@@ -42,7 +47,7 @@ impl<'a> Mutator<'a> {
         if to.epoch() != before.epoch() {
             return None;
         }
-        self.headed(
+        self.with_zxid(
             call,
             "older than the session's last observed state",
             None,
@@ -57,16 +62,16 @@ impl<'a> Mutator<'a> {
         what: &str,
         change: impl FnOnce(&mut Stat, &mut Rng) -> Option<&'static str>,
     ) -> Option<Corrupted> {
-        let call = self.any(rng);
+        let call = self.random_call(rng);
         let Outcome::Ok(reply) = call.outcome() else {
             return None;
         };
         let mut reply = reply.clone();
         let stat = stat_mut(&mut reply)?;
         let may_be_legal = change(stat, rng);
-        let may_be_legal =
-            may_be_legal.or_else(|| read_of(call.op()).and_then(|(_, path)| self.doubt(path)));
-        self.answered(call, what, may_be_legal, reply)
+        let may_be_legal = may_be_legal
+            .or_else(|| read_of(call.op()).and_then(|(_, path)| self.unknown_writer_caveat(path)));
+        self.with_reply(call, what, may_be_legal, reply)
     }
 
     pub(super) fn wrong_version(&self, rng: &mut Rng) -> Option<Corrupted> {
@@ -84,7 +89,7 @@ impl<'a> Mutator<'a> {
     /// Changes a creation time. The leader's clock is unconstrained, so this is illegal only if
     /// another timestamp of the same transaction was observed.
     pub(super) fn wrong_time(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let call = self.any(rng);
+        let call = self.random_call(rng);
         let Outcome::Ok(reply) = call.outcome() else {
             return None;
         };
@@ -109,7 +114,7 @@ impl<'a> Mutator<'a> {
         let again = others.copied().any(|at| same(&at)) || stat.mzxid == stat.czxid;
         let mut reply = reply.clone();
         stat_mut(&mut reply)?.ctime += 1 + rng.below(1_000) as i64;
-        self.answered(
+        self.with_reply(
             call,
             "wrong creation time",
             (!again).then_some(UNSEEN),
@@ -118,7 +123,7 @@ impl<'a> Mutator<'a> {
     }
 
     pub(super) fn wrong_data(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let (call, _, _) = self.any_read(rng)?;
+        let (call, _, _) = self.random_read(rng)?;
         let Outcome::Ok(Reply::Data { data, stat }) = call.outcome() else {
             return None;
         };
@@ -137,11 +142,11 @@ impl<'a> Mutator<'a> {
         };
         // The data may have come from a write with an unknown outcome.
         let doubt = (!written).then_some(UNKNOWN_WRITER);
-        self.answered(call, "wrong data", doubt, reply)
+        self.with_reply(call, "wrong data", doubt, reply)
     }
 
     pub(super) fn wrong_error(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let call = self.any(rng);
+        let call = self.random_call(rng);
         let Outcome::Fail(code) = call.outcome() else {
             return None;
         };
@@ -155,15 +160,17 @@ impl<'a> Mutator<'a> {
             _ => ErrorCode::NoNode,
         };
         let mut paths = Vec::new();
-        touched(call.op(), &mut paths);
-        let doubt = paths.iter().find_map(|path| self.doubt(path));
+        collect_paths(call.op(), &mut paths);
+        let doubt = paths
+            .iter()
+            .find_map(|path| self.unknown_writer_caveat(path));
         let what = format!(
             "{other:?} instead of {code:?}: call {} of client {}, {:?}",
             call.id().0,
             call.process().0,
             call.op()
         );
-        self.changed(what, doubt, |events| {
+        self.with_edit(what, doubt, |events| {
             if let HistoryKind::Fail { error, .. } = &mut events[call.done as usize].kind {
                 *error = other;
             }
@@ -171,7 +178,7 @@ impl<'a> Mutator<'a> {
     }
 
     pub(super) fn wrong_children(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let (call, _, _) = self.any_read(rng)?;
+        let (call, _, _) = self.random_read(rng)?;
         let Outcome::Ok(Reply::Children { names, stat }) = call.outcome() else {
             return None;
         };
@@ -185,13 +192,13 @@ impl<'a> Mutator<'a> {
             names.dedup();
         }
         let reply = Reply::Children { names, stat: *stat };
-        self.answered(call, "wrong children", None, reply)
+        self.with_reply(call, "wrong children", None, reply)
     }
 
     pub(super) fn wrong_owner(&self, rng: &mut Rng) -> Option<Corrupted> {
         let sessions = &self.history.sessions;
         let other = sessions[rng.below(sessions.len())].session;
-        let call = self.any(rng);
+        let call = self.random_call(rng);
         let Outcome::Ok(reply) = call.outcome() else {
             return None;
         };
@@ -209,7 +216,7 @@ impl<'a> Mutator<'a> {
         } else {
             SessionId::NONE
         };
-        self.answered(
+        self.with_reply(
             call,
             "wrong owner",
             (!written).then_some(UNKNOWN_WRITER),
@@ -218,18 +225,18 @@ impl<'a> Mutator<'a> {
     }
 
     pub(super) fn future_read(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let call = self.any(rng);
+        let call = self.random_call(rng);
         if call.is_update() {
             return None;
         }
         let later = |(_, at): &&(Zxid, u32)| self.call(*at).invoked > call.done;
         let from = self.updates.partition_point(|(zxid, _)| *zxid <= call.zxid);
         let (to, _) = self.updates[from..].iter().find(later)?;
-        self.headed(call, "future state", None, *to)
+        self.with_zxid(call, "future state", None, *to)
     }
 
     /// Replaces a read after a session's close with an earlier read of one of its ephemerals.
-    pub(super) fn resurrected(&self, rng: &mut Rng) -> Option<Corrupted> {
+    pub(super) fn resurrected_ephemeral(&self, rng: &mut Rng) -> Option<Corrupted> {
         let calls = || self.answers.iter().map(|at| self.call(*at));
         let closed: Lookup<SessionId, Zxid> = calls()
             .filter(|call| *call.op() == Op::CloseSession)
@@ -245,11 +252,11 @@ impl<'a> Mutator<'a> {
         };
         let seen: Vec<_> = calls().copied().filter_map(ended).collect();
         let (then, reply, end) = *seen.get(rng.below(seen.len()))?;
-        let behind: Vec<_> = calls()
+        let later_reads: Vec<_> = calls()
             .filter(|call| call.zxid >= end && read_of(call.op()).is_some())
             .filter(|call| matches!(call.outcome(), Outcome::Ok(_)))
             .collect();
-        let call = *behind.get(rng.below(behind.len()))?;
+        let call = *later_reads.get(rng.below(later_reads.len()))?;
         let what = format!(
             "observed at {} although its session ended at {end}: call {} of client {}, now {:?}",
             call.zxid,
@@ -258,7 +265,7 @@ impl<'a> Mutator<'a> {
             then.op()
         );
         let (asked, answered) = (then.op().clone(), reply.clone());
-        self.changed(what, None, |events| {
+        self.with_edit(what, None, |events| {
             if let HistoryKind::Invoke { request, .. } = &mut events[call.invoked as usize].kind {
                 *request = asked;
             }

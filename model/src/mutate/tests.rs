@@ -2,7 +2,7 @@
 //! certainly illegal, and accept only what the definitions confirm.
 
 use super::{Corruption, Mutator};
-use crate::checks::definitions::broken;
+use crate::checks::definitions::violated_guarantees;
 use crate::znode::recorded::{NAMES, recording};
 use crate::znode::{Settings, judge, options_for};
 use std::collections::BTreeMap;
@@ -12,59 +12,60 @@ use zabsim_types::run::Verdict;
 #[derive(Clone, Copy, Default)]
 struct Tally {
     /// The number that were certainly illegal and rejected.
-    refused: u64,
+    rejected: u64,
     /// The number that were possibly legal and rejected.
-    refused_perhaps: u64,
+    rejected_maybe_legal: u64,
     /// The number that were accepted, with an order of updates that the definitions confirm.
     shown_legal: u64,
     /// The number that reached the effort limit.
     undecided: u64,
 }
 
-/// Applies `draws` corruptions of each kind to each recorded history, and prints the verdicts.
+/// Applies `samples` corruptions of each kind to each recorded history, and prints the verdicts.
 /// Asserts that certainly illegal ones are rejected, and that the independent definitions confirm
 /// the log of each accepted one.
-fn corrupted(draws: u64) -> BTreeMap<Corruption, Tally> {
-    let mut fates: BTreeMap<Corruption, Tally> = BTreeMap::new();
+fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
+    let mut tallies: BTreeMap<Corruption, Tally> = BTreeMap::new();
     let mut wrong = Vec::new();
     for name in NAMES {
         let recording = recording(name);
         let mutator = Mutator::new(&recording.events).expect("a valid history");
-        for draw in 0..draws {
+        for sample in 0..samples {
             for kind in Corruption::ALL {
-                let Some(corrupted) = mutator.corrupt(kind, draw) else {
+                let Some(corrupted) = mutator.corrupt(kind, sample) else {
                     continue;
                 };
                 let mut changed = recording.clone();
                 changed.events = corrupted.events;
                 let verdict = judge(&changed, &Settings::default());
-                let fate = fates.entry(kind).or_default();
+                let tally = tallies.entry(kind).or_default();
                 let what = match (&verdict, corrupted.may_be_legal) {
                     (Ok(judged), None) if judged.verdict() != Verdict::Fail => "not rejected",
                     (Ok(judged), Some(_)) if judged.verdict() == Verdict::Pass => {
                         let witness = &judged.filled.witness;
-                        let broken = broken(&changed.events, witness, &options_for(&changed));
+                        let broken =
+                            violated_guarantees(&changed.events, witness, &options_for(&changed));
                         if broken.is_empty() {
-                            fate.shown_legal += 1;
+                            tally.shown_legal += 1;
                             continue;
                         }
                         broken[0]
                     }
                     (Ok(judged), Some(_)) if judged.verdict() == Verdict::Undecided => {
-                        fate.undecided += 1;
+                        tally.undecided += 1;
                         continue;
                     }
                     (_, Some(_)) => {
-                        fate.refused_perhaps += 1;
+                        tally.rejected_maybe_legal += 1;
                         continue;
                     }
                     (_, None) => {
-                        fate.refused += 1;
+                        tally.rejected += 1;
                         continue;
                     }
                 };
                 wrong.push(format!(
-                    "{name}, {kind:?}, sample {draw}, {what}: {}",
+                    "{name}, {kind:?}, sample {sample}, {what}: {}",
                     corrupted.what
                 ));
             }
@@ -78,23 +79,23 @@ fn corrupted(draws: u64) -> BTreeMap<Corruption, Tally> {
         "{:22} {:>8} {:>8} {:>8} {:>8}",
         "", "rejected", "rejected", "legal", "decided"
     );
-    for (kind, fate) in &fates {
+    for (kind, tally) in &tallies {
         let Tally {
-            refused,
-            refused_perhaps,
+            rejected,
+            rejected_maybe_legal,
             shown_legal,
             undecided,
-        } = fate;
+        } = tally;
         let kind = format!("{kind:?}");
-        println!("{kind:22} {refused:8} {refused_perhaps:8} {shown_legal:8} {undecided:8}");
+        println!("{kind:22} {rejected:8} {rejected_maybe_legal:8} {shown_legal:8} {undecided:8}");
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    fates
+    tallies
 }
 
-/// Asserts that each essential kind was rejected at least `refused_min` times. Possibly legal cases
-/// count too, because a removed update could always have been a sweep or a new session.
-fn each_kind_is_refused(fates: &BTreeMap<Corruption, Tally>, refused_min: u64) {
+/// Asserts that each essential kind was rejected at least `rejected_min` times. Possibly legal
+/// cases count too, because a removed update could always have been a sweep or a new session.
+fn assert_each_kind_rejected(tallies: &BTreeMap<Corruption, Tally>, rejected_min: u64) {
     for kind in [
         Corruption::StaleRead,
         Corruption::LostWrite,
@@ -107,18 +108,18 @@ fn each_kind_is_refused(fates: &BTreeMap<Corruption, Tally>, refused_min: u64) {
         Corruption::ResurrectedEphemeral,
         Corruption::HalfMulti,
     ] {
-        let refused = fates
+        let rejected = tallies
             .get(&kind)
-            .map_or(0, |fate| fate.refused + fate.refused_perhaps);
-        assert!(refused >= refused_min, "{kind:?}: {refused}");
+            .map_or(0, |tally| tally.rejected + tally.rejected_maybe_legal);
+        assert!(rejected >= rejected_min, "{kind:?}: {rejected}");
     }
 }
 
 #[test]
 fn corrupted_histories_are_refused() {
-    let fates = corrupted(1);
-    each_kind_is_refused(&fates, 1);
-    assert!(fates.values().map(|fate| fate.refused).sum::<u64>() >= 80);
+    let tallies = tally_corruptions(1);
+    assert_each_kind_rejected(&tallies, 1);
+    assert!(tallies.values().map(|tally| tally.rejected).sum::<u64>() >= 80);
 }
 
 /// Run with `cargo test --release -p zabsim-model -- --ignored two_thousand --nocapture`. Each
@@ -126,13 +127,14 @@ fn corrupted_histories_are_refused() {
 #[test]
 #[ignore = "minutes"]
 fn two_thousand_corrupted_histories_are_refused() {
-    let fates = corrupted(20);
-    let all =
-        |fate: &Tally| fate.refused + fate.refused_perhaps + fate.shown_legal + fate.undecided;
-    let sampled: u64 = fates.values().map(all).sum();
-    let undecided: u64 = fates.values().map(|fate| fate.undecided).sum();
+    let tallies = tally_corruptions(20);
+    let all = |tally: &Tally| {
+        tally.rejected + tally.rejected_maybe_legal + tally.shown_legal + tally.undecided
+    };
+    let sampled: u64 = tallies.values().map(all).sum();
+    let undecided: u64 = tallies.values().map(|tally| tally.undecided).sum();
     println!("{sampled} sampled");
     assert!(sampled >= 2_000);
     assert!(undecided * 100 <= sampled, "{undecided} of {sampled}");
-    each_kind_is_refused(&fates, 20);
+    assert_each_kind_rejected(&tallies, 20);
 }

@@ -1,6 +1,6 @@
 //! Corruptions of updates: removing, reordering or partly applying them.
 
-use super::{Corrupted, Mutator, Rng, UNSEEN, read_of, set_reply, set_zxid, touched};
+use super::{Corrupted, Mutator, Rng, UNSEEN, collect_paths, read_of, set_reply, set_zxid};
 use crate::checks::replay::history::{Call, Outcome};
 use crate::checks::stat_of;
 use zabsim_types::{
@@ -11,7 +11,7 @@ impl<'a> Mutator<'a> {
     pub(super) fn lost_write(&self, rng: &mut Rng) -> Option<Corrupted> {
         let (zxid, at) = self.updates[rng.below(self.updates.len())];
         let call = self.call(at);
-        let last = self.named.get(&zxid.epoch()) == Some(&zxid);
+        let last = self.newest_by_epoch.get(&zxid.epoch()) == Some(&zxid);
         let closes = *call.op() == Op::CloseSession;
         let may_be_legal = if last {
             Some("the update was the last of its epoch and no client observed it")
@@ -24,10 +24,10 @@ impl<'a> Mutator<'a> {
             .any(|call| call.outcome() == Outcome::Unknown && call.is_update())
         {
             Some("an update with an unknown outcome may explain the transaction")
-        } else if self.connecting(call) {
+        } else if self.may_have_new_session(call) {
             Some("the transaction may have created a session")
         } else {
-            self.sweeps()
+            self.may_have_containers()
                 .then_some("the transaction may have deleted a container")
         };
         let what = format!(
@@ -37,14 +37,14 @@ impl<'a> Mutator<'a> {
             call.op()
         );
         let (from, to) = (call.invoked as usize, call.done as usize);
-        self.changed(what, may_be_legal, |events| {
+        self.with_edit(what, may_be_legal, |events| {
             events.remove(to);
             events.remove(from);
         })
     }
 
     /// Whether a session expired before the call completed, so its client may have created another.
-    fn connecting(&self, call: &Call<'_>) -> bool {
+    fn may_have_new_session(&self, call: &Call<'_>) -> bool {
         let expired = |event: &HistoryEvent| {
             let change = SessionChange::Expired;
             event.kind == HistoryKind::Session { change }
@@ -53,7 +53,7 @@ impl<'a> Mutator<'a> {
     }
 
     /// Whether any container may have been created.
-    fn sweeps(&self) -> bool {
+    fn may_have_containers(&self) -> bool {
         let container = |op: &Op| {
             matches!(
                 op,
@@ -68,7 +68,7 @@ impl<'a> Mutator<'a> {
         self.history.calls.iter().any(|call| made(&call))
     }
 
-    pub(super) fn swapped(&self, rng: &mut Rng) -> Option<Corrupted> {
+    pub(super) fn swapped_order(&self, rng: &mut Rng) -> Option<Corrupted> {
         let place = rng.below(self.updates.len());
         let ahead = 1 + rng.below(4);
         let ((first, one), (second, two)) =
@@ -97,16 +97,16 @@ impl<'a> Mutator<'a> {
             one.op(),
             two.op()
         );
-        self.changed(what, may_be_legal, |events| {
+        self.with_edit(what, may_be_legal, |events| {
             set_zxid(&mut events[one.done as usize], second);
             set_zxid(&mut events[two.done as usize], first);
         })
     }
 
-    pub(super) fn shared(&self, rng: &mut Rng) -> Option<Corrupted> {
+    pub(super) fn shared_transaction(&self, rng: &mut Rng) -> Option<Corrupted> {
         let place = rng.below(self.updates.len());
         let ((_, at), (other, _)) = (self.updates[place], *self.updates.get(place + 1)?);
-        self.headed(self.call(at), "duplicate zxid", None, other)
+        self.with_zxid(self.call(at), "duplicate zxid", None, other)
     }
 
     pub(super) fn duplicate_sequence(&self, rng: &mut Rng) -> Option<Corrupted> {
@@ -133,7 +133,7 @@ impl<'a> Mutator<'a> {
             path: format!("{asked}{:010}", number - back).into(),
             stat: *stat,
         };
-        self.answered(call, "duplicate sequence number", None, reply)
+        self.with_reply(call, "duplicate sequence number", None, reply)
     }
 
     pub(super) fn half_multi(&self, rng: &mut Rng) -> Option<Corrupted> {
@@ -174,7 +174,7 @@ impl<'a> Mutator<'a> {
         let (mut ops, mut results) = (ops.clone(), results.clone());
         ops.remove(part);
         results.remove(part);
-        self.changed(what, (!seen).then_some(UNSEEN), |events| {
+        self.with_edit(what, (!seen).then_some(UNSEEN), |events| {
             if let HistoryKind::Invoke { request, .. } = &mut events[call.invoked as usize].kind {
                 *request = Op::Multi { ops };
             }
@@ -198,9 +198,11 @@ impl<'a> Mutator<'a> {
         wrong[other..].fill(ErrorCode::RuntimeInconsistency);
         wrong[other] = errors[culprit];
         let mut paths = Vec::new();
-        ops.iter().for_each(|op| touched(op, &mut paths));
-        let doubt = paths.iter().find_map(|path| self.doubt(path));
+        ops.iter().for_each(|op| collect_paths(op, &mut paths));
+        let doubt = paths
+            .iter()
+            .find_map(|path| self.unknown_writer_caveat(path));
         let reply = Reply::MultiFailed { errors: wrong };
-        self.answered(call, "error moved to another operation", doubt, reply)
+        self.with_reply(call, "error moved to another operation", doubt, reply)
     }
 }

@@ -4,7 +4,7 @@ use super::{Corrupted, Mutator, Rng};
 use zabsim_types::{HistoryKind, WatchKind, Zxid};
 
 impl<'a> Mutator<'a> {
-    fn any_watch(&self, rng: &mut Rng) -> Option<usize> {
+    fn random_watch_event(&self, rng: &mut Rng) -> Option<usize> {
         let from = rng.below(self.events.len());
         let is_watch = |at: &usize| {
             matches!(
@@ -17,7 +17,7 @@ impl<'a> Mutator<'a> {
 
     /// The first later reply on the same connection that reflects the change of the event at `at`,
     /// if any.
-    fn shown_after(&self, at: usize) -> Option<usize> {
+    fn first_reply_showing(&self, at: usize) -> Option<usize> {
         let HistoryKind::Watch {
             zxid: Some(zxid),
             conn,
@@ -56,22 +56,22 @@ impl<'a> Mutator<'a> {
     }
 
     pub(super) fn watch_missing(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let at = self.any_watch(rng)?;
+        let at = self.random_watch_event(rng)?;
         let doubt = self
-            .shown_after(at)
+            .first_reply_showing(at)
             .is_none()
             .then_some("the connection may have been lost before the event arrived");
         let what = format!("dropped: event {} {:?}", at + 1, self.events[at].kind);
-        self.changed(what, doubt, |events| {
+        self.with_edit(what, doubt, |events| {
             events.remove(at);
         })
     }
 
     pub(super) fn watch_late(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let at = self.any_watch(rng)?;
-        let reply = self.shown_after(at)?;
+        let at = self.random_watch_event(rng)?;
+        let reply = self.first_reply_showing(at)?;
         let what = format!("delayed: event {} {:?}", at + 1, self.events[at].kind);
-        self.changed(what, None, |events| {
+        self.with_edit(what, None, |events| {
             let mut event = events.remove(at);
             event.time = events[reply - 1].time;
             events.insert(reply, event);
@@ -79,18 +79,18 @@ impl<'a> Mutator<'a> {
     }
 
     pub(super) fn watch_twice(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let at = self.any_watch(rng)?;
+        let at = self.random_watch_event(rng)?;
         let what = format!("duplicated: event {} {:?}", at + 1, self.events[at].kind);
-        self.changed(what, None, |events| events.insert(at, events[at].clone()))
+        self.with_edit(what, None, |events| events.insert(at, events[at].clone()))
     }
 
     pub(super) fn watch_wrong(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let at = self.any_watch(rng)?;
+        let at = self.random_watch_event(rng)?;
         let what = format!("wrong type: event {} {:?}", at + 1, self.events[at].kind);
-        let draw = rng.below(2);
-        self.changed(what, None, |events| {
+        let sample = rng.below(2);
+        self.with_edit(what, None, |events| {
             if let HistoryKind::Watch { event, .. } = &mut events[at].kind {
-                if draw == 0 {
+                if sample == 0 {
                     event.kind = match event.kind {
                         WatchKind::NodeDeleted => WatchKind::NodeCreated,
                         _ => WatchKind::NodeDeleted,

@@ -35,7 +35,7 @@ pub(crate) fn grants(acl: &Acl, wanted: Perms, ids: &[Id]) -> bool {
     let entries = acl.entries().iter();
     entries
         .filter(|entry| entry.perms.allows(wanted))
-        .any(|entry| is_anyone(&entry.id) || ids.iter().any(|id| is_meant(id, &entry.id)))
+        .any(|entry| is_anyone(&entry.id) || ids.iter().any(|id| id_matches(id, &entry.id)))
 }
 
 const SUPER: &str = "super";
@@ -45,7 +45,7 @@ fn is_anyone(id: &Id) -> bool {
 }
 
 /// Whether the identity `id` matches the ACL entry `listed`.
-fn is_meant(id: &Id, listed: &Id) -> bool {
+fn id_matches(id: &Id, listed: &Id) -> bool {
     id.scheme == listed.scheme
         && match &*id.scheme {
             "digest" => id.id == listed.id,
@@ -56,7 +56,7 @@ fn is_meant(id: &Id, listed: &Id) -> bool {
 
 /// Validates a requested ACL, removes duplicates and expands `auth:` to the connection's digest
 /// identities.
-pub(super) fn fixed_up(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
+pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
     if asked.is_open() {
         return Ok(Acl::OPEN);
     }
@@ -112,7 +112,7 @@ fn is_valid(id: &Id) -> bool {
         "world" => is_anyone(id),
         // As in Java's `split`, trailing empty fields are ignored.
         "digest" => id.id.trim_end_matches(':').split(':').count() == 2,
-        "ip" => network(&id.id).is_some(),
+        "ip" => parse_network(&id.id).is_some(),
         _ => false,
     }
 }
@@ -135,7 +135,7 @@ fn user_of(id: &str) -> &str {
 }
 
 /// An identity as `whoAmI` returns it, without a password hash.
-pub(super) fn shown(id: &Id) -> Id {
+pub(super) fn without_password_hash(id: &Id) -> Id {
     match &*id.scheme {
         "digest" => Id::new("digest", user_of(&id.id)),
         _ => id.clone(),
@@ -171,7 +171,7 @@ pub fn digest(user_and_password: &str) -> String {
 }
 
 /// Parses `address` or `address/bits` into bytes and a prefix length.
-fn network(id: &str) -> Option<(Vec<u8>, usize)> {
+fn parse_network(id: &str) -> Option<(Vec<u8>, usize)> {
     let (address, bits) = match id.split_once('/') {
         Some((address, bits)) => (address, Some(bits)),
         None => (id, None),
@@ -195,7 +195,7 @@ fn bytes_of(address: &str) -> Option<Vec<u8>> {
 }
 
 fn in_network(address: &str, listed: &str) -> bool {
-    let (Some(address), Some((network, bits))) = (bytes_of(address), network(listed)) else {
+    let (Some(address), Some((network, bits))) = (bytes_of(address), parse_network(listed)) else {
         return false;
     };
     let bit = |bytes: &[u8], at: usize| bytes[at / 8] >> (7 - at % 8) & 1;
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_counts_if_its_permission_and_its_identity_fit() {
+    fn an_entry_must_match_both_permission_and_identity() {
         let acl = Acl::new(vec![
             AclEntry {
                 perms: Perms::READ,
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_compared_up_to_its_bits() {
+    fn ip_entries_match_by_prefix_length() {
         let from = |address: &str| [Id::new("ip", address)];
         let near = Acl::one(Perms::ALL, "ip", "10.1.0.0/15");
         assert!(grants(&near, Perms::READ, &from("10.0.255.1")));
@@ -251,7 +251,7 @@ mod tests {
     #[test]
     fn invalid_acls_are_rejected() {
         let invalid = |scheme, id, ids: &[Id]| {
-            fixed_up(&Acl::one(Perms::ALL, scheme, id), ids) == Err(ErrorCode::InvalidACL)
+            normalize_acl(&Acl::one(Perms::ALL, scheme, id), ids) == Err(ErrorCode::InvalidACL)
         };
         for (scheme, id) in [
             ("world", "me"),
@@ -268,17 +268,20 @@ mod tests {
         assert!(invalid("auth", "", &[Id::new("ip", "10.0.0.1")]));
         assert!(!invalid("auth", "", &[me()]));
         assert!(!invalid("ip", "10.0.0.0/8", &[]));
-        assert_eq!(fixed_up(&Acl::new(vec![]), &[]), Err(ErrorCode::InvalidACL));
+        assert_eq!(
+            normalize_acl(&Acl::new(vec![]), &[]),
+            Err(ErrorCode::InvalidACL)
+        );
     }
 
     #[test]
-    fn only_the_identities_that_auth_stood_for_come_in_any_order() {
+    fn only_expanded_auth_entries_may_be_reordered() {
         let entry = |perms, scheme, id| AclEntry {
             perms,
             id: Id::new(scheme, id),
         };
         let first = entry(Perms::ALL, "digest", "a:x");
-        for (second, is_free) in [
+        for (second, is_accepted) in [
             (entry(Perms::ALL, "digest", "b:x"), true),
             (entry(Perms::READ, "digest", "b:x"), false),
             (entry(Perms::ALL, "world", "anyone"), false),
@@ -286,7 +289,7 @@ mod tests {
             let one = Acl::new(vec![first.clone(), second.clone()]);
             assert_eq!(
                 is_same(&one, &Acl::new(vec![second, first.clone()])),
-                is_free
+                is_accepted
             );
             assert!(!is_same(
                 &one,
@@ -304,7 +307,7 @@ mod tests {
             entry(Perms::ALL, Id::new("auth", "ignored")),
             anyone.clone(),
         ]);
-        let fixed = fixed_up(&asked, &[Id::new("ip", "10.0.0.1"), me()]);
+        let fixed = normalize_acl(&asked, &[Id::new("ip", "10.0.0.1"), me()]);
         let expected = Acl::new(vec![anyone, entry(Perms::ALL, me())]);
         assert_eq!(fixed, Ok(expected.clone()));
         assert_eq!(&*masked(&expected).entries()[1].id.id, "me:x");

@@ -14,7 +14,7 @@
 
 mod tree_edits;
 
-use super::acl::{Rights, fixed_up};
+use super::acl::{Rights, normalize_acl};
 use super::config::{Change, ConfigError, Configuration};
 use super::model::{Mark, Model, Stamp, Undo, WatchList};
 use super::rewind::rewinds_to;
@@ -54,28 +54,30 @@ impl Model {
     pub fn create_session(&mut self, stamp: Stamp) {
         self.begin(stamp);
         if self.local.remove(&stamp.session) {
-            self.undo.push(Undo::Upgraded(stamp.session));
+            self.undo.push(Undo::SessionUpgraded(stamp.session));
         }
         if let Entry::Vacant(entry) = self.sessions.entry(stamp.session) {
             entry.insert(Default::default());
-            self.undo.push(Undo::Opened(stamp.session));
+            self.undo.push(Undo::SessionOpened(stamp.session));
         }
-        self.done();
+        self.commit();
     }
 
     /// Closes a session and deletes its ephemerals under one zxid.
     pub fn close_session(&mut self, stamp: Stamp) {
         self.begin(stamp);
         if let Some(ephemerals) = self.sessions.remove(&stamp.session) {
-            self.undo.push(Undo::Closed(stamp.session));
+            self.undo.push(Undo::SessionClosed(stamp.session));
             for path in ephemerals {
                 self.remove(&path, stamp);
                 let parent = self.nodes.get_mut(split(&path).0);
-                parent.expect("the parent had a child").bereft = stamp.zxid;
-                self.judged_late = true;
+                parent
+                    .expect("the parent had a child")
+                    .last_ephemeral_cleanup = stamp.zxid;
+                self.has_former_states = true;
             }
         }
-        self.done();
+        self.commit();
     }
 
     /// Creates a local session, which needs no transaction.
@@ -123,7 +125,7 @@ impl Model {
         let closes = *op == Op::CloseSession && self.has_session(stamp.session);
         let answer = match closes {
             true => Ok(Reply::Closed),
-            false => self.attempt(op, stamp, rights),
+            false => self.execute(op, stamp, rights),
         };
         if !is_wanted(&answer) {
             self.roll_back();
@@ -131,21 +133,21 @@ impl Model {
         }
         match closes {
             true => self.close_session(stamp),
-            false => self.done(),
+            false => self.commit(),
         }
         Ok(answer)
     }
 
     /// Rolls back all transactions after `mark`. Panics unless the model keeps a journal.
-    pub(crate) fn back_to(&mut self, mark: Mark) {
+    pub(crate) fn roll_back_to(&mut self, mark: Mark) {
         let journal = self.journal.as_mut().expect("the journal is enabled");
         self.undo = journal.split_off(mark.length);
         self.roll_back();
-        self.last = mark.last;
+        self.last_zxid = mark.last_zxid;
     }
 
     /// Commits the current transaction's changes.
-    fn done(&mut self) {
+    fn commit(&mut self) {
         match &mut self.journal {
             Some(journal) => journal.append(&mut self.undo),
             None => self.undo.clear(),
@@ -155,12 +157,12 @@ impl Model {
     /// The result that [`write_as`](Model::write_as) would return, without changing the tree.
     pub fn probe_as(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         self.begin(stamp);
-        let answer = self.attempt(op, stamp, rights);
+        let answer = self.execute(op, stamp, rights);
         self.roll_back();
         answer
     }
 
-    fn attempt(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
+    fn execute(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         // The leader's own requests have no session.
         if stamp.session != SessionId::NONE && !self.has_session(stamp.session) {
             return Err(ErrorCode::SessionExpired);
@@ -168,18 +170,18 @@ impl Model {
         match op {
             Op::Multi { ops } => self.multi(ops, stamp, rights),
             Op::CloseSession => Ok(Reply::Closed),
-            _ => self.single(op, stamp, rights),
+            _ => self.execute_single(op, stamp, rights),
         }
     }
 
     fn begin(&mut self, stamp: Stamp) {
         assert!(
-            !zabsim_types::DEBUG_ASSERTIONS || stamp.zxid >= self.last,
+            !zabsim_types::DEBUG_ASSERTIONS || stamp.zxid >= self.last_zxid,
             "{} after {}",
             stamp.zxid,
-            self.last
+            self.last_zxid
         );
-        self.last = stamp.zxid;
+        self.last_zxid = stamp.zxid;
         self.triggers.clear();
         self.undo.clear();
         self.counts_before.clear();
@@ -187,13 +189,13 @@ impl Model {
 
     /// Executes a multi atomically, rolling back earlier operations if one fails.
     fn multi(&mut self, ops: &[Op], stamp: Stamp, rights: Rights<'_>) -> OpResult {
-        if !ops.iter().all(can_be_part) {
+        if !ops.iter().all(is_valid_in_multi) {
             // ZooKeeper cannot parse such a request, but still assigns it a zxid.
             return Err(ErrorCode::MarshallingError);
         }
         let mut results = Vec::with_capacity(ops.len());
         for op in ops {
-            match self.single(op, stamp, rights) {
+            match self.execute_single(op, stamp, rights) {
                 Ok(reply) => results.push(reply),
                 Err(error) => {
                     self.roll_back();
@@ -207,7 +209,7 @@ impl Model {
         Ok(Reply::Multi { results })
     }
 
-    fn single(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
+    fn execute_single(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         match op {
             Op::Create {
                 path,
@@ -253,12 +255,12 @@ impl Model {
             return Err(ErrorCode::EphemeralOnLocalSession);
         }
         let parent_path = prefix_before_last_slash(asked)?;
-        let acl = fixed_up(acl, rights.ids)?;
+        let acl = normalize_acl(acl, rights.ids)?;
         let parent = self.node(parent_path)?;
-        self.allow(parent, Perms::CREATE, rights)?;
+        self.check_permission(parent, Perms::CREATE, rights)?;
         let path: ZPath = if mode.is_sequential() {
             let first = self.settings().first_sequence;
-            numbered(asked, first.wrapping_add(parent.creates))
+            with_sequence_number(asked, first.wrapping_add(parent.creates))
         } else {
             asked.clone()
         };
@@ -270,7 +272,7 @@ impl Model {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
         let bytes = data.as_ref().map_or(0, |bytes| bytes.len() as i64);
-        self.within_quota(&path, bytes, 1)?;
+        self.check_quota(&path, bytes, 1)?;
         let owner = if mode.is_ephemeral() {
             stamp.session
         } else {
@@ -280,7 +282,7 @@ impl Model {
         (node.acl, node.life) = (acl, life);
         let stat = Some(node.stat());
         self.insert(path.clone(), node, stamp.zxid);
-        self.quota_of_created(&path, bytes);
+        self.update_quota_on_create(&path, bytes);
         Ok(Reply::Created { path, stat })
     }
 
@@ -306,9 +308,9 @@ impl Model {
     fn delete(&mut self, path: &ZPath, version: i32, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         let parent_path = parent_of_deletable(path)?;
         let parent = self.node(parent_path)?;
-        self.allow(parent, Perms::DELETE, rights)?;
+        self.check_permission(parent, Perms::DELETE, rights)?;
         let node = self.nodes.get(path).ok_or(ErrorCode::NoNode)?;
-        matches_version(node.version, version)?;
+        check_version(node.version, version)?;
         if node.has_children_at(rights.as_of) {
             return Err(ErrorCode::NotEmpty);
         }
@@ -330,7 +332,7 @@ impl Model {
             if node.life == Life::Unbound {
                 return Err(ErrorCode::BadArguments);
             }
-            self.allow(self.node(parent_path)?, Perms::DELETE, rights)?;
+            self.check_permission(self.node(parent_path)?, Perms::DELETE, rights)?;
         }
         self.remove(path, stamp);
         Ok(Reply::Deleted)
@@ -345,19 +347,19 @@ impl Model {
         rights: Rights<'_>,
     ) -> OpResult {
         let node = self.valid_node(path)?;
-        self.allow(node, Perms::WRITE, rights)?;
+        self.check_permission(node, Perms::WRITE, rights)?;
         let length = |data: &Data| data.as_ref().map_or(0, |bytes| bytes.len() as i64);
         let more = length(data) - length(&node.data);
-        self.within_quota(path, more, 0)?;
-        matches_version(node.version, version)?;
+        self.check_quota(path, more, 0)?;
+        check_version(node.version, version)?;
         let next = self.settings().version_after(node.version);
-        let stat = self.replace(path, data, next, stamp);
-        self.count(path, more, 0);
+        let stat = self.replace_data(path, data, next, stamp);
+        self.add_quota_usage(path, more, 0);
         Ok(Reply::Set { stat })
     }
 
     /// Replaces the data of an existing node.
-    fn replace(
+    fn replace_data(
         &mut self,
         path: &ZPath,
         data: &Data,
@@ -396,24 +398,24 @@ impl Model {
         let rewind = rewinds_to(asked);
         let acl = match rewind {
             Some(_) => Acl::OPEN,
-            None => fixed_up(asked, rights.ids)?,
+            None => normalize_acl(asked, rights.ids)?,
         };
         let node = self.node(path)?;
-        self.allow(node, Perms::ADMIN, rights)?;
-        matches_version(node.aversion, version)?;
+        self.check_permission(node, Perms::ADMIN, rights)?;
+        check_version(node.aversion, version)?;
         let next = self.settings().version_after(node.aversion);
         let node = self.nodes.get_mut(path).expect("the node was looked up");
         let aversion = std::mem::replace(&mut node.aversion, next);
         let former = std::mem::replace(&mut node.acl, acl);
         node.former_acls.push((stamp.zxid, former));
-        self.judged_late = true;
+        self.has_former_states = true;
         self.undo.push(Undo::SetAcl {
             path: path.clone(),
             aversion,
         });
         if let Some(next_sequence) = rewind {
             node.aversion = 0;
-            self.undo.push(Undo::Rewind {
+            self.undo.push(Undo::ResetCounters {
                 path: path.clone(),
                 version: std::mem::take(&mut node.version),
                 creates: std::mem::replace(&mut node.creates, next_sequence),
@@ -425,8 +427,8 @@ impl Model {
 
     fn check(&self, path: &ZPath, version: i32, rights: Rights<'_>) -> OpResult {
         let node = self.valid_node(path)?;
-        self.allow(node, Perms::READ, rights)?;
-        matches_version(node.version, version)?;
+        self.check_permission(node, Perms::READ, rights)?;
+        check_version(node.version, version)?;
         Ok(Reply::Checked)
     }
 
@@ -460,29 +462,29 @@ impl Model {
             return Err(ErrorCode::Unimplemented);
         }
         let path: ZPath = CONFIG_NODE.into();
-        let before = Configuration::of_node(&self.node(&path)?.data);
+        let before = Configuration::from_node_data(&self.node(&path)?.data);
         if *from_config != -1 && *from_config != before.version() {
             return Err(ErrorCode::BadVersion);
         }
-        let next = before.changed(&Change {
+        let next = before.apply(&Change {
             joining: joining.as_deref(),
             leaving: leaving.as_deref(),
             new_members: new_members.as_deref(),
         });
-        if let Err(ConfigError::Plain(code)) = next {
+        if let Err(ConfigError::BeforeAclCheck(code)) = next {
             return Err(code);
         }
-        self.allow(self.node(&path)?, Perms::WRITE, rights)?;
+        self.check_permission(self.node(&path)?, Perms::WRITE, rights)?;
         let next = next.or(Err(ErrorCode::BadArguments))?;
         let data: Data = Some(next.to_node(stamp.zxid));
         // The configuration text carries its own version, so the node's version is −1.
-        let stat = self.replace(&path, &data, -1, stamp);
+        let stat = self.replace_data(&path, &data, -1, stamp);
         Ok(Reply::Reconfigured { data, stat })
     }
 }
 
 /// Whether a server can parse `op` as part of a multi.
-fn can_be_part(op: &Op) -> bool {
+fn is_valid_in_multi(op: &Op) -> bool {
     match op {
         // ZooKeeper cannot parse unknown flags, or TTL flags without a TTL.
         Op::Create { mode, .. } => !matches!(mode, CreateMode::Invalid { ttl_ms: None, .. }),
@@ -524,9 +526,9 @@ fn split(path: &str) -> (&str, &str) {
     (if at == 0 { "/" } else { &path[..at] }, &path[at + 1..])
 }
 
-/// Checks an expected version, where −1 matches any. As in 3.9.5, a version that has wrapped to −1
-/// cannot be named.
-fn matches_version(actual: i32, wanted: i32) -> Result<(), ErrorCode> {
+/// Checks an expected version, where −1 matches any. As in ZooKeeper 3.9.5, a request cannot
+/// require exactly version −1, which a node reaches after wraparound.
+fn check_version(actual: i32, wanted: i32) -> Result<(), ErrorCode> {
     if wanted == -1 || wanted == actual {
         Ok(())
     } else {
@@ -535,7 +537,7 @@ fn matches_version(actual: i32, wanted: i32) -> Result<(), ErrorCode> {
 }
 
 /// Appends a sequence number, zero-padded to ten characters.
-fn numbered(asked: &str, number: i32) -> ZPath {
+fn with_sequence_number(asked: &str, number: i32) -> ZPath {
     let Ok(mut left) = u32::try_from(number) else {
         return format!("{asked}{number:010}").into();
     };

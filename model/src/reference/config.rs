@@ -33,15 +33,15 @@ use zabsim_types::{Data, ErrorCode, ServerId, Zxid};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum ConfigError {
     /// The request fails with this code before the permission check.
-    Plain(ErrorCode),
+    BeforeAclCheck(ErrorCode),
     /// ZooKeeper does not detect the problem, so the permission check comes first.
-    Unseen,
+    AfterAclCheck,
 }
 
 /// An error that ZooKeeper's validation reports.
-const WRONG: ConfigError = ConfigError::Plain(ErrorCode::BadArguments);
+const BAD_ARGUMENTS: ConfigError = ConfigError::BeforeAclCheck(ErrorCode::BadArguments);
 /// An error on which ZooKeeper's parser throws.
-const BROKEN: ConfigError = ConfigError::Plain(ErrorCode::MarshallingError);
+const MARSHALLING_ERROR: ConfigError = ConfigError::BeforeAclCheck(ErrorCode::MarshallingError);
 
 /// The members of an ensemble, with their groups and weights.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -72,9 +72,11 @@ pub(super) struct Change<'a> {
 
 impl Configuration {
     /// Parses the configuration node's data. Invalid data yields no members and version 0.
-    pub(super) fn of_node(data: &Data) -> Configuration {
+    pub(super) fn from_node_data(data: &Data) -> Configuration {
         let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
-        properties(&text).and_then(of_lines).unwrap_or_default()
+        parse_properties(&text)
+            .and_then(parse_configuration)
+            .unwrap_or_default()
     }
 
     /// The zxid of the reconfig that produced this configuration.
@@ -83,51 +85,57 @@ impl Configuration {
     }
 
     /// Applies a reconfig request.
-    pub(super) fn changed(self, change: &Change<'_>) -> Result<Configuration, ConfigError> {
+    pub(super) fn apply(self, change: &Change<'_>) -> Result<Configuration, ConfigError> {
         let next = match change.new_members {
-            Some(all) => of_lines(properties(&all.replace(',', "\n"))?)?,
-            None => self.stepwise(change)?,
+            Some(all) => parse_configuration(parse_properties(&all.replace(',', "\n"))?)?,
+            None => self.apply_incremental(change)?,
         };
         let voters = next.voters().count();
         if change.new_members.is_some() && voters < 2 && voters < next.members.len() {
-            return Err(BROKEN);
+            return Err(MARSHALLING_ERROR);
         }
         if voters < 2 {
-            return Err(WRONG);
+            return Err(BAD_ARGUMENTS);
         }
         // No quorum exists if all weights are zero.
         if !next.groups.is_empty() && next.voters().all(|id| next.weights[&id] == 0) {
-            return Err(ConfigError::Plain(ErrorCode::NewConfigNoQuorum));
+            return Err(ConfigError::BeforeAclCheck(ErrorCode::NewConfigNoQuorum));
         }
         Ok(next)
     }
 
     /// Removes the leaving members, then adds the joining ones. Hierarchical quorums are rejected,
     /// because an incremental change cannot specify groups.
-    fn stepwise(mut self, change: &Change<'_>) -> Result<Configuration, ConfigError> {
+    fn apply_incremental(mut self, change: &Change<'_>) -> Result<Configuration, ConfigError> {
         if !(self.groups.is_empty() && self.weights.is_empty()) {
-            return Err(WRONG);
+            return Err(BAD_ARGUMENTS);
         }
-        for id in listed(change.leaving, ',') {
-            let id = number(id)?;
+        for id in nonempty_fields(change.leaving, ',') {
+            let id = parse_number(id)?;
             self.members.retain(|member, _| i64::from(*member) != id);
         }
-        for joiner in listed(change.joining, ',') {
-            let halves: Vec<&str> = listed(Some(joiner), '=').collect();
+        for joiner in nonempty_fields(change.joining, ',') {
+            let halves: Vec<&str> = nonempty_fields(Some(joiner), '=').collect();
             let [name, address] = halves[..] else {
-                return Err(WRONG);
+                return Err(BAD_ARGUMENTS);
             };
-            let id = number(name.rsplit('.').next().unwrap_or(name))?;
+            let id = parse_number(name.rsplit('.').next().unwrap_or(name))?;
             let member = Member::read(address)?;
             let others = self
                 .members
                 .iter()
                 .filter(|(other, _)| i64::from(**other) != id);
-            let taken: BTreeSet<_> = others.flat_map(|(_, other)| other.places()).collect();
-            if member.client.is_none() || member.places().any(|place| taken.contains(&place)) {
-                return Err(WRONG);
+            let taken: BTreeSet<_> = others
+                .flat_map(|(_, other)| other.exclusive_addresses())
+                .collect();
+            if member.client.is_none()
+                || member
+                    .exclusive_addresses()
+                    .any(|place| taken.contains(&place))
+            {
+                return Err(BAD_ARGUMENTS);
             }
-            self.members.insert(of_member(id)?, member);
+            self.members.insert(validate_member_id(id)?, member);
         }
         Ok(self)
     }
@@ -156,74 +164,78 @@ impl Configuration {
 }
 
 /// Parses a full configuration from its properties.
-fn of_lines(lines: BTreeMap<&str, &str>) -> Result<Configuration, ConfigError> {
+fn parse_configuration(lines: BTreeMap<&str, &str>) -> Result<Configuration, ConfigError> {
     let of_groups = |key: &str| key.starts_with("group") || key.starts_with("weight");
     let known = |key: &str| of_groups(key) || key.starts_with("server.") || key == "version";
     if !lines.keys().all(|key| known(key)) {
-        return Err(WRONG);
+        return Err(BAD_ARGUMENTS);
     }
     let hierarchy = lines.keys().any(|key| of_groups(key));
     let mut made = Configuration::default();
     for (key, value) in lines {
-        let named = || number(key.split_once('.').map_or(key, |(_, after)| after));
+        let named = || parse_number(key.split_once('.').map_or(key, |(_, after)| after));
         let first = if key == "version" {
-            made.version = i64::from_str_radix(value, 16).or(Err(BROKEN))?;
+            made.version = i64::from_str_radix(value, 16).or(Err(MARSHALLING_ERROR))?;
             true
         } else if key.starts_with("group") {
             let id = named()?;
-            let members = made.group(value)?;
+            let members = made.parse_group(value)?;
             made.groups.insert(id, members).is_none()
         } else if key.starts_with("weight") {
             let id = named()?;
-            let weight = u32::try_from(number(value)?).or(Err(ConfigError::Unseen))?;
-            made.weights.insert(of_member(id)?, weight).is_none()
+            let weight = u32::try_from(parse_number(value)?).or(Err(ConfigError::AfterAclCheck))?;
+            made.weights
+                .insert(validate_member_id(id)?, weight)
+                .is_none()
         } else {
             let id = named()?;
             let member = Member::read(value)?;
-            made.members.insert(of_member(id)?, member).is_none()
+            made.members
+                .insert(validate_member_id(id)?, member)
+                .is_none()
         };
         if !first {
-            return Err(ConfigError::Unseen);
+            return Err(ConfigError::AfterAclCheck);
         }
     }
     if hierarchy {
-        made.settle_groups()?;
+        made.validate_groups()?;
     }
     Ok(made)
 }
 
 impl Configuration {
     /// Checks that the groups contain exactly the voters, and defaults their weights to 1.
-    fn settle_groups(&mut self) -> Result<(), ConfigError> {
+    fn validate_groups(&mut self) -> Result<(), ConfigError> {
         let grouped: BTreeSet<u8> = self.groups.values().flatten().copied().collect();
         let voters: BTreeSet<u8> = self.voters().collect();
         if !voters.is_subset(&grouped) {
-            return Err(WRONG);
+            return Err(BAD_ARGUMENTS);
         }
         for id in &voters {
             self.weights.entry(*id).or_insert(1);
         }
         if grouped.iter().any(|id| !self.weights.contains_key(id)) {
-            return Err(BROKEN);
+            return Err(MARSHALLING_ERROR);
         }
         if grouped != voters {
-            return Err(ConfigError::Unseen);
+            return Err(ConfigError::AfterAclCheck);
         }
         Ok(())
     }
 
     /// Parses a group, which must not overlap an existing one.
-    fn group(&self, value: &str) -> Result<BTreeSet<u8>, ConfigError> {
+    fn parse_group(&self, value: &str) -> Result<BTreeSet<u8>, ConfigError> {
         let mut members = BTreeSet::new();
         for id in split(value, ':') {
-            let id = of_member(number(id)?)?;
+            let id = validate_member_id(parse_number(id)?)?;
             let elsewhere = self.groups.values().any(|other| other.contains(&id));
             if elsewhere || !members.insert(id) {
-                return Err(WRONG);
+                return Err(BAD_ARGUMENTS);
             }
         }
         match members.is_empty() {
-            true => Err(ConfigError::Unseen),
+            true => Err(ConfigError::AfterAclCheck),
             false => Ok(members),
         }
     }
@@ -234,7 +246,7 @@ impl Member {
     fn read(address: &str) -> Result<Member, ConfigError> {
         let sections = split(address, ';');
         let Some(servers) = sections.first() else {
-            return Err(BROKEN);
+            return Err(MARSHALLING_ERROR);
         };
         let client = match sections[..] {
             [_, client] => Some(client_address(client)?),
@@ -242,19 +254,19 @@ impl Member {
         };
         let addresses = split(servers, '|');
         if addresses.len() > 1 || sections.len() > 2 {
-            return Err(WRONG);
+            return Err(BAD_ARGUMENTS);
         }
-        let server = addresses.first().ok_or(ConfigError::Unseen)?;
+        let server = addresses.first().ok_or(ConfigError::AfterAclCheck)?;
         let words = host_and_ports(server)?;
         let (host, one, two, role) = match words[..] {
             [host, one, two] => (host, one, two, None),
             [host, one, two, role] => (host, one, two, Some(role)),
-            _ => return Err(WRONG),
+            _ => return Err(BAD_ARGUMENTS),
         };
         let host = host_name(host)?;
-        let ports = (port(one)?, port(two)?);
+        let ports = (parse_port(one)?, parse_port(two)?);
         if ports.0 == ports.1 {
-            return Err(WRONG);
+            return Err(BAD_ARGUMENTS);
         }
         let votes = match role
             .map(|role| trimmed(role).to_ascii_lowercase())
@@ -262,7 +274,7 @@ impl Member {
         {
             None | Some("participant") => true,
             Some("observer") => false,
-            Some(_) => return Err(WRONG),
+            Some(_) => return Err(BAD_ARGUMENTS),
         };
         Ok(Member {
             host,
@@ -274,7 +286,7 @@ impl Member {
 
     /// The addresses that a joining member must not share. Loopback and wildcard addresses are
     /// excluded.
-    fn places(&self) -> impl Iterator<Item = (String, u16)> {
+    fn exclusive_addresses(&self) -> impl Iterator<Item = (String, u16)> {
         let own = [self.ports.0, self.ports.1].map(|port| (self.host.clone(), port));
         let all = own.into_iter().chain(self.client.clone());
         all.map(|(host, port)| (host.to_ascii_lowercase(), port))
@@ -308,10 +320,10 @@ impl fmt::Display for Member {
 /// Parses `[host:]port`.
 fn client_address(text: &str) -> Result<(String, u16), ConfigError> {
     match host_and_ports(text)?[..] {
-        [] => Err(BROKEN),
-        [alone] => Ok(("0.0.0.0".to_owned(), port(alone)?)),
-        [host, after] => Ok((host_name(host)?, port(after)?)),
-        _ => Err(WRONG),
+        [] => Err(MARSHALLING_ERROR),
+        [alone] => Ok(("0.0.0.0".to_owned(), parse_port(alone)?)),
+        [host, after] => Ok((host_name(host)?, parse_port(after)?)),
+        _ => Err(BAD_ARGUMENTS),
     }
 }
 
@@ -320,12 +332,12 @@ fn host_and_ports(text: &str) -> Result<Vec<&str>, ConfigError> {
     if !text.starts_with('[') {
         return Ok(split(text, ':'));
     }
-    let end = text.find(']').ok_or(WRONG)?;
+    let end = text.find(']').ok_or(BAD_ARGUMENTS)?;
     let mut after = text[end + 1..].chars();
     // As in ZooKeeper, the character after the bracket is skipped unchecked.
     match (after.next(), after.as_str()) {
         (None, _) => Ok(vec![&text[1..end]]),
-        (Some(_), "") => Err(WRONG),
+        (Some(_), "") => Err(BAD_ARGUMENTS),
         (Some(_), ports) => {
             let mut words = vec![&text[1..end]];
             words.extend(split(ports, ':'));
@@ -340,26 +352,26 @@ fn host_name(host: &str) -> Result<String, ConfigError> {
     match host {
         "" => Ok("localhost".to_owned()),
         host if host.chars().all(usual) => Ok(host.to_owned()),
-        _ => Err(ConfigError::Unseen),
+        _ => Err(ConfigError::AfterAclCheck),
     }
 }
 
 /// Parses a port. ZooKeeper validates that it is a number, but throws if it is out of range.
-fn port(text: &str) -> Result<u16, ConfigError> {
-    let number: i32 = text.parse().or(Err(WRONG))?;
-    u16::try_from(number).or(Err(BROKEN))
+fn parse_port(text: &str) -> Result<u16, ConfigError> {
+    let number: i32 = text.parse().or(Err(BAD_ARGUMENTS))?;
+    u16::try_from(number).or(Err(MARSHALLING_ERROR))
 }
 
 /// Parses a number where ZooKeeper throws on invalid input.
-fn number(text: &str) -> Result<i64, ConfigError> {
-    text.parse().or(Err(BROKEN))
+fn parse_number(text: &str) -> Result<i64, ConfigError> {
+    text.parse().or(Err(MARSHALLING_ERROR))
 }
 
-fn of_member(id: i64) -> Result<u8, ConfigError> {
-    let id = u8::try_from(id).or(Err(ConfigError::Unseen))?;
+fn validate_member_id(id: i64) -> Result<u8, ConfigError> {
+    let id = u8::try_from(id).or(Err(ConfigError::AfterAclCheck))?;
     match (1..=ServerId::MAX).contains(&id) {
         true => Ok(id),
-        false => Err(ConfigError::Unseen),
+        false => Err(ConfigError::AfterAclCheck),
     }
 }
 
@@ -374,7 +386,7 @@ fn split(text: &str, by: char) -> Vec<&str> {
 }
 
 /// The trimmed, nonempty fields of `text`.
-fn listed(text: Option<&str>, by: char) -> impl Iterator<Item = &str> {
+fn nonempty_fields(text: Option<&str>, by: char) -> impl Iterator<Item = &str> {
     let parts = text.into_iter().flat_map(move |text| text.split(by));
     parts.map(trimmed).filter(|part| !part.is_empty())
 }
@@ -385,7 +397,7 @@ fn trimmed(text: &str) -> &str {
 }
 
 /// Parses Java's properties format, without backslash escapes. The last line with a given key wins.
-fn properties(text: &str) -> Result<BTreeMap<&str, &str>, ConfigError> {
+fn parse_properties(text: &str) -> Result<BTreeMap<&str, &str>, ConfigError> {
     let blank = [' ', '\t', '\u{c}'];
     let mut found = BTreeMap::new();
     for line in text.split(['\n', '\r']) {
@@ -394,7 +406,7 @@ fn properties(text: &str) -> Result<BTreeMap<&str, &str>, ConfigError> {
             continue;
         }
         if line.contains('\\') {
-            return Err(ConfigError::Unseen);
+            return Err(ConfigError::AfterAclCheck);
         }
         let ends_key = |c: char| c == '=' || c == ':' || blank.contains(&c);
         let (key, rest) = line.split_at(line.find(ends_key).unwrap_or(line.len()));

@@ -25,7 +25,7 @@ impl Hash for Node {
         (&self.data, &self.children, self.owner, &self.acl).hash(state);
         (self.czxid, self.mzxid, self.pzxid, self.ctime, self.mtime).hash(state);
         (self.version, self.aversion, self.creates, self.life).hash(state);
-        self.bereft.hash(state);
+        self.last_ephemeral_cleanup.hash(state);
         for (replaced, list) in &self.former_acls {
             (replaced, list).hash(state);
         }

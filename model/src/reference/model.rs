@@ -57,16 +57,17 @@ pub struct Model {
     /// The open sessions that are local.
     pub(super) local: LookupSet<SessionId>,
     /// The containers and TTL nodes.
-    pub(super) swept: BTreeMap<ZPath, Life>,
+    pub(super) sweep_candidates: BTreeMap<ZPath, Life>,
     /// The paths with a quota.
     pub(super) limited: BTreeSet<ZPath>,
     /// Each quota's counts before the current transaction, if it changes them.
     pub(super) counts_before: Lookup<ZPath, Data>,
-    pub(super) last: Zxid,
+    pub(super) last_zxid: Zxid,
+    /// The watch triggers of the last transaction.
     pub(super) triggers: Vec<Trigger>,
     /// Whether any ACL was replaced or any session's end deleted a node. Until then,
     /// `former_states` is always empty.
-    pub(super) judged_late: bool,
+    pub(super) has_former_states: bool,
     /// The undo log of the current transaction.
     pub(super) undo: Vec<Undo>,
     /// The undo log of earlier transactions, or `None` if journaling is off.
@@ -76,11 +77,12 @@ pub struct Model {
 /// A position in the journal to which the model can roll back.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Mark {
+    /// The number of entries in the journal.
     pub(super) length: usize,
-    pub(super) last: Zxid,
+    pub(super) last_zxid: Zxid,
 }
 
-/// The information needed to undo one change.
+/// One change, with the previous values that are needed to undo it.
 #[derive(Clone, Debug)]
 pub(super) enum Undo {
     Create {
@@ -91,7 +93,7 @@ pub(super) enum Undo {
         path: ZPath,
         node: Box<Node>,
         pzxid: Zxid,
-        bereft: Zxid,
+        last_ephemeral_cleanup: Zxid,
     },
     Set {
         path: ZPath,
@@ -104,20 +106,20 @@ pub(super) enum Undo {
         path: ZPath,
         aversion: i32,
     },
-    Rewind {
+    ResetCounters {
         path: ZPath,
         version: i32,
         creates: i32,
     },
-    Counts {
+    QuotaCounts {
         path: ZPath,
         data: Data,
     },
-    Limit(ZPath),
-    Unlimit(ZPath),
-    Upgraded(SessionId),
-    Opened(SessionId),
-    Closed(SessionId),
+    QuotaRemoved(ZPath),
+    QuotaAdded(ZPath),
+    SessionUpgraded(SessionId),
+    SessionOpened(SessionId),
+    SessionClosed(SessionId),
 }
 
 impl Default for Model {
@@ -151,7 +153,7 @@ impl Model {
             acl: Acl::one(Perms::READ, "world", "anyone"),
             // The servers write the initial configuration as a reconfig would.
             version: if first.is_some() { -1 } else { 0 },
-            mzxid: Zxid(Configuration::of_node(&data).version() as u64),
+            mzxid: Zxid(Configuration::from_node_data(&data).version() as u64),
             data,
             ..plain()
         };
@@ -161,12 +163,12 @@ impl Model {
             nodes,
             sessions: BTreeMap::new(),
             local: LookupSet::new(),
-            swept: BTreeMap::new(),
+            sweep_candidates: BTreeMap::new(),
             limited: BTreeSet::new(),
             counts_before: Lookup::new(),
-            last: Zxid::ZERO,
+            last_zxid: Zxid::ZERO,
             triggers: Vec::new(),
-            judged_late: false,
+            has_former_states: false,
             undo: Vec::new(),
             journal: None,
         }
@@ -189,11 +191,11 @@ impl Model {
         }
     }
 
-    /// The current journal position, for `back_to`.
+    /// The current journal position, for `roll_back_to`.
     pub(crate) fn mark(&self) -> Mark {
         Mark {
             length: self.journal.as_ref().map_or(0, Vec::len),
-            last: self.last,
+            last_zxid: self.last_zxid,
         }
     }
 
@@ -204,7 +206,7 @@ impl Model {
 
     /// The zxid of the last transaction.
     pub fn last_zxid(&self) -> Zxid {
-        self.last
+        self.last_zxid
     }
 
     /// The last transaction's watch triggers, in ZooKeeper's order. For a closeSession, that order
@@ -275,7 +277,7 @@ impl Model {
     /// of session `NONE`.
     pub fn swept_at(&self, now_ms: i64) -> Vec<ZPath> {
         let unused_ms = i64::from(self.settings.unused_container_ms);
-        let due = |path: &ZPath, life: &Life| {
+        let is_removable = |path: &ZPath, life: &Life| {
             let node = &self.nodes[path];
             let idle_ms = now_ms - node.mtime;
             node.children.is_empty()
@@ -286,7 +288,11 @@ impl Model {
                 }
         };
         let (mut containers, mut expired) = (Vec::new(), Vec::new());
-        for (path, life) in self.swept.iter().filter(|(path, life)| due(path, life)) {
+        for (path, life) in self
+            .sweep_candidates
+            .iter()
+            .filter(|(path, life)| is_removable(path, life))
+        {
             match life {
                 Life::Container => containers.push(path.clone()),
                 _ => expired.push(path.clone()),
@@ -298,14 +304,14 @@ impl Model {
 
     /// Whether a future sweep could remove a node if the tree does not change.
     pub(crate) fn has_sweepable(&self) -> bool {
-        !self.swept.is_empty() && !self.swept_at(i64::MAX).is_empty()
+        !self.sweep_candidates.is_empty() && !self.swept_at(i64::MAX).is_empty()
     }
 
     /// The earlier zxids at which `op` could have had a different result on a lagging leader,
-    /// newest first. They precede each change of the governing ACL, and the last closeSession that
-    /// deleted children of a node that `op` deletes.
+    /// newest first. Includes the zxid just before each change to the governing ACL. For a delete,
+    /// also includes the zxid just before the last closeSession that removed the node's children.
     pub fn former_states(&self, op: &Op) -> Vec<Zxid> {
-        if !self.judged_late {
+        if !self.has_former_states {
             return Vec::new();
         }
         let mut states = BTreeSet::new();
@@ -314,7 +320,7 @@ impl Model {
     }
 
     fn collect_former(&self, op: &Op, states: &mut BTreeSet<Zxid>) {
-        let judged_at = match op {
+        let acl_path = match op {
             Op::Create { path, .. } | Op::Delete { path, .. } | Op::DeleteContainer { path } => {
                 path.rfind('/').map(|at| &path[..at])
             }
@@ -330,11 +336,11 @@ impl Model {
         };
         if let Op::Delete { path, .. } | Op::DeleteContainer { path } = op
             && let Ok(node) = self.node(path)
-            && node.bereft > Zxid::ZERO
+            && node.last_ephemeral_cleanup > Zxid::ZERO
         {
-            states.insert(Zxid(node.bereft.0 - 1));
+            states.insert(Zxid(node.last_ephemeral_cleanup.0 - 1));
         }
-        if let Some(node) = judged_at.and_then(|path| self.node(path).ok()) {
+        if let Some(node) = acl_path.and_then(|path| self.node(path).ok()) {
             let former = node.former_acls.iter();
             states.extend(former.map(|(replaced, _)| Zxid(replaced.0 - 1)));
         }
@@ -350,7 +356,7 @@ impl Model {
     pub fn read_as(&self, op: &Op, session: SessionId, rights: Rights<'_>) -> OpResult {
         match op {
             Op::GetData { path, .. } => {
-                let node = self.readable(path, rights)?;
+                let node = self.readable_node(path, rights)?;
                 Ok(Reply::Data {
                     data: node.data.clone(),
                     stat: node.stat(),
@@ -361,13 +367,13 @@ impl Model {
                 if path.contains('\0') {
                     return Err(ErrorCode::BadArguments);
                 }
-                let stat = self.readable(path, rights)?.stat();
+                let stat = self.readable_node(path, rights)?.stat();
                 Ok(Reply::Exists { stat })
             }
             Op::GetChildren {
                 path, with_stat, ..
             } => {
-                let node = self.readable(path, rights)?;
+                let node = self.readable_node(path, rights)?;
                 Ok(Reply::Children {
                     names: node.children.iter().cloned().collect(),
                     stat: with_stat.then(|| node.stat()),
@@ -375,8 +381,8 @@ impl Model {
             }
             Op::GetAcl { path } => {
                 let node = self.node(path)?;
-                self.allow(node, Perms::READ.and(Perms::ADMIN), rights)?;
-                let acl = match self.allow(node, Perms::ADMIN, rights) {
+                self.check_permission(node, Perms::READ.and(Perms::ADMIN), rights)?;
+                let acl = match self.check_permission(node, Perms::ADMIN, rights) {
                     Ok(()) => node.acl.clone(),
                     Err(_) => acl::masked(&node.acl),
                 };
@@ -384,7 +390,7 @@ impl Model {
                 Ok(Reply::Acl { acl, stat })
             }
             Op::GetAllChildrenNumber { path } => {
-                self.readable(path, rights)?;
+                self.readable_node(path, rights)?;
                 let mut number = -1;
                 self.each_at_or_below(path, |_| number += 1);
                 Ok(Reply::ChildrenNumber { number })
@@ -405,7 +411,7 @@ impl Model {
                 Ok(Reply::MultiRead { results })
             }
             Op::WhoAmI => {
-                let ids = rights.ids.iter().map(acl::shown).collect();
+                let ids = rights.ids.iter().map(acl::without_password_hash).collect();
                 Ok(Reply::Identities { ids })
             }
             Op::AddWatch { .. } => Ok(Reply::WatchAdded),
@@ -428,16 +434,18 @@ impl Model {
         rights: Rights<'_>,
         observed: Result<&Reply, ErrorCode>,
     ) -> bool {
-        if self.is_due(op, session, rights, observed) {
+        if self.matches_read_result(op, session, rights, observed) {
             return true;
         }
-        let timeless = observed.ok().and_then(|reply| self.at_our_time(op, reply));
-        timeless.is_some_and(|reply| self.is_due(op, session, rights, Ok(&reply)))
+        let timeless = observed
+            .ok()
+            .and_then(|reply| self.with_model_mtime(op, reply));
+        timeless.is_some_and(|reply| self.matches_read_result(op, session, rights, Ok(&reply)))
     }
 
     /// For a read of the configuration node, a copy of `reply` with the model's `mtime`. Each
     /// ZooKeeper server rewrites that node with its own clock whenever it finds a leader.
-    fn at_our_time(&self, op: &Op, reply: &Reply) -> Option<Reply> {
+    fn with_model_mtime(&self, op: &Op, reply: &Reply) -> Option<Reply> {
         let mtime = self.mtime(op.path().filter(|path| &***path == CONFIG_NODE)?)?;
         let mut reply = reply.clone();
         match &mut reply {
@@ -452,7 +460,7 @@ impl Model {
         Some(reply)
     }
 
-    fn is_due(
+    fn matches_read_result(
         &self,
         op: &Op,
         session: SessionId,
@@ -465,22 +473,22 @@ impl Model {
                     path, with_stat, ..
                 },
                 Ok(Reply::Children { names, stat }),
-            ) => self.readable(path, rights).is_ok_and(|node| {
+            ) => self.readable_node(path, rights).is_ok_and(|node| {
                 node.children.len() == names.len()
                     && node.children.iter().eq(names.iter())
                     && *stat == with_stat.then(|| node.stat())
             }),
             (Op::GetData { path, .. }, Ok(Reply::Data { data, stat })) => self
-                .readable(path, rights)
+                .readable_node(path, rights)
                 .is_ok_and(|node| node.data == *data && node.stat() == *stat),
             _ => match (self.read_as(op, session, rights), observed) {
                 (
                     Ok(Reply::Acl {
-                        acl: due,
-                        stat: of_due,
+                        acl: expected,
+                        stat: expected_stat,
                     }),
                     Ok(Reply::Acl { acl: given, stat }),
-                ) => acl::is_same(&due, given) && of_due == *stat,
+                ) => acl::is_same(&expected, given) && expected_stat == *stat,
                 (Ok(expected), Ok(observed)) => expected == *observed,
                 (Err(expected), Err(observed)) => expected == observed,
                 _ => false,
@@ -488,14 +496,14 @@ impl Model {
         }
     }
 
-    fn readable(&self, path: &str, rights: Rights<'_>) -> Result<&Node, ErrorCode> {
+    fn readable_node(&self, path: &str, rights: Rights<'_>) -> Result<&Node, ErrorCode> {
         let node = self.node(path)?;
-        self.allow(node, Perms::READ, rights)?;
+        self.check_permission(node, Perms::READ, rights)?;
         Ok(node)
     }
 
     /// Checks that the node's ACL grants at least one of `wanted`.
-    pub(super) fn allow(
+    pub(super) fn check_permission(
         &self,
         node: &Node,
         wanted: Perms,

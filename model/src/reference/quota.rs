@@ -16,13 +16,13 @@ const STATS: &str = "zookeeper_stats";
 
 /// The values in a stats or limits node, such as `count=2,bytes=10`. Limits may append
 /// `=;byteHardLimit=…;countHardLimit=…`. A missing value reads as −1.
-struct Track(Vec<(String, i64)>);
+struct QuotaValues(Vec<(String, i64)>);
 
-impl Track {
-    fn read(data: &Data) -> Track {
+impl QuotaValues {
+    fn read(data: &Data) -> QuotaValues {
         let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default()).into_owned();
         let pairs = text.split([',', ';']).filter(|pair| !pair.is_empty());
-        Track(
+        QuotaValues(
             pairs
                 .map(|pair| {
                     let mut words = pair.split('=').filter(|word| !word.is_empty());
@@ -54,19 +54,19 @@ impl Track {
     }
 }
 
-fn of_quota(path: &str, node: &str) -> String {
+fn quota_node_path(path: &str, node: &str) -> String {
     format!("{QUOTA}{path}/{node}")
 }
 
 /// For a node under `/zookeeper/quota`, the path that it applies to and its own name.
-fn subject(path: &str) -> Option<(&str, &str)> {
+fn split_quota_path(path: &str) -> Option<(&str, &str)> {
     let (subject, name) = path.strip_prefix(QUOTA)?.rsplit_once('/')?;
     (!subject.is_empty()).then_some((subject, name))
 }
 
 impl Model {
     /// The nearest path at or above `path` that has limits, if any.
-    fn limited(&self, path: &str) -> Option<ZPath> {
+    fn quota_root(&self, path: &str) -> Option<ZPath> {
         if self.limited.is_empty() {
             return None;
         }
@@ -82,21 +82,21 @@ impl Model {
 
     /// Checks that adding `bytes` and `count` at `path` exceeds no hard limit. The check uses the
     /// counts before the transaction, so the operations of a multi do not see each other's usage.
-    pub(super) fn within_quota(&self, path: &str, bytes: i64, count: i64) -> Result<(), ErrorCode> {
+    pub(super) fn check_quota(&self, path: &str, bytes: i64, count: i64) -> Result<(), ErrorCode> {
         if !self.settings.enforce_quota {
             return Ok(());
         }
-        let Some(limited) = self.limited(path) else {
+        let Some(limited) = self.quota_root(path) else {
             return Ok(());
         };
         let (Some(limits), Some(stats)) = (
-            self.nodes.get(&*of_quota(&limited, LIMITS)),
-            self.nodes.get(&*of_quota(&limited, STATS)),
+            self.nodes.get(&*quota_node_path(&limited, LIMITS)),
+            self.nodes.get(&*quota_node_path(&limited, STATS)),
         ) else {
             return Ok(());
         };
-        let limits = Track::read(&limits.data);
-        let now = Track::read(self.counts_before.get(&limited).unwrap_or(&stats.data));
+        let limits = QuotaValues::read(&limits.data);
+        let now = QuotaValues::read(self.counts_before.get(&limited).unwrap_or(&stats.data));
         let exceeds = |hard: &str, key: &str, more: i64| {
             let limit = limits.get(hard);
             more != 0 && limit > -1 && now.get(key) + more > limit
@@ -108,59 +108,59 @@ impl Model {
     }
 
     /// Updates quotas after a create. The new node may itself be a limits or stats node.
-    pub(super) fn quota_of_created(&mut self, path: &str, bytes: i64) {
-        match subject(path) {
+    pub(super) fn update_quota_on_create(&mut self, path: &str, bytes: i64) {
+        match split_quota_path(path) {
             Some((subject, LIMITS)) => {
                 self.limited.insert(subject.into());
-                self.undo.push(Undo::Unlimit(subject.into()));
+                self.undo.push(Undo::QuotaAdded(subject.into()));
             }
             Some((subject, STATS)) => {
-                let (count, bytes) = self.weigh(subject);
+                let (count, bytes) = self.subtree_usage(subject);
                 self.set_counts(subject, |_| (count, bytes));
             }
             _ => {}
         }
-        self.count(path, bytes, 1);
+        self.add_quota_usage(path, bytes, 1);
     }
 
     /// Updates quotas after a delete.
-    pub(super) fn quota_of_removed(&mut self, path: &str, bytes: i64) {
-        if let Some((subject, LIMITS)) = subject(path)
+    pub(super) fn update_quota_on_delete(&mut self, path: &str, bytes: i64) {
+        if let Some((subject, LIMITS)) = split_quota_path(path)
             && self.limited.remove(subject)
         {
-            self.undo.push(Undo::Limit(subject.into()));
+            self.undo.push(Undo::QuotaRemoved(subject.into()));
         }
-        self.count(path, -bytes, -1);
+        self.add_quota_usage(path, -bytes, -1);
     }
 
     /// Adds `bytes` and `count` to the quota that covers `path`.
-    pub(super) fn count(&mut self, path: &str, bytes: i64, count: i64) {
-        if let Some(limited) = self.limited(path) {
+    pub(super) fn add_quota_usage(&mut self, path: &str, bytes: i64, count: i64) {
+        if let Some(limited) = self.quota_root(path) {
             self.set_counts(&limited, |old| {
                 (old.get("count") + count, old.get("bytes") + bytes)
             });
         }
     }
 
-    fn set_counts(&mut self, subject: &str, change: impl FnOnce(&Track) -> (i64, i64)) {
-        let stats: ZPath = of_quota(subject, STATS).into();
+    fn set_counts(&mut self, subject: &str, change: impl FnOnce(&QuotaValues) -> (i64, i64)) {
+        let stats: ZPath = quota_node_path(subject, STATS).into();
         let Some(node) = self.nodes.get_mut(&stats) else {
             return;
         };
         let old = node.data.clone();
-        let track = Track::read(&old);
+        let track = QuotaValues::read(&old);
         let (count, bytes) = change(&track);
         node.data = track.write(count, bytes);
         let before = self.counts_before.entry(subject.into());
         before.or_insert_with(|| old.clone());
-        self.undo.push(Undo::Counts {
+        self.undo.push(Undo::QuotaCounts {
             path: stats,
             data: old,
         });
     }
 
     /// The node count and data size of the subtree at `path`.
-    fn weigh(&self, path: &str) -> (i64, i64) {
+    fn subtree_usage(&self, path: &str) -> (i64, i64) {
         let (mut count, mut bytes) = (0, 0);
         self.each_at_or_below(path, |node| {
             count += 1;
@@ -177,12 +177,13 @@ mod tests {
     #[test]
     fn limits_are_read_and_counts_written_as_zookeeper_does() {
         let data = |text: &str| -> Data { Some(Arc::from(text.as_bytes())) };
-        let limits = Track::read(&data("count=-1,bytes=-1=;byteHardLimit=7;countHardLimit=2"));
+        let limits =
+            QuotaValues::read(&data("count=-1,bytes=-1=;byteHardLimit=7;countHardLimit=2"));
         assert_eq!(limits.get("countHardLimit"), 2);
         assert_eq!(limits.get("byteHardLimit"), 7);
         assert_eq!(limits.get("count"), -1);
-        assert_eq!(Track::read(&None).get("count"), -1);
-        let counts = Track::read(&data("count=0,bytes=0"));
+        assert_eq!(QuotaValues::read(&None).get("count"), -1);
+        let counts = QuotaValues::read(&data("count=0,bytes=0"));
         assert_eq!(counts.write(3, 14), data("count=3,bytes=14"));
         let text = "count=1,bytes=2=;byteHardLimit=7;countHardLimit=2";
         assert_eq!(limits.write(1, 2), data(text));

@@ -1,9 +1,9 @@
 //! Rewinding a node: the one operation that zabsim's servers have and ZooKeeper does not.
 //!
-//! No ZooKeeper request lowers a node's versions or its sequence counter, and the root cannot be
-//! deleted. Test fixtures need both to give each test the same tree. A `setACL` with the list from
-//! [`rewind_acl`] therefore makes the node open to everyone, sets both of its versions to 0, and
-//! sets its sequence counter. Like any `setACL`, it needs the `ADMIN` permission.
+//! Test fixtures must reset the root's versions and sequence counter to give each test the same
+//! tree. No ZooKeeper request does that, and the root cannot be deleted. A `setACL` with the list
+//! from [`rewind_acl`] makes a node open to everyone, sets both of its versions to 0, and sets its
+//! sequence counter. Like any `setACL`, it needs the `ADMIN` permission.
 
 use zabsim_types::{Acl, Perms};
 

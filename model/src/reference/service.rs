@@ -44,7 +44,7 @@ pub type WatchesToSet = zabsim_types::NamedWatches;
 pub struct Service {
     pub(super) model: Model,
     watches: WatchTable,
-    timeouts: Lookup<SessionId, u32>,
+    timeouts_ms: Lookup<SessionId, u32>,
     /// The identities of each session's connection.
     ids: Lookup<SessionId, Vec<Id>>,
     read_only: bool,
@@ -87,26 +87,26 @@ impl Service {
 
     /// The session's timeout in milliseconds, or `None` if it is not open.
     pub fn timeout_of(&self, session: SessionId) -> Option<u32> {
-        self.timeouts.get(&session).copied()
+        self.timeouts_ms.get(&session).copied()
     }
 
     /// Opens a session and returns the zxid of its createSession.
     pub fn open(&mut self, session: SessionId, timeout_ms: u32) -> Zxid {
         let stamp = self.stamp(session);
         self.model.create_session(stamp);
-        self.timeouts.insert(session, timeout_ms);
+        self.timeouts_ms.insert(session, timeout_ms);
         stamp.zxid
     }
 
     /// Opens a local session, which needs no transaction.
     pub fn open_local(&mut self, session: SessionId, timeout_ms: u32) {
         self.model.open_local(session);
-        self.timeouts.insert(session, timeout_ms);
+        self.timeouts_ms.insert(session, timeout_ms);
     }
 
     /// Changes the timeout of an open session.
     pub fn set_timeout(&mut self, session: SessionId, timeout_ms: u32) {
-        if let Some(timeout) = self.timeouts.get_mut(&session) {
+        if let Some(timeout) = self.timeouts_ms.get_mut(&session) {
             *timeout = timeout_ms;
         }
     }
@@ -130,7 +130,7 @@ impl Service {
         } else {
             let stamp = self.stamp(session);
             self.model.close_session(stamp);
-            self.notices()
+            self.fire_watches()
         };
         self.forget(session);
         notices
@@ -147,33 +147,33 @@ impl Service {
         self.request_as_of(session, op, None)
     }
 
-    /// Executes a request as a leader would that has applied only up to `as_of`, and so uses the
-    /// ACLs at that zxid. `None` means the current state.
+    /// Executes a request with the ACLs at zxid `as_of`, like a leader that has not applied later
+    /// transactions yet. `None` means the current state.
     pub fn request_as_of(&mut self, session: SessionId, op: &Op, as_of: Option<Zxid>) -> Served {
         let writes = op.is_update() && *op != Op::CloseSession;
         if self.read_only && (writes || matches!(op, Op::Sync { .. })) {
-            return self.answered(Err(ErrorCode::NotReadOnly));
+            return self.reply_at_current_zxid(Err(ErrorCode::NotReadOnly));
         }
         match op {
             Op::AddAuth { scheme, auth } => self.authenticate(session, scheme, auth),
             Op::Check { .. } => Served {
                 zxid: Zxid::NO_STATE,
                 closes: true,
-                ..self.answered(Err(ErrorCode::Unimplemented))
+                ..self.reply_at_current_zxid(Err(ErrorCode::Unimplemented))
             },
             Op::CloseSession if self.model.is_local(session) => {
                 self.model.close_local(session);
                 self.forget(session);
                 Served {
                     closes: true,
-                    ..self.answered(Ok(Reply::Closed))
+                    ..self.reply_at_current_zxid(Ok(Reply::Closed))
                 }
             }
             _ if op.is_update() => self.update(session, op, as_of),
             _ => {
                 let result = self.read(session, op);
                 self.watches.register(session, op, &result);
-                self.answered(result)
+                self.reply_at_current_zxid(result)
             }
         }
     }
@@ -184,7 +184,7 @@ impl Service {
         if takes_zxid {
             self.model.skip(self.stamp(session));
         }
-        self.answered(Err(ErrorCode::MarshallingError))
+        self.reply_at_current_zxid(Err(ErrorCode::MarshallingError))
     }
 
     /// Re-registers a client's watches, and returns the catch-up events for missed changes.
@@ -243,7 +243,7 @@ impl Service {
                 !zabsim_types::DEBUG_ASSERTIONS || removed.is_ok(),
                 "{removed:?}"
             );
-            notices.append(&mut self.notices());
+            notices.append(&mut self.fire_watches());
         }
         notices
     }
@@ -258,7 +258,7 @@ impl Service {
         let stamp = self.stamp(session);
         let ids = self.ids.get(&session).map_or(&[][..], Vec::as_slice);
         let result = self.model.write_as(op, stamp, Rights { ids, as_of });
-        let notices = self.notices();
+        let notices = self.fire_watches();
         let closes = *op == Op::CloseSession;
         if closes {
             self.forget(session);
@@ -272,7 +272,7 @@ impl Service {
     }
 
     fn read(&mut self, session: SessionId, op: &Op) -> OpResult {
-        let there_were = |any| {
+        let require_watcher = |any| {
             if any {
                 Ok(())
             } else {
@@ -281,11 +281,11 @@ impl Service {
         };
         match op {
             Op::RemoveWatches { path, kind } => {
-                there_were(self.watches.remove(session, path, *kind))?;
+                require_watcher(self.watches.remove(session, path, *kind))?;
                 Ok(Reply::WatchesRemoved)
             }
             Op::CheckWatches { path, kind } => {
-                there_were(self.watches.has(session, path, *kind))?;
+                require_watcher(self.watches.has(session, path, *kind))?;
                 Ok(Reply::WatchesChecked)
             }
             _ => {
@@ -316,7 +316,7 @@ impl Service {
     }
 
     /// A reply at the current zxid, without side effects.
-    fn answered(&self, result: OpResult) -> Served {
+    fn reply_at_current_zxid(&self, result: OpResult) -> Served {
         Served {
             zxid: self.model.last_zxid(),
             result,
@@ -326,7 +326,7 @@ impl Service {
     }
 
     fn forget(&mut self, session: SessionId) {
-        self.timeouts.remove(&session);
+        self.timeouts_ms.remove(&session);
         self.disconnect(session);
     }
 
@@ -338,7 +338,7 @@ impl Service {
         }
     }
 
-    fn notices(&mut self) -> Vec<Notice> {
+    fn fire_watches(&mut self) -> Vec<Notice> {
         let zxid = Some(self.model.last_zxid());
         let ids = &self.ids;
         let may_read = |session: SessionId, list: &_| {

@@ -12,10 +12,10 @@ pub fn frame_len(op: &Op) -> usize {
         Op::AddAuth { .. } => 8 + 4,
         _ => 8,
     };
-    header + body(op)
+    header + body_len(op)
 }
 
-fn body(op: &Op) -> usize {
+fn body_len(op: &Op) -> usize {
     match op {
         Op::Create {
             path,
@@ -25,29 +25,29 @@ fn body(op: &Op) -> usize {
             ..
         } => {
             let ttl = if mode.ttl_ms().is_some() { 8 } else { 0 };
-            string(path) + data(with) + list(acl) + 4 + ttl
+            string_len(path) + data_len(with) + acl_len(acl) + 4 + ttl
         }
-        Op::Delete { path, .. } | Op::Check { path, .. } => string(path) + 4,
+        Op::Delete { path, .. } | Op::Check { path, .. } => string_len(path) + 4,
         Op::SetData {
             path, data: with, ..
-        } => string(path) + data(with) + 4,
+        } => string_len(path) + data_len(with) + 4,
         Op::GetData { path, .. } | Op::Exists { path, .. } | Op::GetChildren { path, .. } => {
-            string(path) + 1
+            string_len(path) + 1
         }
         Op::Sync { path, .. }
         | Op::GetAcl { path }
         | Op::GetAllChildrenNumber { path }
-        | Op::GetEphemerals { prefix: path } => string(path),
+        | Op::GetEphemerals { prefix: path } => string_len(path),
         // This request carries the path without a length prefix.
         Op::DeleteContainer { path } => path.len(),
-        Op::SetAcl { path, acl, .. } => string(path) + list(acl) + 4,
-        Op::AddAuth { scheme, auth } => string(scheme) + string(auth),
+        Op::SetAcl { path, acl, .. } => string_len(path) + acl_len(acl) + 4,
+        Op::AddAuth { scheme, auth } => string_len(scheme) + string_len(auth),
         Op::AddWatch { path, .. }
         | Op::RemoveWatches { path, .. }
-        | Op::CheckWatches { path, .. } => string(path) + 4,
+        | Op::CheckWatches { path, .. } => string_len(path) + 4,
         Op::Multi { ops } | Op::MultiRead { ops } => {
             // Each part and the end marker have a header of type, done flag and error.
-            ops.iter().map(|op| 9 + body(op)).sum::<usize>() + 9
+            ops.iter().map(|op| 9 + body_len(op)).sum::<usize>() + 9
         }
         Op::Reconfig {
             joining,
@@ -66,18 +66,18 @@ fn body(op: &Op) -> usize {
 }
 
 /// The encoded size of a string. A character above U+FFFF takes two three-byte surrogates.
-fn string(text: &ZPath) -> usize {
+fn string_len(text: &ZPath) -> usize {
     4 + text.len() + 2 * text.chars().filter(|c| *c > '\u{ffff}').count()
 }
 
-fn data(data: &Data) -> usize {
+fn data_len(data: &Data) -> usize {
     4 + data.as_ref().map_or(0, |bytes| bytes.len())
 }
 
-fn list(acl: &Acl) -> usize {
+fn acl_len(acl: &Acl) -> usize {
     let entries = acl.entries().iter();
     4 + entries
-        .map(|entry| 4 + string(&entry.id.scheme) + string(&entry.id.id))
+        .map(|entry| 4 + string_len(&entry.id.scheme) + string_len(&entry.id.id))
         .sum::<usize>()
 }
 

@@ -78,16 +78,16 @@ fn stat(service: &mut Service, path: &str) -> Stat {
 }
 
 #[test]
-fn versions_wrap_and_one_that_wrapped_to_minus_one_fits_only_itself_and_any() {
+fn versions_wrap_and_minus_one_still_rejects_a_mismatch() {
     let mut service = server(Settings::default());
-    call(&mut service, &create("/a")).expect("creates");
+    call(&mut service, &create("/a")).expect("the create succeeds");
     service
         .model
         .nodes
         .get_mut("/a")
         .expect("the entry exists")
         .version = i32::MAX;
-    call(&mut service, &set("/a", "y", i32::MAX)).expect("fits");
+    call(&mut service, &set("/a", "y", i32::MAX)).expect("the version matches");
     assert_eq!(stat(&mut service, "/a").version, i32::MIN);
     service
         .model
@@ -95,20 +95,20 @@ fn versions_wrap_and_one_that_wrapped_to_minus_one_fits_only_itself_and_any() {
         .get_mut("/a")
         .expect("the entry exists")
         .version = -2;
-    call(&mut service, &set("/a", "y", -2)).expect("fits");
+    call(&mut service, &set("/a", "y", -2)).expect("the version matches");
     assert_eq!(stat(&mut service, "/a").version, -1);
     assert_eq!(
         call(&mut service, &set("/a", "y", 5)),
         Err(ErrorCode::BadVersion)
     );
-    call(&mut service, &set("/a", "y", -1)).expect("any");
+    call(&mut service, &set("/a", "y", -1)).expect("-1 matches any version");
     assert_eq!(stat(&mut service, "/a").version, 0);
 }
 
 #[test]
 fn sequence_numbers_overflow_into_the_negative() {
     let mut service = server(Settings::default());
-    call(&mut service, &create("/s")).expect("creates");
+    call(&mut service, &create("/s")).expect("the create succeeds");
     service
         .model
         .nodes
@@ -125,12 +125,12 @@ fn sequence_numbers_overflow_into_the_negative() {
 }
 
 #[test]
-fn the_first_version_is_a_setting_and_is_taken_back() {
+fn first_version_is_configurable_and_rollback_restores_zero() {
     let mut service = server(Settings {
         first_version: 1_000,
         ..Settings::default()
     });
-    call(&mut service, &create("/a")).expect("creates");
+    call(&mut service, &create("/a")).expect("the create succeeds");
     service.model.keep_journal();
     let before = service.model.mark();
     let set_acl = Op::SetAcl {
@@ -139,11 +139,11 @@ fn the_first_version_is_a_setting_and_is_taken_back() {
         version: 0,
     };
     for op in [set("/a", "y", 0), set_acl] {
-        call(&mut service, &op).expect("fits");
+        call(&mut service, &op).expect("the version matches");
     }
     let changed = stat(&mut service, "/a");
     assert_eq!((changed.version, changed.aversion), (1_000, 1_000));
-    service.model.back_to(before);
+    service.model.roll_back_to(before);
     let node = &service.model.nodes["/a"];
     assert_eq!((node.version, node.aversion), (0, 0));
 }
@@ -154,7 +154,7 @@ fn the_first_number_of_a_sequence_is_a_setting() {
         first_sequence: i32::MAX,
         ..Settings::default()
     });
-    call(&mut service, &create("/s")).expect("creates");
+    call(&mut service, &create("/s")).expect("the create succeeds");
     let sequential = create_in("/s/n", CreateMode::PersistentSequential, Acl::OPEN);
     for expected in ["/s/n2147483647", "/s/n-2147483648"] {
         let Ok(Reply::Created { path, .. }) = call(&mut service, &sequential) else {
@@ -173,9 +173,9 @@ fn errors_come_in_zookeepers_order() {
         ..Settings::default()
     });
     for path in ["/p", "/p/c"] {
-        call(&mut service, &create(path)).expect("creates");
+        call(&mut service, &create(path)).expect("the create succeeds");
     }
-    call(&mut service, &set_acl("/p", read_only())).expect("sets");
+    call(&mut service, &set_acl("/p", read_only())).expect("the set succeeds");
     let none = || Acl::new(vec![]);
     let ttl = |ttl_ms| CreateMode::PersistentWithTtl { ttl_ms };
     let invalid = CreateMode::Invalid {
@@ -214,7 +214,7 @@ fn errors_come_in_zookeepers_order() {
 }
 
 #[test]
-fn a_quota_of_bytes_is_enforced_and_a_failed_multi_gives_back_what_it_counted() {
+fn byte_quota_is_enforced_and_a_failed_multi_restores_counts() {
     let mut service = server(Settings {
         enforce_quota: true,
         ..Settings::default()
@@ -235,7 +235,7 @@ fn a_quota_of_bytes_is_enforced_and_a_failed_multi_gives_back_what_it_counted() 
         ),
         with("/zookeeper/quota/a/zookeeper_stats", ""),
     ] {
-        call(&mut service, &op).expect("creates");
+        call(&mut service, &op).expect("the create succeeds");
     }
     let counts = |service: &mut Service| {
         let op = Op::GetData {
@@ -243,7 +243,9 @@ fn a_quota_of_bytes_is_enforced_and_a_failed_multi_gives_back_what_it_counted() 
             watch: false,
         };
         match call(service, &op) {
-            Ok(Reply::Data { data, .. }) => String::from_utf8(data.expect("some").to_vec()),
+            Ok(Reply::Data { data, .. }) => {
+                String::from_utf8(data.expect("the node has data").to_vec())
+            }
             other => panic!("{other:?}"),
         }
         .expect("valid UTF-8")
@@ -269,21 +271,21 @@ fn a_quota_of_bytes_is_enforced_and_a_failed_multi_gives_back_what_it_counted() 
     assert!(matches!(done, Ok(Reply::Multi { .. })), "{done:?}");
     assert_eq!(counts(&mut service), "count=3,bytes=13");
     // Shrinking a node never exceeds a limit.
-    call(&mut service, &set("/a/c", "1", -1)).expect("sets");
-    call(&mut service, &delete("/a/b")).expect("deletes");
+    call(&mut service, &set("/a/c", "1", -1)).expect("the set succeeds");
+    call(&mut service, &delete("/a/b")).expect("the delete succeeds");
     assert_eq!(counts(&mut service), "count=2,bytes=6");
 }
 
 #[test]
-fn a_container_goes_once_used_and_a_ttl_node_when_its_time_is_over() {
+fn sweep_deletes_emptied_containers_and_expired_ttl_nodes() {
     let mut service = server(Settings::default());
     let ttl = CreateMode::PersistentWithTtl { ttl_ms: 100 };
     service.set_time(1_000);
     for (path, mode) in [("/c", CreateMode::Container), ("/t", ttl), ("/u", ttl)] {
-        call(&mut service, &create_in(path, mode, Acl::OPEN)).expect("creates");
+        call(&mut service, &create_in(path, mode, Acl::OPEN)).expect("the create succeeds");
     }
-    call(&mut service, &create("/u/x")).expect("creates");
-    let gone = |service: &mut Service, now| {
+    call(&mut service, &create("/u/x")).expect("the create succeeds");
+    let sweepable = |service: &mut Service, now| {
         service.set_time(now);
         service
             .model()
@@ -293,13 +295,13 @@ fn a_container_goes_once_used_and_a_ttl_node_when_its_time_is_over() {
             .collect::<Vec<_>>()
     };
     assert!(
-        gone(&mut service, 1_100).is_empty(),
+        sweepable(&mut service, 1_100).is_empty(),
         "an unused node has not expired"
     );
-    assert_eq!(gone(&mut service, 1_101), ["/t"]);
-    call(&mut service, &create("/c/x")).expect("creates");
-    call(&mut service, &delete("/c/x")).expect("deletes");
-    assert_eq!(gone(&mut service, 1_101), ["/c", "/t"]);
+    assert_eq!(sweepable(&mut service, 1_101), ["/t"]);
+    call(&mut service, &create("/c/x")).expect("the create succeeds");
+    call(&mut service, &delete("/c/x")).expect("the delete succeeds");
+    assert_eq!(sweepable(&mut service, 1_101), ["/c", "/t"]);
     let before = service.model().last_zxid();
     service.sweep();
     assert_eq!(
@@ -307,38 +309,47 @@ fn a_container_goes_once_used_and_a_ttl_node_when_its_time_is_over() {
         before.0 + 2,
         "each has its own transaction"
     );
-    assert!(gone(&mut service, 9_000).is_empty(), "/u has a child");
+    assert!(sweepable(&mut service, 9_000).is_empty(), "/u has a child");
 }
 
 #[test]
 fn delete_container_rejects_other_nodes() {
-    let call_for = |path: &str| Op::DeleteContainer { path: path.into() };
+    let delete_container = |path: &str| Op::DeleteContainer { path: path.into() };
     let with = |settings: Settings| {
         let mut service = server(settings);
-        call(&mut service, &create("/plain")).expect("creates");
+        call(&mut service, &create("/plain")).expect("the create succeeds");
         let container = create_in("/c", CreateMode::Container, Acl::OPEN);
-        call(&mut service, &container).expect("creates");
+        call(&mut service, &container).expect("the create succeeds");
         service
     };
     let mut guarded = with(Settings::default());
     assert_eq!(
-        call(&mut guarded, &call_for("/plain")),
+        call(&mut guarded, &delete_container("/plain")),
         Err(ErrorCode::BadArguments)
     );
     assert_eq!(
-        call(&mut guarded, &call_for("/zookeeper/quota")),
+        call(&mut guarded, &delete_container("/zookeeper/quota")),
         Err(ErrorCode::BadArguments)
     );
-    assert_eq!(call(&mut guarded, &call_for("/c")), Ok(Reply::Deleted));
-    let mut as_it_is = with(Settings::zookeeper_3_9_5());
-    assert_eq!(call(&mut as_it_is, &call_for("/plain")), Ok(Reply::Deleted));
+    assert_eq!(
+        call(&mut guarded, &delete_container("/c")),
+        Ok(Reply::Deleted)
+    );
+    let mut unguarded = with(Settings::zookeeper_3_9_5());
+    assert_eq!(
+        call(&mut unguarded, &delete_container("/plain")),
+        Ok(Reply::Deleted)
+    );
     call(
         &mut guarded,
         &create_in("/d", CreateMode::Container, Acl::OPEN),
     )
-    .expect("creates");
-    call(&mut guarded, &set_acl("/", read_only())).expect("sets");
-    assert_eq!(call(&mut guarded, &call_for("/d")), Err(ErrorCode::NoAuth));
+    .expect("the create succeeds");
+    call(&mut guarded, &set_acl("/", read_only())).expect("the set succeeds");
+    assert_eq!(
+        call(&mut guarded, &delete_container("/d")),
+        Err(ErrorCode::NoAuth)
+    );
 }
 
 #[test]
@@ -390,9 +401,9 @@ fn a_server_without_quorum_only_reads() {
 #[test]
 fn a_write_uses_the_acls_of_the_state_in_which_it_was_prepared() {
     let mut service = server(Settings::default());
-    call(&mut service, &create("/a")).expect("creates");
+    call(&mut service, &create("/a")).expect("the create succeeds");
     let before = service.model().last_zxid();
-    call(&mut service, &set_acl("/a", read_only())).expect("sets");
+    call(&mut service, &set_acl("/a", read_only())).expect("the set succeeds");
     let change = set("/a", "y", -1);
     assert_eq!(service.model().former_states(&change), [before]);
     assert_eq!(call(&mut service, &change), Err(ErrorCode::NoAuth));
@@ -411,10 +422,13 @@ fn a_failed_multi_rolls_back_acls_and_containers() {
     let errors = vec![ErrorCode::Ok, ErrorCode::NoAuth];
     assert_eq!(failed, Ok(Reply::MultiFailed { errors }));
     assert!(service.model().swept_at(i64::MAX).is_empty());
-    let alien = Op::Multi {
+    let unsupported = Op::Multi {
         ops: vec![set_acl("/", Acl::OPEN)],
     };
-    assert_eq!(call(&mut service, &alien), Err(ErrorCode::MarshallingError));
+    assert_eq!(
+        call(&mut service, &unsupported),
+        Err(ErrorCode::MarshallingError)
+    );
 }
 
 #[test]
@@ -426,7 +440,9 @@ fn a_probe_leaves_the_tree_as_it_is() {
         time_ms: 7,
     };
     model.create_session(stamp(1));
-    model.write(&create("/a"), stamp(2)).expect("creates");
+    model
+        .write(&create("/a"), stamp(2))
+        .expect("the create succeeds");
     let container = create_in("/c", CreateMode::Container, Acl::OPEN);
     for op in [
         set_acl("/a", read_only()),
@@ -449,7 +465,7 @@ fn get_ephemerals_filters_by_prefix() {
     let mut service = server(Settings::default());
     for path in ["/a1", "/a2", "/b"] {
         let op = create_in(path, CreateMode::Ephemeral, Acl::OPEN);
-        call(&mut service, &op).expect("creates");
+        call(&mut service, &op).expect("the create succeeds");
     }
     let mut find = |prefix: &str| {
         let prefix = prefix.into();
@@ -492,27 +508,29 @@ fn reconfig_checks_the_version_and_permissions() {
     let Ok(Reply::Reconfigured { data, .. }) = served.result else {
         panic!("{served:?}");
     };
-    let is = format!(
+    let expected = format!(
         "server.1=a:1:2:participant\nserver.2=b:1:2:participant\nversion={:x}",
         served.zxid.0
     );
-    assert_eq!(data, text(&is));
+    assert_eq!(data, text(&expected));
     let again = reconfig(members, 0);
     assert_eq!(call(&mut service, &again), Err(ErrorCode::BadVersion));
     let read = Op::GetData {
         path: CONFIG_NODE.into(),
         watch: false,
     };
-    assert!(matches!(call(&mut service, &read), Ok(Reply::Data { data, .. }) if data == text(&is)));
+    assert!(
+        matches!(call(&mut service, &read), Ok(Reply::Data { data, .. }) if data == text(&expected))
+    );
 }
 
 #[test]
-fn the_configurations_node_is_of_its_version_and_of_any_time() {
+fn config_node_mzxid_is_its_version_and_mtime_is_ignored() {
     let model = Model::with(Settings {
         first_configuration: Some("version=100000000".into()),
         ..Settings::default()
     });
-    for (path, mzxid, is_free) in [(CONFIG_NODE, 1 << 32, true), ("/zookeeper", 0, false)] {
+    for (path, mzxid, is_accepted) in [(CONFIG_NODE, 1 << 32, true), ("/zookeeper", 0, false)] {
         let read = Op::GetData {
             path: path.into(),
             watch: false,
@@ -521,17 +539,17 @@ fn the_configurations_node_is_of_its_version_and_of_any_time() {
             panic!("{path} exists");
         };
         assert_eq!(stat.mzxid, Zxid(mzxid));
-        let is_taken = |stat| {
+        let model_accepts = |stat| {
             let data = data.clone();
             model.would_answer(&read, Ok(&Reply::Data { data, stat }))
         };
-        assert_eq!(is_taken(Stat { mtime: 7, ..stat }), is_free);
-        assert!(!is_taken(Stat { ctime: 7, ..stat }));
+        assert_eq!(model_accepts(Stat { mtime: 7, ..stat }), is_accepted);
+        assert!(!model_accepts(Stat { ctime: 7, ..stat }));
     }
 }
 
 #[test]
-fn a_connection_takes_its_identities_and_watches_with_it() {
+fn disconnect_drops_identities_and_watches() {
     let mut service = server(Settings::default());
     let auth = Op::AddAuth {
         scheme: "digest".into(),
@@ -543,7 +561,7 @@ fn a_connection_takes_its_identities_and_watches_with_it() {
         CreateMode::Persistent,
         Acl::one(Perms::ALL, "auth", ""),
     );
-    call(&mut service, &mine).expect("creates");
+    call(&mut service, &mine).expect("the create succeeds");
     let read = Op::GetData {
         path: "/m".into(),
         watch: true,
@@ -567,7 +585,7 @@ fn a_connection_takes_its_identities_and_watches_with_it() {
 #[test]
 fn persistent_watches_are_set_again_without_catching_up() {
     let mut service = server(Settings::default());
-    call(&mut service, &create("/a")).expect("creates");
+    call(&mut service, &create("/a")).expect("the create succeeds");
     let again = WatchesToSet {
         persistent: vec!["/a".into()],
         recursive: vec!["/a".into()],

@@ -41,7 +41,7 @@ pub(crate) struct Node {
     /// against one of them.
     pub former_acls: Vec<(Zxid, Acl)>,
     /// The last closeSession that deleted children of this node, or zero.
-    pub bereft: Zxid,
+    pub last_ephemeral_cleanup: Zxid,
 }
 
 impl Node {
@@ -61,7 +61,7 @@ impl Node {
             life: Life::Unbound,
             acl: Acl::OPEN,
             former_acls: Vec::new(),
-            bereft: Zxid::ZERO,
+            last_ephemeral_cleanup: Zxid::ZERO,
         }
     }
 
@@ -78,7 +78,7 @@ impl Node {
     /// Whether a leader that has applied up to `state` considers the node nonempty. It counts a
     /// closing session's ephemerals until it applies the close.
     pub fn has_children_at(&self, state: Option<Zxid>) -> bool {
-        !self.children.is_empty() || state.is_some_and(|state| self.bereft > state)
+        !self.children.is_empty() || state.is_some_and(|state| self.last_ephemeral_cleanup > state)
     }
 
     pub fn stat(&self) -> Stat {

@@ -22,7 +22,7 @@ impl Modes {
     }
 
     /// The mode that a removeWatches or checkWatches request refers to, or `None` for any mode.
-    fn named(&mut self, kind: WatcherType) -> Option<&mut bool> {
+    fn flag_for(&mut self, kind: WatcherType) -> Option<&mut bool> {
         match kind {
             WatcherType::Any => None,
             WatcherType::Children | WatcherType::Data => Some(&mut self.one_shot),
@@ -32,7 +32,7 @@ impl Modes {
     }
 
     fn has(mut self, kind: WatcherType) -> bool {
-        match self.named(kind) {
+        match self.flag_for(kind) {
             Some(mode) => *mode,
             None => !self.is_none(),
         }
@@ -58,12 +58,12 @@ impl WatchTable {
             (Op::AddWatch { path, mode }, Ok(_)) => self.add(session, path, *mode),
             _ => {
                 // An absent node can be watched, but an unreadable one cannot.
-                let lets = match result {
+                let node_exists = match result {
                     Ok(_) => Some(true),
                     Err(zabsim_types::ErrorCode::NoNode) => Some(false),
                     Err(_) => None,
                 };
-                if let Some((list, path)) = lets.and_then(|found| watch_of(op, found)) {
+                if let Some((list, path)) = node_exists.and_then(|found| watch_of(op, found)) {
                     self.arm(session, list, path);
                 }
             }
@@ -104,13 +104,13 @@ impl WatchTable {
             }
             found = true;
             let was_recursive = modes.recursive;
-            match modes.named(kind) {
+            match modes.flag_for(kind) {
                 Some(mode) => *mode = false,
                 None => *modes = Modes::default(),
             }
             let is_recursive = modes.recursive;
             self.recursive -= usize::from(was_recursive && !is_recursive);
-            self.clear(*list, path);
+            self.drop_empty_entries(*list, path);
         }
         found
     }
@@ -139,7 +139,7 @@ impl WatchTable {
         let mut fired = Vec::new();
         let mut observed_deleted: Vec<(SessionId, &ZPath)> = Vec::new();
         for trigger in triggers {
-            let reached = self.reached(trigger);
+            let reached = self.take_watchers(trigger);
             let gone = trigger.kind == WatchKind::NodeDeleted;
             for session in reached {
                 match trigger.list {
@@ -167,14 +167,14 @@ impl WatchTable {
     }
 
     /// The sessions whose watches a trigger fires. Consumes their one-shot watches.
-    fn reached(&mut self, trigger: &Trigger) -> Vec<SessionId> {
+    fn take_watchers(&mut self, trigger: &Trigger) -> Vec<SessionId> {
         let mut reached: Vec<SessionId> = Vec::new();
         if let Some(watchers) = self.list(trigger.list).get_mut(&trigger.path) {
             reached.extend(watchers.keys());
             for modes in watchers.values_mut() {
                 modes.one_shot = false;
             }
-            self.clear(trigger.list, &trigger.path);
+            self.drop_empty_entries(trigger.list, &trigger.path);
         }
         if trigger.list == WatchList::Data && self.recursive > 0 {
             let mut above = parent_of(&trigger.path);
@@ -212,7 +212,7 @@ impl WatchTable {
     }
 
     /// Drops a path's entries that have no mode left.
-    fn clear(&mut self, list: WatchList, path: &str) {
+    fn drop_empty_entries(&mut self, list: WatchList, path: &str) {
         if let Some(watchers) = self.list(list).get_mut(path) {
             watchers.retain(|_, modes| !modes.is_none());
             if watchers.is_empty() {
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_persistent_watch_outlives_the_one_shot_beside_it() {
+    fn a_persistent_watch_outlives_a_one_shot_on_the_same_path() {
         let mut table = WatchTable::default();
         let path: ZPath = "/a".into();
         table.add(ME, &path, AddWatchMode::Persistent);

@@ -108,7 +108,7 @@ const SHOWN_MAX: usize = 200;
 
 impl ConflictContext<'_, '_> {
     /// Converts a check's violation into a conflict.
-    pub fn of_report(self, found: &Diagnosed) -> Option<DiagnosedConflict> {
+    pub fn describe_report(self, found: &Diagnosed) -> Option<DiagnosedConflict> {
         let report = &found.report;
         let violation = report.violation.as_ref()?;
         let mut places: Vec<u32> = report.about.clone();
@@ -137,12 +137,12 @@ impl ConflictContext<'_, '_> {
     }
 
     /// Describes why no log exists. `witness` is the log of the attempt that got furthest.
-    pub fn of_failure(self, failure: &Failure, witness: &CommittedLog) -> DiagnosedConflict {
-        self.of(failure, failure.call(), None, witness)
+    pub fn describe_failure(self, failure: &Failure, witness: &CommittedLog) -> DiagnosedConflict {
+        self.describe_in_scope(failure, failure.call(), None, witness)
     }
 
     /// Describes why no log exists for one subtree.
-    pub fn of_part(
+    pub fn describe_subtree_failure(
         self,
         contradiction: &Contradiction,
         witness: &CommittedLog,
@@ -153,10 +153,10 @@ impl ConflictContext<'_, '_> {
             call,
         } = contradiction;
         let call = call.and_then(|id| self.history.index(id));
-        self.of(failure, call.map(|at| at as u32), Some(root), witness)
+        self.describe_in_scope(failure, call.map(|at| at as u32), Some(root), witness)
     }
 
-    fn of(
+    fn describe_in_scope(
         self,
         failure: &Failure,
         call: Option<u32>,
@@ -181,20 +181,23 @@ impl ConflictContext<'_, '_> {
         };
         let (cause, conflict) = match (&failure.why, call) {
             (
-                Reason::Answer {
+                Reason::WrongResponse {
                     expected: Some(expected),
                     ..
                 },
                 Some(at),
             ) => {
-                let mut conflict = self.of_response(at, expected, witness);
+                let mut conflict = self.describe_response(at, expected, witness);
                 conflict.sentence.push_str(&qualifier);
                 conflict.prefix = prefix;
                 (Cause::new("result-fits-no-log"), conflict)
             }
-            (Reason::Untrue(trace), _) => {
-                let parts = self.heard(trace).into_iter().chain(self.at(zxid));
-                let (kind, path) = (trace.kind, &trace.path);
+            (Reason::SpuriousEvent(change), _) => {
+                let parts = self
+                    .notifications_of(change)
+                    .into_iter()
+                    .chain(self.operation_at(zxid));
+                let (kind, path) = (change.kind, &change.path);
                 let sentence = format!(
                     "a client received {kind} for {path} at zxid {zxid}, but that transaction \
                      made no such change{qualifier}"
@@ -205,9 +208,12 @@ impl ConflictContext<'_, '_> {
                     conflict("watches", sentence, parts.collect(), Vec::new()),
                 )
             }
-            (Reason::Untold(trace), _) => {
-                let parts = self.unnotified(trace).into_iter().chain(self.at(zxid));
-                let (kind, path) = (trace.kind, &trace.path);
+            (Reason::MissingEvent(change), _) => {
+                let parts = self
+                    .find_missed_notification(change)
+                    .into_iter()
+                    .chain(self.operation_at(zxid));
+                let (kind, path) = (change.kind, &change.path);
                 let sentence = format!(
                     "a client that watched {path} observed states after {zxid}, but never \
                      received {kind}{qualifier}"
@@ -218,7 +224,7 @@ impl ConflictContext<'_, '_> {
                     conflict("watches", sentence, parts.collect(), Vec::new()),
                 )
             }
-            (Reason::Unmade { session }, _) => {
+            (Reason::SessionNotCreated { session }, _) => {
                 let sentence = format!(
                     "session {session} was used, but no transaction up to {zxid} can have created \
                      it"
@@ -235,25 +241,31 @@ impl ConflictContext<'_, '_> {
                 );
                 (
                     Cause::new("transaction-without-request"),
-                    conflict("write-order", sentence, self.shown(zxid), Vec::new()),
+                    conflict(
+                        "write-order",
+                        sentence,
+                        self.first_stat_with(zxid),
+                        Vec::new(),
+                    ),
                 )
             }
         };
         let scope = if root.is_some() { "subtree" } else { "tree" };
         match failure.why {
-            Reason::Unmade { .. } => (conflict, cause),
+            Reason::SessionNotCreated { .. } => (conflict, cause),
             _ => (conflict, cause.with("scope", scope)),
         }
     }
 
-    /// Describes an incorrect response, with the updates behind the actual and the expected result.
-    fn of_response(self, at: u32, expected: &OpResult, witness: &CommittedLog) -> Conflict {
+    /// Describes an incorrect response, with the updates that produced the actual and the expected
+    /// result.
+    fn describe_response(self, at: u32, expected: &OpResult, witness: &CommittedLog) -> Conflict {
         let call = &self.history.calls[at as usize];
-        let given = call.observed().expect("the call has a response");
-        let differences = text::differences(given, expected);
+        let actual = call.observed().expect("the call has a response");
+        let differences = text::differences(actual, expected);
         let mut places: BTreeSet<u32> = BTreeSet::new();
         let mut unnamed = None;
-        for zxid in zxids_in(&differences, given.ok(), expected.as_ref().ok()) {
+        for zxid in differing_zxids(&differences, actual.ok(), expected.as_ref().ok()) {
             match self.update_at(zxid) {
                 Some(other) => {
                     places.insert(other);
@@ -262,16 +274,16 @@ impl ConflictContext<'_, '_> {
                 None => {}
             }
         }
-        if let Ok(Reply::Created { path, .. }) = given {
-            places.extend(self.made(path));
+        if let Ok(Reply::Created { path, .. }) = actual {
+            places.extend(self.creators_of(path));
         }
-        for child in children_in(call.op(), given.ok(), expected.as_ref().ok()) {
-            places.extend(self.last_at(&child, call.zxid));
+        for child in differing_children(call.op(), actual.ok(), expected.as_ref().ok()) {
+            places.extend(self.last_update_of(&child, call.zxid));
         }
         places.remove(&at);
-        let last = first_path(call.op()).and_then(|path| self.last_at(path, call.zxid));
+        let last = first_path(call.op()).and_then(|path| self.last_update_of(path, call.zxid));
         // A node's existence and version depend only on its last update.
-        let of_node = [given, expected.as_ref().map_err(|code| *code)]
+        let of_node = [actual, expected.as_ref().map_err(|code| *code)]
             .iter()
             .any(|answer| {
                 matches!(
@@ -335,12 +347,12 @@ impl ConflictContext<'_, '_> {
         })
     }
 
-    fn at(self, zxid: Zxid) -> Option<Operation> {
+    fn operation_at(self, zxid: Zxid) -> Option<Operation> {
         self.update_at(zxid).map(|at| self.call(at))
     }
 
     /// The calls that successfully created `path`.
-    fn made<'p>(self, path: &'p ZPath) -> impl Iterator<Item = u32> + 'p
+    fn creators_of<'p>(self, path: &'p ZPath) -> impl Iterator<Item = u32> + 'p
     where
         Self: 'p,
     {
@@ -351,34 +363,34 @@ impl ConflictContext<'_, '_> {
     }
 
     /// The last successful update of `path` or its children before the zxid `before`.
-    fn last_at(self, path: &ZPath, before: Zxid) -> Option<u32> {
+    fn last_update_of(self, path: &ZPath, before: Zxid) -> Option<u32> {
         let answered = self.history.answered.iter().copied();
         let of_it = answered.filter(|at| {
             let other = &self.history.calls[*at as usize];
             let own = other.is_update()
                 && other.zxid < before
                 && matches!(other.outcome(), Outcome::Ok(reply) if !matches!(reply, Reply::MultiFailed { .. }));
-            own && changes(other, path)
+            own && changes_node(other, path)
         });
         of_it.max_by_key(|at| self.history.calls[*at as usize].zxid)
     }
 
     /// The notifications of this change.
-    fn heard(self, trace: &ObservedChange) -> Vec<Operation> {
+    fn notifications_of(self, change: &ObservedChange) -> Vec<Operation> {
         let events = (0u32..).zip(self.history.events);
         let same = events.filter(|(_, event)| match &event.kind {
             HistoryKind::Watch {
                 zxid: Some(zxid),
                 event,
                 ..
-            } => (*zxid, event.kind, &event.path) == (trace.zxid, trace.kind, &trace.path),
+            } => (*zxid, event.kind, &event.path) == (change.zxid, change.kind, &change.path),
             _ => false,
         });
         same.filter_map(|(at, _)| self.event(at)).collect()
     }
 
     /// The first response whose `Stat` contains `zxid`.
-    fn shown(self, zxid: Zxid) -> Vec<Operation> {
+    fn first_stat_with(self, zxid: Zxid) -> Vec<Operation> {
         let mut answered = self.history.answered.iter();
         let names = |at: &&u32| match self.history.calls[**at as usize].outcome() {
             Outcome::Ok(reply) => reply
@@ -395,30 +407,31 @@ impl ConflictContext<'_, '_> {
 
     /// Finds a client that missed a notification. Returns the read that set its watch and its first
     /// response after the change.
-    fn unnotified(self, trace: &ObservedChange) -> Vec<Operation> {
+    fn find_missed_notification(self, change: &ObservedChange) -> Vec<Operation> {
         let history = self.history;
         for session in &history.sessions {
-            let mut left = None;
+            let mut watch_call = None;
             for at in &session.answered {
                 let call = &history.calls[*at as usize];
-                if call.zxid < trace.zxid {
-                    if watches(call.op(), trace.kind, &trace.path) {
-                        left = Some(*at);
+                if call.zxid < change.zxid {
+                    if watch_would_fire(call.op(), change.kind, &change.path) {
+                        watch_call = Some(*at);
                     }
                     continue;
                 }
-                let Some(left) = left else { break };
-                let from = history.calls[left as usize].done as usize;
+                let Some(watch_call) = watch_call else { break };
+                let from = history.calls[watch_call as usize].done as usize;
                 let to = call.done as usize;
                 // A persistent watch survives earlier events, but a one-time watch is consumed by
                 // any.
-                let stays = matches!(history.calls[left as usize].op(), Op::AddWatch { .. });
+                let has_persistent_watch =
+                    matches!(history.calls[watch_call as usize].op(), Op::AddWatch { .. });
                 let notification = history.events[from..=to].iter().any(|event| {
                     event.process == call.process()
                         && match &event.kind {
                             HistoryKind::Watch { zxid, event, .. } => {
-                                let same = zxid.is_none_or(|zxid| zxid == trace.zxid);
-                                event.path == trace.path && (same || !stays)
+                                let same = zxid.is_none_or(|zxid| zxid == change.zxid);
+                                event.path == change.path && (same || !has_persistent_watch)
                             }
                             HistoryKind::Session { change } => matches!(
                                 change,
@@ -430,7 +443,7 @@ impl ConflictContext<'_, '_> {
                         }
                 });
                 if !notification {
-                    return vec![self.call(left), self.call(*at)];
+                    return vec![self.call(watch_call), self.call(*at)];
                 }
                 break;
             }
@@ -527,10 +540,10 @@ impl ConflictContext<'_, '_> {
 }
 
 /// The zxids that correspond to the differing fields.
-fn zxids_in(
+fn differing_zxids(
     differences: &[Difference],
-    given: Option<&Reply>,
-    due: Option<&Reply>,
+    actual: Option<&Reply>,
+    expected: Option<&Reply>,
 ) -> BTreeSet<Zxid> {
     let mut zxids = BTreeSet::new();
     let differs = |names: &[&str]| {
@@ -538,8 +551,8 @@ fn zxids_in(
             .iter()
             .any(|(what, ..)| names.iter().any(|name| what.ends_with(name)))
     };
-    let gone = given.is_none() || due.is_none();
-    for reply in given.into_iter().chain(due) {
+    let gone = actual.is_none() || expected.is_none();
+    for reply in actual.into_iter().chain(expected) {
         let parts: Vec<&Reply> = match reply {
             Reply::Multi { results } => results.iter().collect(),
             Reply::MultiRead { results } => results.iter().flatten().collect(),
@@ -561,18 +574,24 @@ fn zxids_in(
 }
 
 /// Some of the children that only one of the two lists contains.
-fn children_in(op: &Op, given: Option<&Reply>, due: Option<&Reply>) -> Vec<ZPath> {
+fn differing_children(op: &Op, actual: Option<&Reply>, expected: Option<&Reply>) -> Vec<ZPath> {
     let (
         Op::GetChildren { path, .. },
-        Some(Reply::Children { names: given, .. }),
-        Some(Reply::Children { names: due, .. }),
-    ) = (op, given, due)
+        Some(Reply::Children { names: actual, .. }),
+        Some(Reply::Children {
+            names: expected, ..
+        }),
+    ) = (op, actual, expected)
     else {
         return Vec::new();
     };
     let above = path.trim_end_matches('/');
-    let other = |name: &&std::sync::Arc<str>| !(given.contains(*name) && due.contains(*name));
-    let names = given.iter().chain(due).filter(other).take(CHILDREN_MAX);
+    let other = |name: &&std::sync::Arc<str>| !(actual.contains(*name) && expected.contains(*name));
+    let names = actual
+        .iter()
+        .chain(expected)
+        .filter(other)
+        .take(CHILDREN_MAX);
     names.map(|name| format!("{above}/{name}").into()).collect()
 }
 
@@ -580,7 +599,7 @@ fn children_in(op: &Op, given: Option<&Reply>, due: Option<&Reply>) -> Vec<ZPath
 const CHILDREN_MAX: usize = 2;
 
 /// Whether a watch set by `op` would fire for this change.
-fn watches(op: &Op, kind: WatchKind, path: &ZPath) -> bool {
+fn watch_would_fire(op: &Op, kind: WatchKind, path: &ZPath) -> bool {
     match op {
         Op::GetData { path: of, watch } | Op::Exists { path: of, watch } => {
             *watch && of == path && kind != WatchKind::NodeChildrenChanged
@@ -600,7 +619,7 @@ fn watches(op: &Op, kind: WatchKind, path: &ZPath) -> bool {
 
 /// Whether a successful update created, modified or deleted the node, or created or deleted a
 /// child.
-fn changes(call: &Call<'_>, path: &ZPath) -> bool {
+fn changes_node(call: &Call<'_>, path: &ZPath) -> bool {
     fn one(op: &Op, reply: Option<&Reply>, path: &ZPath) -> bool {
         match (op, reply) {
             (_, Some(Reply::Created { path: made, .. })) => {

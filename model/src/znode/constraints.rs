@@ -29,8 +29,8 @@ pub(super) struct UnansweredUpdate {
     pub call: u32,
     /// The index of its session in the history.
     pub slot: u32,
-    /// An exclusive lower bound on its zxid: the highest that any client had seen at its
-    /// invocation, or that its session's earlier updates have.
+    /// An exclusive lower bound on the update's zxid. It is the highest zxid among those that
+    /// clients had seen at its invocation and those of its session's earlier updates.
     pub above: Zxid,
     /// An exclusive upper bound on its zxid, from a later update of its session.
     pub below: Zxid,
@@ -45,7 +45,7 @@ pub(super) struct UnansweredUpdate {
     pub previous: Option<u32>,
     /// The index after its session's last unanswered update.
     pub session_end: u32,
-    /// The index of its session in `lives`, or `u32::MAX` if there is none.
+    /// The index of its session in `lifetimes`, or `u32::MAX` if there is none.
     pub life: u32,
 }
 
@@ -58,23 +58,23 @@ pub(super) struct Constraints {
     /// The highest observed counter of each epoch.
     pub epochs: BTreeMap<u32, u32>,
     /// The changes observed at zxids that have no reply.
-    pub traces: Vec<ObservedChange>,
+    pub gap_changes: Vec<ObservedChange>,
     /// The watch events for zxids that have a reply.
     pub notified: Vec<ObservedChange>,
     /// The zxids of updates outside the subtree being checked.
-    pub foreign: Vec<Zxid>,
+    pub outside_zxids: Vec<Zxid>,
     /// The ephemeral nodes that each session may have created.
     pub ephemerals: Lookup<SessionId, Vec<ZPath>>,
     /// Whether only a subtree is checked, so that any gap may be an update outside it.
-    pub is_part: bool,
+    pub is_subtree: bool,
     /// The leader's timestamp of each transaction, where a `Stat` reveals it.
     pub times: Lookup<Zxid, i64>,
     /// The updates with unknown outcome, grouped by session and in session order.
-    pub loose: Vec<UnansweredUpdate>,
+    pub unanswered: Vec<UnansweredUpdate>,
     /// The sessions, ordered by the deadline for their creation.
-    pub lives: Vec<SessionLifetime>,
-    /// For each observed zxid, the latest invocation of an update up to it and the earliest
-    /// observation from it on.
+    pub lifetimes: Vec<SessionLifetime>,
+    /// One entry per observation of a zxid, sorted: the zxid, the position of the latest invocation
+    /// among updates up to it, and the position at which it or a later zxid was first observed.
     spans: Vec<(Zxid, u32, u32)>,
     /// The intervals in which some client had no session. Servers may then have created sessions
     /// that no client learned of.
@@ -85,49 +85,51 @@ impl Constraints {
     /// Derives the constraints. `from_start` means that all clients were trying to connect from the
     /// start of the history.
     pub fn new(history: &History<'_>, settings: &Settings, from_start: bool) -> Constraints {
-        let mut known = Constraints {
+        let mut constraints = Constraints {
             updates: Vec::new(),
             reads: Vec::new(),
             epochs: BTreeMap::new(),
-            traces: Vec::new(),
+            gap_changes: Vec::new(),
             notified: Vec::new(),
-            foreign: Vec::new(),
+            outside_zxids: Vec::new(),
             ephemerals: Lookup::new(),
-            is_part: false,
+            is_subtree: false,
             times: Lookup::new(),
-            loose: Vec::new(),
-            lives: Vec::new(),
+            unanswered: Vec::new(),
+            lifetimes: Vec::new(),
             without_session: Vec::new(),
             spans: Vec::new(),
         };
         for at in &history.answered {
             let call = &history.calls[*at as usize];
-            known.answer(call, *at);
+            constraints.record_response(call, *at);
         }
-        known.updates.compact_sort();
-        known.updates.dedup_by_key(|(zxid, _)| *zxid);
-        known.reads.compact_sort();
-        known.events(history, from_start);
-        let updates = &known.updates;
+        constraints.updates.compact_sort();
+        constraints.updates.dedup_by_key(|(zxid, _)| *zxid);
+        constraints.reads.compact_sort();
+        constraints.record_events(history, from_start);
+        let updates = &constraints.updates;
         let is_known = |zxid: Zxid| updates.binary_search_by_key(&zxid, |(z, _)| *z).is_ok();
-        known.notified.retain(|trace| is_known(trace.zxid));
-        known.notified.compact_sort();
-        known.notified.dedup();
-        known.traces.retain(|trace| !is_known(trace.zxid));
-        known.traces.compact_sort();
-        known.traces.dedup();
-        known.fill_spans(history);
+        constraints.notified.retain(|change| is_known(change.zxid));
+        constraints.notified.compact_sort();
+        constraints.notified.dedup();
+        constraints
+            .gap_changes
+            .retain(|change| !is_known(change.zxid));
+        constraints.gap_changes.compact_sort();
+        constraints.gap_changes.dedup();
+        constraints.fill_spans(history);
         for call in &history.calls {
-            known.note_ephemerals(call.op(), call.session);
+            constraints.note_ephemerals(call.op(), call.session);
         }
-        known.sessions(history, settings);
-        known.unanswered(history);
-        pinned::pin(&mut known, history);
-        known.link_loose(history);
-        known
+        constraints.collect_lifetimes(history, settings);
+        constraints.collect_unanswered(history);
+        pinned::pin(&mut constraints, history);
+        constraints.link_unanswered(history);
+        constraints
     }
 
-    fn name(&mut self, zxid: Zxid) {
+    fn record_zxid(&mut self, zxid: Zxid) {
         if zxid == Zxid::NO_STATE {
             return;
         }
@@ -135,8 +137,8 @@ impl Constraints {
         *last = zxid.counter().max(*last);
     }
 
-    fn answer(&mut self, call: &Call<'_>, at: u32) {
-        self.name(call.zxid);
+    fn record_response(&mut self, call: &Call<'_>, at: u32) {
+        self.record_zxid(call.zxid);
         if call.is_update() {
             self.updates.push((call.zxid, at));
         } else if call.is_read() {
@@ -148,21 +150,21 @@ impl Constraints {
         match (call.op(), reply) {
             (Op::Multi { ops }, Reply::Multi { results }) => {
                 for (op, reply) in ops.iter().zip(results) {
-                    self.stat(op, reply);
+                    self.record_stat(op, reply);
                 }
             }
             (Op::MultiRead { ops }, Reply::MultiRead { results }) => {
                 for (op, result) in ops.iter().zip(results) {
                     if let Ok(reply) = result {
-                        self.stat(op, reply);
+                        self.record_stat(op, reply);
                     }
                 }
             }
-            (op, reply) => self.stat(op, reply),
+            (op, reply) => self.record_stat(op, reply),
         }
     }
 
-    fn stat(&mut self, op: &Op, reply: &Reply) {
+    fn record_stat(&mut self, op: &Op, reply: &Reply) {
         if let (Op::Reconfig { .. }, Reply::Reconfigured { stat, .. }) = (op, reply) {
             self.times.entry(stat.mzxid).or_insert(stat.mtime);
             return;
@@ -177,18 +179,18 @@ impl Constraints {
             ..
         } = *stat;
         if czxid > Zxid::ZERO {
-            self.name(czxid);
+            self.record_zxid(czxid);
             self.times.entry(czxid).or_insert(stat.ctime);
-            self.trace(czxid, WatchKind::NodeCreated, path);
+            self.record_change(czxid, WatchKind::NodeCreated, path);
         }
         if mzxid > czxid {
-            self.name(mzxid);
+            self.record_zxid(mzxid);
             self.times.entry(mzxid).or_insert(stat.mtime);
-            self.trace(mzxid, WatchKind::NodeDataChanged, path);
+            self.record_change(mzxid, WatchKind::NodeDataChanged, path);
         }
         if pzxid > czxid {
-            self.name(pzxid);
-            self.trace(pzxid, WatchKind::NodeChildrenChanged, path);
+            self.record_zxid(pzxid);
+            self.record_change(pzxid, WatchKind::NodeChildrenChanged, path);
         }
     }
 
@@ -206,19 +208,19 @@ impl Constraints {
         }
     }
 
-    fn trace(&mut self, zxid: Zxid, kind: WatchKind, path: &ZPath) {
+    fn record_change(&mut self, zxid: Zxid, kind: WatchKind, path: &ZPath) {
         // Most stats repeat a recent one, so checking the last few removes most duplicates.
-        let again = |trace: &ObservedChange| {
-            trace.zxid == zxid && trace.kind == kind && trace.path == *path
+        let again = |change: &ObservedChange| {
+            change.zxid == zxid && change.kind == kind && change.path == *path
         };
-        if self.traces.iter().rev().take(8).any(again) {
+        if self.gap_changes.iter().rev().take(8).any(again) {
             return;
         }
         let path = path.clone();
-        self.traces.push(ObservedChange { zxid, kind, path });
+        self.gap_changes.push(ObservedChange { zxid, kind, path });
     }
 
-    fn events(&mut self, history: &History<'_>, from_start: bool) {
+    fn record_events(&mut self, history: &History<'_>, from_start: bool) {
         let mut without: Lookup<u32, Option<u32>> = Lookup::new();
         for (at, event) in history.events.iter().enumerate() {
             let process = without
@@ -230,8 +232,8 @@ impl Constraints {
                     event,
                     ..
                 } => {
-                    self.name(*zxid);
-                    self.trace(*zxid, event.kind, &event.path);
+                    self.record_zxid(*zxid);
+                    self.record_change(*zxid, event.kind, &event.path);
                     self.notified.push(ObservedChange {
                         zxid: *zxid,
                         kind: event.kind,
@@ -239,7 +241,7 @@ impl Constraints {
                     });
                 }
                 HistoryKind::Session { change } => match change {
-                    SessionChange::WatchesSet { zxid, .. } => self.name(*zxid),
+                    SessionChange::WatchesSet { zxid, .. } => self.record_zxid(*zxid),
                     SessionChange::Connected { .. } => {
                         if let Some(from) = process.take() {
                             self.without_session.push((from, at as u32));
@@ -257,7 +259,7 @@ impl Constraints {
     }
 
     /// Computes each session's lifetime, including the deadline for its creation.
-    fn sessions(&mut self, history: &History<'_>, settings: &Settings) {
+    fn collect_lifetimes(&mut self, history: &History<'_>, settings: &Settings) {
         // For each call, the lowest zxid among the updates invoked from then on.
         let mut from = vec![Zxid::NO_STATE; history.calls.len() + 1];
         for (at, call) in history.calls.iter().enumerate().rev() {
@@ -269,10 +271,10 @@ impl Constraints {
             };
         }
         let before = |zxid: Zxid| Zxid(zxid.0.saturating_sub(1));
-        let mut lives: Lookup<SessionId, SessionLifetime> = Lookup::new();
+        let mut lifetimes: Lookup<SessionId, SessionLifetime> = Lookup::new();
         let fresh = |session| SessionLifetime {
             session,
-            made_by: Zxid::NO_STATE,
+            created_by: Zxid::NO_STATE,
             last: Zxid::ZERO,
             notified: Zxid::ZERO,
             expired: false,
@@ -285,18 +287,18 @@ impl Constraints {
                 change: SessionChange::Connected { timeout_ms, .. },
             } = &event.kind
             {
-                let life = lives
+                let life = lifetimes
                     .entry(event.session)
                     .or_insert_with(|| fresh(event.session));
                 let calls = &history.calls;
                 let later = calls.partition_point(|call| call.invoked < at as u32);
                 if from[later] != Zxid::NO_STATE {
-                    life.made_by = life.made_by.min(before(from[later]));
+                    life.created_by = life.created_by.min(before(from[later]));
                 }
                 life.connected = life.connected.min(at as u32);
                 life.timeout_ms = life.timeout_ms.max(*timeout_ms);
             }
-            let Some(life) = lives.get_mut(&event.session) else {
+            let Some(life) = lifetimes.get_mut(&event.session) else {
                 continue;
             };
             match &event.kind {
@@ -314,7 +316,7 @@ impl Constraints {
             .iter()
             .filter(|s| s.session != SessionId::NONE)
         {
-            let life = lives
+            let life = lifetimes
                 .entry(session.session)
                 .or_insert_with(|| fresh(session.session));
             for at in &session.answered {
@@ -325,34 +327,34 @@ impl Constraints {
                 // Only updates give a bound, because a lagging server may serve reads before it
                 // applies the session's creation.
                 if call.is_update() {
-                    life.made_by = life.made_by.min(before(call.zxid));
+                    life.created_by = life.created_by.min(before(call.zxid));
                 }
                 life.last = life.last.max(call.zxid);
                 life.closes |= *call.op() == Op::CloseSession;
             }
         }
         // A session created by a read-only server has no transaction.
-        let provisional = provisional(history);
-        lives.retain(|session, _| !provisional.contains(session));
-        self.lives = lives.into_order().map(|(_, life)| life).collect();
+        let provisional = provisional_sessions(history);
+        lifetimes.retain(|session, _| !provisional.contains(session));
+        self.lifetimes = lifetimes.into_order().map(|(_, life)| life).collect();
         if settings.local_sessions {
-            let all = std::mem::take(&mut self.lives);
+            let all = std::mem::take(&mut self.lifetimes);
             if settings.upgrade_local_sessions {
-                self.lives = local_sessions::lives(history, all);
+                self.lifetimes = local_sessions::lifetimes(history, all);
             }
         }
-        self.lives
-            .compact_sort_by_key(|life| (life.made_by, life.connected, life.session));
+        self.lifetimes
+            .compact_sort_by_key(|life| (life.created_by, life.connected, life.session));
     }
 
-    fn unanswered(&mut self, history: &History<'_>) {
+    fn collect_unanswered(&mut self, history: &History<'_>) {
         // The highest zxid that any client had seen when each call was invoked.
         let answered = history.answered.iter().map(|at| {
             let call = &history.calls[*at as usize];
             (call.done, call.zxid)
         });
         let notified = history.notifications();
-        let notified = notified.filter_map(|(at, event)| Some((at as u32, shown_by(event)?)));
+        let notified = notified.filter_map(|(at, event)| Some((at as u32, revealed_zxid(event)?)));
         let mut seen: Vec<(u32, Zxid)> = answered.chain(notified).collect();
         seen.compact_sort();
         let mut seen = seen.into_iter().peekable();
@@ -369,16 +371,16 @@ impl Constraints {
         let conns = connections(history);
         for (slot, session) in history.sessions.iter().enumerate() {
             let mut last = Zxid::ZERO;
-            let from = self.loose.len();
+            let from = self.unanswered.len();
             for at in &session.made {
                 let call = &history.calls[*at as usize];
                 if !call.is_update() {
                     continue;
                 }
                 if call.is_definite() {
-                    for loose in &mut self.loose[from..] {
-                        loose.moved |= loose.conn != call.conn;
-                        loose.below = loose.below.min(call.zxid);
+                    for unanswered in &mut self.unanswered[from..] {
+                        unanswered.moved |= unanswered.conn != call.conn;
+                        unanswered.below = unanswered.below.min(call.zxid);
                     }
                     last = last.max(call.zxid);
                     continue;
@@ -387,7 +389,7 @@ impl Constraints {
                     continue;
                 }
                 let refused = call.is_refused();
-                self.loose.push(UnansweredUpdate {
+                self.unanswered.push(UnansweredUpdate {
                     call: *at,
                     slot: slot as u32,
                     above: shown[*at as usize].max(if refused { Zxid::ZERO } else { last }),
@@ -405,20 +407,24 @@ impl Constraints {
 
     /// Links each unanswered update to its predecessor and session. Requires the connections to be
     /// known.
-    pub(super) fn link_loose(&mut self, history: &History<'_>) {
-        let lives = (0..).zip(&self.lives);
-        let lives: Lookup<SessionId, u32> = lives.map(|(at, life)| (life.session, at)).collect();
+    pub(super) fn link_unanswered(&mut self, history: &History<'_>) {
+        let lifetimes = (0..).zip(&self.lifetimes);
+        let lifetimes: Lookup<SessionId, u32> =
+            lifetimes.map(|(at, life)| (life.session, at)).collect();
         let mut from = 0;
-        for of_session in self.loose.chunk_by_mut(|one, other| one.slot == other.slot) {
+        for of_session in self
+            .unanswered
+            .chunk_by_mut(|one, other| one.slot == other.slot)
+        {
             let end = from + of_session.len() as u32;
             let mut last: Lookup<u32, u32> = Lookup::new();
-            for (at, loose) in (from..).zip(of_session) {
-                loose.session_end = end;
-                let session = history.calls[loose.call as usize].session;
-                loose.life = lives.get(&session).copied().unwrap_or(u32::MAX);
-                loose.previous = last.get(&loose.conn).copied();
-                if !loose.refused {
-                    last.insert(loose.conn, at);
+            for (at, unanswered) in (from..).zip(of_session) {
+                unanswered.session_end = end;
+                let session = history.calls[unanswered.call as usize].session;
+                unanswered.life = lifetimes.get(&session).copied().unwrap_or(u32::MAX);
+                unanswered.previous = last.get(&unanswered.conn).copied();
+                if !unanswered.refused {
+                    last.insert(unanswered.conn, at);
                 }
             }
             from = end;
@@ -434,7 +440,8 @@ impl Constraints {
         let invoked = |call: &Call<'_>| if call.is_update() { call.invoked } else { 0 };
         let answers = calls.map(|call| (call.zxid, invoked(call), call.done));
         let notified = history.notifications();
-        let notified = notified.filter_map(|(at, event)| Some((shown_by(event)?, 0, at as u32)));
+        let notified =
+            notified.filter_map(|(at, event)| Some((revealed_zxid(event)?, 0, at as u32)));
         self.spans = answers.chain(notified).collect();
         self.spans.compact_sort();
         let mut latest = 0;
@@ -458,8 +465,8 @@ impl Constraints {
     }
 
     /// The changes observed at a zxid that has no reply.
-    pub fn traces_at(&self, zxid: Zxid) -> &[ObservedChange] {
-        at(&self.traces, zxid)
+    pub fn gap_changes_at(&self, zxid: Zxid) -> &[ObservedChange] {
+        changes_at(&self.gap_changes, zxid)
     }
 
     /// Whether a matching change is observed at an unanswered zxid after `at` and up to `by`.
@@ -468,24 +475,24 @@ impl Constraints {
         &self,
         at: Zxid,
         by: Zxid,
-        is_such: impl Fn(&ObservedChange) -> bool,
+        is_match: impl Fn(&ObservedChange) -> bool,
     ) -> bool {
         const NEXT: usize = 64;
-        let from = self.traces.partition_point(|trace| trace.zxid <= at);
-        let next = self.traces[from..].iter().take(NEXT);
+        let from = self.gap_changes.partition_point(|change| change.zxid <= at);
+        let next = self.gap_changes[from..].iter().take(NEXT);
         let mut next =
-            next.take_while(|trace| trace.zxid <= by && trace.zxid.epoch() == at.epoch());
-        next.any(is_such)
+            next.take_while(|change| change.zxid <= by && change.zxid.epoch() == at.epoch());
+        next.any(is_match)
     }
 
     /// The watch events for a zxid that has a reply.
     pub fn observed_at(&self, zxid: Zxid) -> &[ObservedChange] {
-        at(&self.notified, zxid)
+        changes_at(&self.notified, zxid)
     }
 }
 
 /// The zxid that a watch event or `setWatches` reply reveals.
-fn shown_by(event: &HistoryEvent) -> Option<Zxid> {
+fn revealed_zxid(event: &HistoryEvent) -> Option<Zxid> {
     match &event.kind {
         HistoryKind::Watch { zxid, .. } => *zxid,
         HistoryKind::Session {
@@ -495,7 +502,7 @@ fn shown_by(event: &HistoryEvent) -> Option<Zxid> {
     }
 }
 
-fn provisional(history: &History<'_>) -> LookupSet<SessionId> {
+fn provisional_sessions(history: &History<'_>) -> LookupSet<SessionId> {
     let made = history.events.iter().filter(|event| {
         matches!(
             event.kind,
@@ -511,10 +518,10 @@ fn provisional(history: &History<'_>) -> LookupSet<SessionId> {
     made.map(|event| event.session).collect()
 }
 
-fn at(traces: &[ObservedChange], zxid: Zxid) -> &[ObservedChange] {
-    let from = traces.partition_point(|trace| trace.zxid < zxid);
-    let to = traces.partition_point(|trace| trace.zxid <= zxid);
-    &traces[from..to]
+fn changes_at(gap_changes: &[ObservedChange], zxid: Zxid) -> &[ObservedChange] {
+    let from = gap_changes.partition_point(|change| change.zxid < zxid);
+    let to = gap_changes.partition_point(|change| change.zxid <= zxid);
+    &gap_changes[from..to]
 }
 
 /// The connection of each lost call: its client's connection when the loss was reported.
@@ -557,9 +564,9 @@ fn path_of<'a>(op: &'a Op, reply: &'a Reply) -> Option<&'a ZPath> {
 }
 
 /// All sessions in the history or the constraints.
-pub(super) fn sessions(history: &History<'_>, known: &Constraints) -> Vec<SessionId> {
+pub(super) fn sessions(history: &History<'_>, constraints: &Constraints) -> Vec<SessionId> {
     let sessions = history.sessions.iter().map(|session| session.session);
-    let lives = known.lives.iter().map(|life| life.session);
-    let all: BTreeSet<SessionId> = sessions.chain(lives).collect();
+    let lifetimes = constraints.lifetimes.iter().map(|life| life.session);
+    let all: BTreeSet<SessionId> = sessions.chain(lifetimes).collect();
     all.into_iter().collect()
 }

@@ -22,13 +22,13 @@
 //!
 //! # Proofs
 //!
-//! One log that passes all checks proves that a history is legal. One that fails proves nothing,
-//! because another might pass. A violation therefore needs one of these:
+//! A log that passes all checks proves that a history is legal. A log that fails proves nothing,
+//! because another might pass. A violation needs one of these proofs:
 //!
-//! - `Proof::Answers`: the responses conflict without any log (`responses`, checked first).
+//! - `Proof::Responses`: the responses conflict without any log (`responses`, checked first).
 //! - `Proof::Log`: an exhaustive search found no log.
-//! - `Proof::Part`: an exhaustive search found no log for one subtree (`subtree`).
-//! - `Proof::Forced`: logs exist, but each fails a check or loses a notification.
+//! - `Proof::Subtree`: an exhaustive search found no log for one subtree (`subtree`).
+//! - `Proof::AllLogsFail`: logs exist, but each fails a check or loses a notification.
 //!
 //! Otherwise the verdict is undecided when the effort runs out. The subtrees to try are those where
 //! the search failed last or most often. They are tried early with little effort, and again at the
@@ -36,7 +36,7 @@
 
 use super::constraints::Constraints;
 pub use super::search::SearchResult;
-use super::subtree::{Contradiction, LOCAL_CHECKS, Shown, Whole};
+use super::subtree::{Contradiction, LOCAL_CHECKS, SubtreeResult, WholeHistory};
 // The name under which this type was first released.
 #[doc(hidden)]
 pub use super::search::SearchResult as Fill;
@@ -56,11 +56,11 @@ pub(super) enum Proof {
     /// No log explains all responses. Holds the failure of the attempt that got furthest.
     Log(Failure),
     /// No log explains the responses for one subtree.
-    Part(Box<Contradiction>),
+    Subtree(Box<Contradiction>),
     /// The responses conflict without any log.
-    Answers,
+    Responses,
     /// Every possible log fails a check.
-    Forced,
+    AllLogsFail,
     /// There is no proof, so another log may be legal.
     None,
 }
@@ -94,7 +94,7 @@ impl Filled {
     pub(super) fn given(history: &History<'_>, witness: CommittedLog) -> Filled {
         let answered = history.answered.iter();
         let named = answered.map(|at| &history.calls[*at as usize]);
-        let named = named.filter(|call| call.is_update() && call.names_state());
+        let named = named.filter(|call| call.is_update() && call.has_state_zxid());
         let named: LookupSet<Zxid> = named.map(|call| call.zxid).collect();
         let (mut gaps, mut happened) = (0, 0);
         for txn in witness.txns.iter().filter(|txn| !named.contains(&txn.zxid)) {
@@ -112,7 +112,7 @@ impl Filled {
             effort: 0,
             witness,
             fill: SearchResult::Whole,
-            proof: Proof::Forced,
+            proof: Proof::AllLogsFail,
         }
     }
 }
@@ -125,7 +125,7 @@ pub(super) struct SearchOptions<'s> {
     /// Whether all clients were trying to connect from the start of the history.
     pub from_start: bool,
     /// Whether unrecorded clients may have connected, without modifying any node.
-    pub strangers: bool,
+    pub unrecorded_clients: bool,
     /// Whether the run ended with a fault-free period.
     pub quiet_end: bool,
     /// The maximum number of transactions to replay.
@@ -133,17 +133,17 @@ pub(super) struct SearchOptions<'s> {
 }
 
 impl<'s> SearchOptions<'s> {
-    fn known(self, history: &History<'_>) -> Constraints {
-        let mut known = Constraints::new(history, self.settings, self.from_start);
-        if self.strangers {
-            known.without_session.push((0, u32::MAX));
+    fn constraints(self, history: &History<'_>) -> Constraints {
+        let mut constraints = Constraints::new(history, self.settings, self.from_start);
+        if self.unrecorded_clients {
+            constraints.without_session.push((0, u32::MAX));
         }
-        known
+        constraints
     }
 
-    fn search<'a>(self, history: &'s History<'a>, known: &'s Constraints) -> Search<'s, 'a> {
-        let mut search = Search::new(history, known, self.settings, self.limit);
-        search.is_over = self.quiet_end;
+    fn search<'a>(self, history: &'s History<'a>, constraints: &'s Constraints) -> Search<'s, 'a> {
+        let mut search = Search::new(history, constraints, self.settings, self.limit);
+        search.quiet_end = self.quiet_end;
         search
     }
 }
@@ -155,22 +155,22 @@ const STAGES: [(u64, u64); 3] = [(0, 20_000), (20_000, 100_000), (200_000, 400_0
 /// The maximum number of subtrees per stage.
 const SUSPECTS_MAX: usize = 8;
 
-/// Reconstructs the log. If the first attempt fails, calls `is_wrong_anyway` once to ask whether
+/// Reconstructs the log. If the first attempt fails, calls `responses_conflict` once to ask whether
 /// the responses conflict without any log.
 pub(super) fn fill(
     history: &History<'_>,
-    asked: SearchOptions<'_>,
-    is_wrong_anyway: &dyn Fn() -> bool,
+    search_options: SearchOptions<'_>,
+    responses_conflict: &dyn Fn() -> bool,
 ) -> Filled {
     let SearchOptions {
         settings, limit, ..
-    } = asked;
-    let known = asked.known(history);
-    let mut search = asked.search(history, &known);
-    let mut parts = Parts {
-        whole: Whole {
+    } = search_options;
+    let constraints = search_options.constraints(history);
+    let mut search = search_options.search(history, &constraints);
+    let mut parts = SubtreeSearch {
+        whole: WholeHistory {
             history,
-            known: &known,
+            constraints: &constraints,
             settings,
         },
         limit,
@@ -179,28 +179,30 @@ pub(super) fn fill(
     };
     let mut proof = Proof::None;
     let mut found = None;
-    for (stage, (until, each)) in STAGES.into_iter().enumerate() {
+    for (stage, (until, effort_per_subtree)) in STAGES.into_iter().enumerate() {
         found = search.run(until.min(limit));
         if found.is_some() {
             break;
         }
-        if stage == 0 && is_wrong_anyway() {
-            proof = Proof::Answers;
+        if stage == 0 && responses_conflict() {
+            proof = Proof::Responses;
             break;
         }
-        if let Some(contradiction) = parts.look_at(&search.suspects(), each) {
-            proof = Proof::Part(contradiction);
+        if let Some(contradiction) = parts.search_subtrees(&search.suspects(), effort_per_subtree) {
+            proof = Proof::Subtree(contradiction);
             break;
         }
     }
-    let zxid = search.latest().map_or(Zxid::ZERO, |latest| latest.zxid);
+    let zxid = search
+        .deepest_failure()
+        .map_or(Zxid::ZERO, |latest| latest.zxid);
     let fill = match (found, &proof) {
         (Some(fill), _) => fill,
         (None, Proof::None) => search
             .run(u64::MAX)
             .expect("the search may continue up to the limit"),
         (None, _) => {
-            search.give_up();
+            search.finish_best_attempt();
             SearchResult::Torn { zxid }
         }
     };
@@ -209,41 +211,46 @@ pub(super) fn fill(
             // Try the subtrees once more, with a larger effort.
             let mut nodes = search.suspects();
             nodes.truncate(SUSPECTS_MAX * 4);
-            match parts.look_at(&nodes, limit / 4) {
+            match parts.search_subtrees(&nodes, limit / 4) {
                 Some(contradiction) => {
-                    proof = Proof::Part(contradiction);
+                    proof = Proof::Subtree(contradiction);
                     SearchResult::Torn { zxid }
                 }
                 None => SearchResult::Unknown { zxid },
             }
         }
         SearchResult::Torn { zxid } if proof == Proof::None => {
-            if let Some(latest) = search.latest() {
+            if let Some(latest) = search.deepest_failure() {
                 proof = Proof::Log(latest.clone());
             }
             SearchResult::Torn { zxid }
         }
-        SearchResult::Whole if !search.has_chosen() || search.is_quiet_refuted() => {
-            proof = Proof::Forced;
+        SearchResult::Whole if !search.has_chosen() || search.all_logs_lose_an_event() => {
+            proof = Proof::AllLogsFail;
             SearchResult::Whole
         }
         other => other,
     };
     let effort = parts.effort;
-    filled(search, fill, proof, effort)
+    build_result(search, fill, proof, effort)
 }
 
-/// Builds the result of a search. `besides` is the effort spent on subtrees.
-fn filled(search: Search<'_, '_>, fill: SearchResult, proof: Proof, besides: u64) -> Filled {
-    let all = &search.known.loose;
-    let is_loose = |at: &&u32| !all[**at as usize].refused;
+/// Builds the result of a search. `subtree_effort` is the effort spent on subtrees.
+fn build_result(
+    search: Search<'_, '_>,
+    fill: SearchResult,
+    proof: Proof,
+    subtree_effort: u64,
+) -> Filled {
+    let all = &search.constraints.unanswered;
+    let is_unknown = |at: &&u32| !all[**at as usize].refused;
     Filled {
         cause: None,
         is_given: false,
         gaps: search.gaps(),
-        unknown: all.iter().filter(|loose| !loose.refused).count() as u64,
-        happened: search.used.iter().filter(is_loose).count() as u64,
-        effort: search.effort + besides,
+        unknown: all.iter().filter(|unanswered| !unanswered.refused).count() as u64,
+        happened: search.used.iter().filter(is_unknown).count() as u64,
+        effort: search.effort + subtree_effort,
         witness: CommittedLog { txns: search.txns },
         fill,
         proof,
@@ -251,36 +258,40 @@ fn filled(search: Search<'_, '_>, fill: SearchResult, proof: Proof, besides: u64
 }
 
 /// The subtrees that have been searched.
-struct Parts<'p, 'a> {
-    whole: Whole<'p, 'a>,
+struct SubtreeSearch<'p, 'a> {
+    whole: WholeHistory<'p, 'a>,
     limit: u64,
     effort: u64,
     /// The effort spent on each subtree without a result, or `None` if it needs no more.
     tried: Lookup<ZPath, Option<u64>>,
 }
 
-impl Parts<'_, '_> {
+impl SubtreeSearch<'_, '_> {
     /// Searches the subtree of each node and then of its ancestors, until one has no log.
-    fn look_at(&mut self, nodes: &[ZPath], each: u64) -> Option<Box<Contradiction>> {
+    fn search_subtrees(
+        &mut self,
+        nodes: &[ZPath],
+        effort_per_subtree: u64,
+    ) -> Option<Box<Contradiction>> {
         for node in nodes.iter().take(SUSPECTS_MAX) {
             let mut root = Some(node.clone());
             while let Some(node) = root.filter(|node| &**node != "/") {
                 let before = self.tried.get(&node).copied();
                 let is_done = match before {
                     Some(None) => true,
-                    Some(Some(effort)) => effort >= each,
+                    Some(Some(effort)) => effort >= effort_per_subtree,
                     None => false,
                 };
                 if !is_done {
                     if self.effort > self.limit {
                         return None;
                     }
-                    let (shown, effort) = self.whole.explain(&node, each);
+                    let (shown, effort) = self.whole.explain(&node, effort_per_subtree);
                     self.effort += effort;
                     let result = match shown {
-                        Shown::Contradicted(contradiction) => return Some(contradiction),
-                        Shown::Unknown if effort > 0 => Some(each),
-                        Shown::Explained | Shown::Unknown => None,
+                        SubtreeResult::Contradicted(contradiction) => return Some(contradiction),
+                        SubtreeResult::Unknown if effort > 0 => Some(effort_per_subtree),
+                        SubtreeResult::Explained | SubtreeResult::Unknown => None,
                     };
                     self.tried.insert(node.clone(), result);
                 }
@@ -298,7 +309,7 @@ impl Parts<'_, '_> {
 
 /// Whether `check` fails in every log of some subtree that contains one of `nodes`. `limit` bounds
 /// the number of transactions replayed.
-pub(super) fn rests_on_no_guess(
+pub(super) fn fails_in_every_subtree_log(
     history: &History<'_>,
     (check, options): (&str, &Options),
     nodes: &[ZPath],
@@ -308,10 +319,10 @@ pub(super) fn rests_on_no_guess(
         return false;
     }
     let settings = &options.settings;
-    let known = Constraints::new(history, settings, false);
-    let whole = Whole {
+    let constraints = Constraints::new(history, settings, false);
+    let whole = WholeHistory {
         history,
-        known: &known,
+        constraints: &constraints,
         settings,
     };
     let mut roots: BTreeSet<&str> = BTreeSet::new();
@@ -325,12 +336,12 @@ pub(super) fn rests_on_no_guess(
     // Reverse order visits descendants before their ancestors.
     roots.into_iter().rev().any(|root| {
         let (shown, _) = whole.explain_checked(&root.into(), limit / 8, (check, options));
-        matches!(shown, Shown::Contradicted(_))
+        matches!(shown, SubtreeResult::Contradicted(_))
     })
 }
 
 /// The result of trying other logs after a check rejected the first.
-pub(super) enum Others {
+pub(super) enum OtherLogs {
     /// Every log is rejected.
     Refused,
     /// This log passes.
@@ -341,17 +352,17 @@ pub(super) enum Others {
 
 /// Enumerates the logs that explain the responses until `accepts` accepts one or the effort runs
 /// out.
-pub(super) fn others(
+pub(super) fn search_other_logs(
     history: &History<'_>,
-    asked: SearchOptions<'_>,
+    search_options: SearchOptions<'_>,
     accepts: &dyn Fn(&[CommittedTxn]) -> bool,
-) -> Others {
-    let known = asked.known(history);
-    let mut search = asked.search(history, &known);
+) -> OtherLogs {
+    let constraints = search_options.constraints(history);
+    let mut search = search_options.search(history, &constraints);
     match search.exhaust(Some(&mut |txns| accepts(txns))) {
-        _ if search.effort > asked.limit => Others::Unknown,
-        Some(_) => Others::Refused,
-        None => Others::Accepted(Box::new(filled(
+        _ if search.effort > search_options.limit => OtherLogs::Unknown,
+        Some(_) => OtherLogs::Refused,
+        None => OtherLogs::Accepted(Box::new(build_result(
             search,
             SearchResult::Whole,
             Proof::None,

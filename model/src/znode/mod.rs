@@ -253,10 +253,10 @@ pub fn judge_telling(
     if options.settings.local_sessions {
         constraints::local_sessions::mark_closes(&mut history);
     }
-    let understood = understood(recording, &history);
+    let understood = summarize(recording, &history);
     tell(&understood);
     let case = Case {
-        scene: ConflictContext {
+        context: ConflictContext {
             recording,
             history: &history,
         },
@@ -265,8 +265,8 @@ pub fn judge_telling(
         effort: settings.effort,
     };
     Ok(match &recording.log {
-        Some(log) if !settings.without_log => case.by_log(log),
-        _ => case.by_search(),
+        Some(log) if !settings.without_log => case.check_with_saved_log(log),
+        _ => case.check_with_search(),
     })
 }
 
@@ -283,8 +283,8 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
         events_name_changes: name_changes(&recording.events),
         identities: address.into_iter().collect(),
         // A real ensemble's leader serves its own clients' syncs locally (see `sync_barrier`). A
-        // standalone server has no followers to lag, and a saved run records whether it used real
-        // servers, so the built-in ensemble is never excused.
+        // standalone server cannot lag, because it has no followers. A saved run records whether it
+        // used real servers, so the built-in ensemble is never excused.
         leader_may_lag: recording.end.leader_may_lag || !recording.is_of_run && !recording.alone,
         own_writes_first: false,
         quiet_end: recording.end.quiet,
@@ -308,7 +308,7 @@ pub fn name_changes(events: &[HistoryEvent]) -> bool {
     notifications.any(|zxid| zxid.is_some())
 }
 
-fn understood(recording: &Recording, history: &History<'_>) -> Understood {
+fn summarize(recording: &Recording, history: &History<'_>) -> Understood {
     let events = &recording.events;
     let source = match (recording.is_of_run, &recording.server) {
         (true, _) => "a run of zabsim".to_owned(),

@@ -28,7 +28,7 @@ use crate::intake::{Fault, json, said_of_json};
 use crate::reference::Settings;
 use fields::Fields;
 use native_format::{END, End, Metadata, SETTINGS, TXN};
-use reorder::arrange;
+use reorder::restore_receive_order;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -107,7 +107,7 @@ fn read_from(mut source: Source<'_>, progress: &mut dyn FnMut(u64)) -> Result<Re
         if is_around(text.as_bytes()) {
             continue;
         }
-        reader.line(&text)?;
+        reader.parse_line(&text)?;
         if source.read() - reported >= 16 << 20 {
             reported = source.read();
             progress(reported);
@@ -117,40 +117,44 @@ fn read_from(mut source: Source<'_>, progress: &mut dyn FnMut(u64)) -> Result<Re
 }
 
 /// A request that has been read.
-struct Open {
+struct Invocation {
     /// The line of the request.
     line: u64,
     /// The index of its invocation event.
     at: u32,
     process: ProcessId,
-    /// The index of its operation name in `Reader::words`.
-    word: u32,
+    /// The index of its operation name in `Reader::op_names`.
+    op_name: u32,
     /// The line of its completion, or 0 while it is in flight.
     ended: u64,
     /// Whether an ACL in the request is null or contains null.
-    has_null_list: bool,
+    has_null_acl: bool,
 }
 
+/// The state of parsing one history.
 #[derive(Default)]
 struct Reader {
     line: u64,
     format: Option<Format>,
     events: Vec<HistoryEvent>,
     /// The `rseq` of each event, or 0 if it has none.
-    numbers: Vec<u64>,
+    rseqs: Vec<u64>,
     notes: BTreeMap<String, u64>,
     lines: u64,
     server: Option<String>,
+    /// Whether there was a single server.
     alone: bool,
+    /// Whether any client connected to a non-loopback address.
     remote: bool,
+    /// Whether any client connected to a loopback address.
     local: bool,
     /// The settings and log of a zabsim history.
     metadata: Metadata,
     /// The line of each event.
     line_of_event: Vec<u64>,
-    calls: Lookup<u64, Open>,
+    calls: Lookup<u64, Invocation>,
     /// The distinct operation names so far.
-    words: Vec<String>,
+    op_names: Vec<String>,
     /// Every session that each process has had.
     sessions: LookupSet<(ProcessId, SessionId)>,
     /// The current session and connection of each process.
@@ -159,6 +163,7 @@ struct Reader {
     index: Option<u64>,
     /// The first and latest timestamps, in the format's unit.
     clock: Option<(u64, u64)>,
+    /// Whether the end marker has been read.
     ended: bool,
 }
 
@@ -167,16 +172,16 @@ impl Reader {
         Err(Fault::new(self.line, what))
     }
 
-    fn line(&mut self, text: &str) -> Result<(), Fault> {
+    fn parse_line(&mut self, text: &str) -> Result<(), Fault> {
         self.lines += 1;
         // Fast path: nearly every line of a zabsim history is an event.
-        let is_ours =
+        let expects_native_event =
             self.format == Some(Format::Own) && !self.metadata.is_after_events() && !self.ended;
-        if is_ours
+        if expects_native_event
             && !text.contains("\"time_ns\"")
             && let Ok(event) = serde_json::from_str(text)
         {
-            return self.event(event);
+            return self.add_event(event);
         }
         let value = match json::parse(text.as_bytes()) {
             Ok(value) => value,
@@ -197,7 +202,7 @@ impl Reader {
         let text = whole.as_deref().unwrap_or(text);
         let fields = Fields::new(&value, self.line)?;
         // Nemesis lines may use another clock or none, but must precede the end marker.
-        if self.lines > 1 && !self.ended && self.is_note(&fields) {
+        if self.lines > 1 && !self.ended && self.count_if_note(&fields) {
             return Ok(());
         }
         let format = match (fields.get("time_ns"), fields.get("time_us")) {
@@ -223,14 +228,15 @@ impl Reader {
             _ => self.format = Some(format),
         }
         match format {
-            Format::Recorded => self.recorded(&fields),
-            Format::Own => self.own(text, &fields),
+            Format::Recorded => self.parse_recorded_line(&fields),
+            Format::Own => self.parse_native_line(text, &fields),
         }
     }
 
-    /// The monotonic time since the first line. Fails if `at` decreases by more than
+    /// Advances the clock to the timestamp `at`, and returns the time since the first line. Both
+    /// have `per_ms` units per millisecond. Fails if the clock goes back by more than
     /// `tolerance_ms`.
-    fn time(&mut self, at: u64, per_ms: u64, tolerance_ms: u64) -> Result<u64, Fault> {
+    fn advance_clock(&mut self, at: u64, per_ms: u64, tolerance_ms: u64) -> Result<u64, Fault> {
         let (first, latest) = *self.clock.get_or_insert((at, at));
         if at.saturating_add(tolerance_ms * per_ms) < latest {
             let allowed = match tolerance_ms {
@@ -247,53 +253,56 @@ impl Reader {
         Ok(latest - first)
     }
 
-    fn own(&mut self, text: &str, fields: &Fields<'_>) -> Result<(), Fault> {
+    fn parse_native_line(&mut self, text: &str, fields: &Fields<'_>) -> Result<(), Fault> {
         if self.ended {
             return self.fault("unexpected line after the end marker (type `end`)");
         }
-        if self.is_note(fields) {
+        if self.count_if_note(fields) {
             return Ok(());
         }
         let _ = fields.u64("time_us")?;
         let done = match fields.get("type").and_then(Value::as_str) {
             Some(SETTINGS) => self.metadata.read_settings(text, self.lines == 1),
-            Some(TXN) => self.metadata.committed(text),
+            Some(TXN) => self.metadata.read_txn(text),
             Some(END) => {
                 self.ended = true;
-                self.metadata.ends(text, self.events.len() as u64)
+                self.metadata
+                    .read_end_marker(text, self.events.len() as u64)
             }
             _ if self.metadata.is_after_events() => {
                 Err("unexpected event after the log; all events must precede it".to_owned())
             }
-            _ => return self.own_event(text),
+            _ => return self.parse_native_event(text),
         };
         done.map_err(|what| Fault::new(self.line, what))
     }
 
-    fn own_event(&mut self, text: &str) -> Result<(), Fault> {
+    fn parse_native_event(&mut self, text: &str) -> Result<(), Fault> {
         match serde_json::from_str(text) {
-            Ok(event) => self.event(event),
+            Ok(event) => self.add_event(event),
             Err(error) => self.fault(format!("invalid history event: {}", said_of_json(&error))),
         }
     }
 
-    fn event(&mut self, event: HistoryEvent) -> Result<(), Fault> {
+    fn add_event(&mut self, event: HistoryEvent) -> Result<(), Fault> {
         // Virtual time starts at zero, so the timestamp is only validated.
-        let _ = self.time(event.time.0, 1_000, 0)?;
+        let _ = self.advance_clock(event.time.0, 1_000, 0)?;
         match &event.kind {
-            HistoryKind::Invoke { id, .. } => self.invoked(*id, event.process, 0, false)?,
+            HistoryKind::Invoke { id, .. } => {
+                self.record_invocation(*id, event.process, 0, false)?
+            }
             HistoryKind::Ok { id, result, .. } => {
-                let at = self.ended_at(*id, event.process)?;
+                let at = self.record_completion(*id, event.process)?;
                 if self.metadata.recorded.is_some()
                     && let Reply::Multi { results } = result
                     && let HistoryKind::Invoke { request, .. } = &mut self.events[at as usize].kind
                     && let Op::Multi { ops } = request
                 {
-                    operations::take_as_replied(ops, results);
+                    operations::omit_stats_missing_in_replies(ops, results);
                 }
             }
             HistoryKind::Fail { id, .. } | HistoryKind::Info { id, .. } => {
-                self.ended_at(*id, event.process)?;
+                self.record_completion(*id, event.process)?;
             }
             _ => {}
         }
@@ -302,45 +311,46 @@ impl Reader {
     }
 
     /// Counts a nemesis line, and returns whether this is one.
-    fn is_note(&mut self, fields: &Fields<'_>) -> bool {
-        let is_nobody = match fields.get("process") {
+    fn count_if_note(&mut self, fields: &Fields<'_>) -> bool {
+        let is_not_a_client = match fields.get("process") {
             Some(Value::String(name)) => name.parse::<u64>().is_err(),
             Some(number) => number.as_i64().is_some_and(|number| number < 0),
             None => false,
         };
-        let is_note = is_nobody || fields.get("type").and_then(Value::as_str) == Some("nemesis");
+        let is_note =
+            is_not_a_client || fields.get("type").and_then(Value::as_str) == Some("nemesis");
         if is_note {
             let index = fields.get("i").and_then(Value::as_u64);
             self.index = self.index.max(index);
-            let mut words = ["op", "f", "kind"]
+            let mut op_names = ["op", "f", "kind"]
                 .iter()
                 .filter_map(|name| fields.get(name));
-            let word = words.find_map(Value::as_str).unwrap_or("note");
-            *self.notes.entry(word.to_owned()).or_default() += 1;
+            let op_name = op_names.find_map(Value::as_str).unwrap_or("note");
+            *self.notes.entry(op_name.to_owned()).or_default() += 1;
         }
         is_note
     }
 
     fn push(&mut self, event: HistoryEvent, number: u64) {
         self.events.push(event);
-        self.numbers.push(number);
+        self.rseqs.push(number);
         self.line_of_event.push(self.line);
     }
 
-    fn invoked(
+    fn record_invocation(
         &mut self,
         id: CallId,
         process: ProcessId,
-        word: u32,
-        has_null_list: bool,
+        op_name: u32,
+        has_null_acl: bool,
     ) -> Result<(), Fault> {
-        let open = Open {
+        let open = Invocation {
             line: self.line,
             at: self.events.len() as u32,
             process,
-            word,
+            op_name,
             ended: 0,
-            has_null_list,
+            has_null_acl,
         };
         match self.calls.insert(id.0, open) {
             None => Ok(()),
@@ -351,7 +361,8 @@ impl Reader {
         }
     }
 
-    fn ended_at(&mut self, id: CallId, process: ProcessId) -> Result<u32, Fault> {
+    /// Marks a call as completed, and returns the index of its invocation event.
+    fn record_completion(&mut self, id: CallId, process: ProcessId) -> Result<u32, Fault> {
         let line = self.line;
         let fault = |what: String| Err(Fault::new(line, what));
         match self.calls.get_mut(&id.0) {
@@ -384,7 +395,8 @@ impl Reader {
                 "the file is truncated: it has no end marker ({last})"
             ));
         }
-        let (events, line_of_event) = arrange(self.events, self.line_of_event, &self.numbers)?;
+        let (events, line_of_event) =
+            restore_receive_order(self.events, self.line_of_event, &self.rseqs)?;
         let recorded = self.metadata.recorded;
         let server = recorded.map(|of| match of.servers {
             1 => "one server".to_owned(),

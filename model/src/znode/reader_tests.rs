@@ -8,7 +8,7 @@ use crate::reference::digest;
 use proptest::prelude::*;
 use zabsim_types::{HistoryEvent, Xid, Zxid};
 
-const GOOD: &[&str] = &[
+const VALID_LINES: &[&str] = &[
     r#"{"i":0,"type":"meta","nodes":1,"server":"3.9.5","time_ns":1000}"#,
     r#"{"i":1,"type":"session","event":"connected","process":0,"session":"0x7","server":"127.0.0.1:2181","conn":1,"rseq":1,"time_ns":2000}"#,
     r#"{"i":2,"type":"invoke","process":0,"session":"0x7","id":1,"op":"create2","path":"/a","data":"x","mode":"persistent","acl":[[31,"world","anyone"]],"time_ns":3000}"#,
@@ -23,7 +23,7 @@ const GOOD: &[&str] = &[
 ];
 
 fn lines() -> Vec<String> {
-    GOOD.iter().map(|line| (*line).to_owned()).collect()
+    VALID_LINES.iter().map(|line| (*line).to_owned()).collect()
 }
 
 fn read_lines(lines: &[String]) -> Result<Recording, Fault> {
@@ -31,7 +31,7 @@ fn read_lines(lines: &[String]) -> Result<Recording, Fault> {
 }
 
 #[test]
-fn the_small_history_is_understood() {
+fn a_small_history_is_parsed_and_summarized() {
     let recording = read_lines(&lines()).expect("a valid history");
     let judged = judge(&recording, &Settings::default()).expect("completions match invocations");
     assert!(judged.is_legal(), "{:?}", judged.conflict);
@@ -49,7 +49,7 @@ fn the_small_history_is_understood() {
 
 /// Less common operations are parsed, and their results are compared with the model.
 #[test]
-fn the_rarer_operations_are_understood() {
+fn uncommon_operations_are_parsed_and_checked() {
     let call = |id: u64, asked: &str, kind: &str, result: &str, zxid: u64| {
         [
             format!(
@@ -111,17 +111,21 @@ fn the_rarer_operations_are_understood() {
             r#"{"error":"ReconfigDisabled"}"#,
             3,
         ));
-        lines.push(GOOD[10].replace("10000", "900000").replace("\"i\":10,", ""));
+        lines.push(
+            VALID_LINES[10]
+                .replace("10000", "900000")
+                .replace("\"i\":10,", ""),
+        );
         lines
     };
-    let judged = |data: &str| {
+    let check_history = |data: &str| {
         let recording = read_lines(&history(data)).expect("a valid history");
         judge(&recording, &Settings::default()).expect("completions match invocations")
     };
-    let right = judged("x");
+    let right = check_history("x");
     assert!(right.is_legal(), "{:?}", right.conflict);
     assert_eq!(right.understood.operations, 7);
-    let wrong = judged("y");
+    let wrong = check_history("y");
     let conflict = wrong.conflict.expect("the data differs");
     assert_eq!(conflict.check, "snapshot-reads");
     let culprit = conflict.culprit.expect("a read");
@@ -261,7 +265,7 @@ fn errors_report_their_line() {
         );
         assert_eq!(fault.line, line, "{fault}");
     }
-    let cut = GOOD.join("\n");
+    let cut = VALID_LINES.join("\n");
     let fault = read(&cut.as_bytes()[..cut.len() - 9], &mut |_| {}).expect_err("truncated");
     assert_eq!(
         (fault.line, fault.what.contains("incomplete JSON object")),
@@ -291,7 +295,7 @@ fn inconsistent_fields_are_rejected() {
         multi(&results, Some(asked))
     };
     let error = |more: &str| multi(&format!("{{\"err\":-103{more}}},{{\"err\":-2}}"), None);
-    let well = [
+    let valid = [
         error(r#","type":"error","hdr_err":-103,"name":"BadVersion""#),
         multi(
             r#"{"type":"error","hdr_err":0,"err":0,"name":"OK"},{"err":-101,"name":"NoNode"}"#,
@@ -300,7 +304,7 @@ fn inconsistent_fields_are_rejected() {
         made(r#","type":"create2","hdr_err":0"#),
         made(r#","type":"createContainer""#),
     ];
-    for read in well {
+    for read in valid {
         assert_eq!(read, Ok(()));
     }
     let replaced = |line: usize, by: &str| {
@@ -321,7 +325,7 @@ fn inconsistent_fields_are_rejected() {
         read_lines(&lines).map(drop)
     };
     assert_eq!((notified("SyncConnected"), synced("/a")), (Ok(()), Ok(())));
-    let ill = [
+    let invalid = [
         (
             error(r#","hdr_err":-101"#),
             7,
@@ -365,7 +369,7 @@ fn inconsistent_fields_are_rejected() {
             "a sync of /a returned the `path` /b; expected the requested path",
         ),
     ];
-    for (read, line, what) in ill {
+    for (read, line, what) in invalid {
         let fault = read.expect_err(what);
         assert!(
             fault.what.contains(what),
@@ -471,7 +475,7 @@ fn nemesis_lines_are_never_errors() {
 fn half_a_multi_is_not_legal() {
     let two = r#""results":[{"err":-103},{"err":-2}]"#;
     let asked = r#"{"i":5,"type":"invoke","process":0,"session":"0x7","id":2,"op":"multi","ops":[{"op":"create","path":"/b","data":"y"},{"op":"delete","path":"/a","version":0}],"time_ns":6000}"#;
-    let judged = |asked: Option<&str>, results: &str| {
+    let check_history = |asked: Option<&str>, results: &str| {
         let mut lines = lines();
         if let Some(asked) = asked {
             lines[5] = asked.to_owned();
@@ -481,8 +485,8 @@ fn half_a_multi_is_not_legal() {
         judge(&recording, &Settings::default()).expect("completions match invocations")
     };
     let whole = r#""results":[{"path":"/b"},{}]"#;
-    assert!(judged(Some(asked), whole).is_legal());
-    assert!(judged(None, two).is_legal());
+    assert!(check_history(Some(asked), whole).is_legal());
+    assert!(check_history(None, two).is_legal());
     let halves = [
         (None, r#""results":[{"err":-103}]"#),
         (None, r#""results":[{"err":-103},{"err":-2},{"err":-2}]"#),
@@ -495,9 +499,9 @@ fn half_a_multi_is_not_legal() {
         (Some(asked), r#""results":[{"path":"/b"},{"err":-103}]"#),
     ];
     for (asked, results) in halves {
-        let judged = judged(asked, results);
+        let judged = check_history(asked, results);
         assert_eq!(judged.verdict(), Verdict::Fail, "{results}");
-        let conflict = judged.conflict.expect("the call failed");
+        let conflict = judged.conflict.expect("a failure has a conflict");
         let lines: Vec<(u64, u64)> = (conflict.parts.iter())
             .map(|part| (part.line, part.answer_line))
             .collect();
@@ -512,13 +516,13 @@ fn an_auth_without_a_response_may_apply() {
         r#"[[1,"world","anyone"],[31,"digest","{}"]]"#,
         digest("me:secret")
     );
-    let proof = r#"{"type":"invoke","process":0,"session":"0x7","id":20,"op":"auth","scheme":"digest","auth":"me:secret","time_ns":4100}"#;
+    let add_auth = r#"{"type":"invoke","process":0,"session":"0x7","id":20,"op":"auth","scheme":"digest","auth":"me:secret","time_ns":4100}"#;
     let set = r#"{"type":"invoke","process":0,"session":"0x7","id":21,"op":"setData","path":"/a","data":"new","version":-1,"time_ns":4200}"#;
     let lost = r#"{"type":"session","event":"disconnected","process":0,"session":"0x7","conn":1,"time_ns":5200}"#;
     let other = r#"{"type":"session","event":"connected","process":1,"session":"0x8","server":"127.0.0.1:2181","conn":1,"rseq":1,"time_ns":6000}"#;
     let look = r#"{"type":"invoke","process":1,"session":"0x8","id":30,"op":"exists","path":"/a","time_ns":6100}"#;
     let saw = r#"{"type":"ok","process":1,"session":"0x8","id":30,"result":{"stat":{"czxid":2,"mzxid":3,"ctime":5,"mtime":6,"version":1,"cversion":0,"aversion":0,"ephemeralOwner":0,"dataLength":3,"numChildren":0,"pzxid":2}},"zxid":4,"xid":1,"conn":1,"rseq":2,"time_ns":6200}"#;
-    let judged = |more: &[&str]| {
+    let check_history = |more: &[&str]| {
         let mut all = lines();
         all.truncate(4);
         all[2] = all[2].replace(r#"[[31,"world","anyone"]]"#, &list);
@@ -527,17 +531,17 @@ fn an_auth_without_a_response_may_apply() {
         let recording = read_lines(&all).unwrap_or_else(|fault| panic!("{fault}"));
         judge(&recording, &Settings::default()).expect("completions match invocations")
     };
-    let proven = judged(&[proof, set, lost, other, look, saw]);
+    let proven = check_history(&[add_auth, set, lost, other, look, saw]);
     assert!(proven.is_legal(), "{:?}", proven.conflict);
-    let unproven = judged(&[set, lost, other, look, saw]);
+    let unproven = check_history(&[set, lost, other, look, saw]);
     assert_eq!(unproven.verdict(), Verdict::Fail);
-    let too_late = judged(&[set, proof, lost, other, look, saw]);
+    let too_late = check_history(&[set, add_auth, lost, other, look, saw]);
     assert_eq!(too_late.verdict(), Verdict::Fail);
 }
 
 /// The same function reads the histories that zabsim saves.
 #[test]
-fn our_own_histories_are_read() {
+fn native_histories_are_parsed() {
     let recording = read_lines(&lines()).expect("a valid history");
     let own = in_native_format(&recording.events);
     let again = read_lines(&own).expect("a history in zabsim's format");
@@ -558,7 +562,7 @@ fn our_own_histories_are_read() {
 
 /// A notification that was recorded after a later reply is reordered by its `rseq`.
 #[test]
-fn notifications_are_put_in_their_place() {
+fn notifications_are_reordered_by_rseq() {
     let mut lines = lines();
     let watch = r#"{"type":"watch","process":0,"session":"0x7","event":"NodeCreated","path":"/a","zxid":2,"conn":1,"rseq":2,"time_ns":4500}"#;
     lines.insert(4, watch.to_owned());
@@ -575,7 +579,7 @@ proptest! {
     /// Corrupted lines yield an error or a history, never a panic.
     #[test]
     fn mangled_lines_never_panic(edits in prop::collection::vec((0..11usize, any::<prop::sample::Index>(), any::<u8>(), 0..5u8), 1..4)) {
-        let mut lines: Vec<Vec<u8>> = GOOD.iter().map(|line| line.as_bytes().to_vec()).collect();
+        let mut lines: Vec<Vec<u8>> = VALID_LINES.iter().map(|line| line.as_bytes().to_vec()).collect();
         for (line, at, byte, how) in edits {
             let other = lines[(line * 7 + 3) % 11].clone();
             let text = &mut lines[line];
@@ -633,7 +637,7 @@ fn server_settings_are_validated() {
     let recording = lines(&[line, event, end]).expect("a valid history");
     assert_eq!(recording.events.len(), 1);
     assert_eq!(options_for(&recording), options);
-    let of_old = lines(&[
+    let old_format = lines(&[
         r#"{"time_us":0,"type":"settings","settings":SETTINGS}"#
             .replace(
                 "SETTINGS",
@@ -642,8 +646,11 @@ fn server_settings_are_validated() {
             .as_str(),
         empty_end,
     ]);
-    let of_old = options_for(&of_old.expect("a valid history"));
-    assert_eq!((of_old.settings, of_old.quiet_end), (configured, false));
+    let old_format = options_for(&old_format.expect("a valid history"));
+    assert_eq!(
+        (old_format.settings, old_format.quiet_end),
+        (configured, false)
+    );
     let without = lines(&[event, end]).expect("a valid history");
     assert_eq!(options_for(&without).settings, Default::default());
 
@@ -668,9 +675,12 @@ fn server_settings_are_validated() {
         unknown.starts_with("line 1: invalid server settings: unknown field `lokal_sessions`"),
         "{unknown}"
     );
-    let beside = line.replacen("\"time_us\"", "\"servers\":3,\"time_us\"", 1);
-    let beside = refused(&[&beside, event]);
-    assert!(beside.contains("unknown field `servers`"), "{beside}");
+    let extra_field = line.replacen("\"time_us\"", "\"servers\":3,\"time_us\"", 1);
+    let extra_field = refused(&[&extra_field, event]);
+    assert!(
+        extra_field.contains("unknown field `servers`"),
+        "{extra_field}"
+    );
 }
 
 /// A saved log must follow the events, be in zxid order and match the end marker's count.
@@ -702,7 +712,7 @@ fn the_log_follows_the_events_in_zxid_order() {
     assert_eq!(recording.log.as_ref(), Some(&log));
     assert_eq!(recording.events.len(), 1);
     assert_eq!(
-        read_lines(&written(None)).expect("a second event").log,
+        read_lines(&written(None)).expect("a valid history").log,
         None
     );
 

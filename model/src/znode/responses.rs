@@ -2,11 +2,12 @@
 //!
 //! Each reply to an update carries its zxid, and transactions are ordered by zxid. Therefore:
 //!
-//! - No two updates share a zxid ([`ConflictContext::twice`]).
+//! - No two updates share a zxid ([`ConflictContext::find_shared_zxid`]).
 //! - An update that completed before another was invoked has the smaller zxid
-//!   ([`ConflictContext::backwards`]).
+//!   ([`ConflictContext::find_real_time_violation`]).
 //! - On one connection, a watch event precedes every reply at its zxid or later, and events arrive
-//!   in zxid order. Without persistent watches, none is repeated ([`ConflictContext::overtaken`]).
+//!   in zxid order. Without persistent watches, none is repeated
+//!   ([`ConflictContext::find_misordered_event`]).
 //! - A client that resumes a session receives that session ([`ConflictContext::wrong_session`]).
 //!
 //! These checks need no search and no assumptions about unknown outcomes.
@@ -20,15 +21,15 @@ use zabsim_types::{HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEv
 
 impl ConflictContext<'_, '_> {
     /// The first violation that needs no log.
-    pub fn alone(self) -> Option<DiagnosedConflict> {
+    pub fn find_conflict_without_log(self) -> Option<DiagnosedConflict> {
         let updates = self.updates();
         self.wrong_session()
-            .or_else(|| self.twice(&updates))
-            .or_else(|| self.backwards(&updates))
-            .or_else(|| self.overtaken())
+            .or_else(|| self.find_shared_zxid(&updates))
+            .or_else(|| self.find_real_time_violation(&updates))
+            .or_else(|| self.find_misordered_event())
     }
 
-    /// A server answered a request to resume a session with a different session.
+    /// Finds a request to resume a session for which the server returned a different session.
     ///
     /// A history does not record which session was requested. It shows that a client's session
     /// changed, or that the resumed session was never opened. The latter is a violation because a
@@ -85,15 +86,15 @@ impl ConflictContext<'_, '_> {
         zxids
     }
 
-    fn twice(self, updates: &[(Zxid, u32)]) -> Option<DiagnosedConflict> {
+    fn find_shared_zxid(self, updates: &[(Zxid, u32)]) -> Option<DiagnosedConflict> {
         let pair = updates.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
         let zxid = pair[0].0;
         let sentence = format!("two updates both returned zxid {zxid}");
-        let conflict = self.of_updates([pair[0].1, pair[1].1], sentence, zxid);
+        let conflict = self.describe_update_pair([pair[0].1, pair[1].1], sentence, zxid);
         Some((conflict, Cause::new("replies-share-zxid")))
     }
 
-    fn backwards(self, updates: &[(Zxid, u32)]) -> Option<DiagnosedConflict> {
+    fn find_real_time_violation(self, updates: &[(Zxid, u32)]) -> Option<DiagnosedConflict> {
         let calls = &self.history.calls;
         // The last-invoked call among the transactions so far.
         let mut latest: Option<(Zxid, u32)> = None;
@@ -105,7 +106,7 @@ impl ConflictContext<'_, '_> {
                         "an update returned before another was invoked, but its transaction \
                          {zxid} is ordered after {before}"
                     );
-                    let conflict = self.of_updates([at, other], sentence, before);
+                    let conflict = self.describe_update_pair([at, other], sentence, before);
                     return Some((conflict, Cause::new("replies-against-real-time")));
                 }
                 Some((_, other)) if call.invoked <= calls[other as usize].invoked => {}
@@ -115,7 +116,7 @@ impl ConflictContext<'_, '_> {
         None
     }
 
-    fn of_updates(self, pair: [u32; 2], sentence: String, zxid: Zxid) -> Conflict {
+    fn describe_update_pair(self, pair: [u32; 2], sentence: String, zxid: Zxid) -> Conflict {
         Conflict {
             check: "linearizable-writes".to_owned(),
             sentence,
@@ -126,18 +127,19 @@ impl ConflictContext<'_, '_> {
         }
     }
 
-    fn overtaken(self) -> Option<DiagnosedConflict> {
+    fn find_misordered_event(self) -> Option<DiagnosedConflict> {
         let history = self.history;
-        let mut clients = vec![Shown::default(); history.clients().len()];
+        let mut clients = vec![Observed::default(); history.clients().len()];
         for call in &history.calls {
-            clients[call.client as usize].stays |= matches!(call.op(), Op::AddWatch { .. });
+            clients[call.client as usize].has_persistent_watch |=
+                matches!(call.op(), Op::AddWatch { .. });
         }
         for (now, step) in history.steps() {
             let event = match step {
                 Step::Done(at) => {
                     let call = &history.calls[at as usize];
                     let shown = &mut clients[call.client as usize];
-                    if call.is_definite() && call.names_state() && call.zxid > shown.reply.0 {
+                    if call.is_definite() && call.has_state_zxid() && call.zxid > shown.reply.0 {
                         shown.reply = (call.zxid, now);
                     }
                     continue;
@@ -149,7 +151,7 @@ impl ConflictContext<'_, '_> {
                 HistoryKind::Session {
                     change: SessionChange::Connected { .. },
                 } => {
-                    shown.begin();
+                    shown.reset();
                     continue;
                 }
                 HistoryKind::Watch {
@@ -159,8 +161,8 @@ impl ConflictContext<'_, '_> {
                 } => (*zxid, event),
                 _ => continue,
             };
-            let Some((place, found)) = shown.is_wrong(zxid, notification) else {
-                shown.notification(zxid, notification, now);
+            let Some((place, found)) = shown.find_conflicting_message(zxid, notification) else {
+                shown.record_notification(zxid, notification, now);
                 continue;
             };
             let parts = [place, now].into_iter().filter_map(|at| self.event(at));
@@ -184,7 +186,7 @@ impl ConflictContext<'_, '_> {
 
 /// What a client has observed on its current connection.
 #[derive(Clone, Default)]
-struct Shown<'a> {
+struct Observed<'a> {
     /// The highest zxid in a reply, and that reply's position in the history.
     reply: (Zxid, u32),
     /// The highest zxid in a watch event. `events` holds the events with that zxid.
@@ -192,20 +194,20 @@ struct Shown<'a> {
     events: Vec<(&'a WatchEvent, u32)>,
     /// Whether the client uses persistent watches, which may fire several times for one
     /// transaction.
-    stays: bool,
+    has_persistent_watch: bool,
 }
 
-impl<'a> Shown<'a> {
+impl<'a> Observed<'a> {
     /// Resets the state for a new connection.
-    fn begin(&mut self) {
-        let stays = self.stays;
-        *self = Shown {
-            stays,
-            ..Shown::default()
+    fn reset(&mut self) {
+        let has_persistent_watch = self.has_persistent_watch;
+        *self = Observed {
+            has_persistent_watch,
+            ..Observed::default()
         };
     }
 
-    fn notification(&mut self, zxid: Zxid, event: &'a WatchEvent, now: u32) {
+    fn record_notification(&mut self, zxid: Zxid, event: &'a WatchEvent, now: u32) {
         if zxid > self.latest {
             self.latest = zxid;
             self.events.clear();
@@ -214,7 +216,7 @@ impl<'a> Shown<'a> {
     }
 
     /// The position and description of an earlier message that `event` must not follow.
-    fn is_wrong(&self, zxid: Zxid, event: &WatchEvent) -> Option<(u32, Diagnosis)> {
+    fn find_conflicting_message(&self, zxid: Zxid, event: &WatchEvent) -> Option<(u32, Diagnosis)> {
         let (state, place) = self.reply;
         if state >= zxid {
             return Some((
@@ -234,7 +236,7 @@ impl<'a> Shown<'a> {
         }
         let same = |(other, _): &&(&WatchEvent, u32)| *other == event;
         let again = self.events.iter().find(same)?;
-        (self.latest == zxid && !self.stays)
+        (self.latest == zxid && !self.has_persistent_watch)
             .then(|| (again.1, diagnosis!("event-repeated", "twice")))
     }
 }
@@ -249,7 +251,7 @@ mod tests {
 {"time_us":1,"process":2,"session":8,"type":"session","change":{"change":"connected","server":1,"conn":1,"timeout_ms":6000,"reattached":false}}
 "#;
 
-    fn judged(lines: &[&str]) -> Judged {
+    fn check_history(lines: &[&str]) -> Judged {
         let mut text = BEGIN.to_owned();
         for (at, line) in lines.iter().enumerate() {
             text += &line.replacen('{', &format!("{{\"time_us\":{},", at + 2), 1);
@@ -261,17 +263,17 @@ mod tests {
     }
 
     /// Asserts that `lines` are legal, then moves one line and returns the resulting violation.
-    fn explain(lines: &[&str], moved: (usize, usize)) -> String {
-        let right = judged(lines);
+    fn violation_after_move(lines: &[&str], moved: (usize, usize)) -> String {
+        let right = check_history(lines);
         assert_eq!(right.verdict(), Verdict::Pass, "{:?}", right.conflict);
         let mut lines = lines.to_vec();
         let line = lines.remove(moved.0);
         lines.insert(moved.1, line);
-        describe(&lines)
+        violation_message(&lines)
     }
 
-    fn describe(lines: &[&str]) -> String {
-        let wrong = judged(lines);
+    fn violation_message(lines: &[&str]) -> String {
+        let wrong = check_history(lines);
         assert_eq!(wrong.verdict(), Verdict::Fail);
         // The conflict is a pair of operations, found without a search.
         let conflict = wrong.conflict.expect("a conflict");
@@ -286,7 +288,7 @@ mod tests {
 
     #[test]
     fn updates_respect_real_time_order() {
-        let sentence = explain(&[INVOKE_A, INVOKE_B, GOT_A, GOT_B], (1, 2));
+        let sentence = violation_after_move(&[INVOKE_A, INVOKE_B, GOT_A, GOT_B], (1, 2));
         assert!(
             sentence.contains("returned before another was invoked"),
             "{sentence}"
@@ -294,21 +296,21 @@ mod tests {
     }
 
     #[test]
-    fn two_updates_are_two_transactions() {
+    fn two_updates_cannot_share_a_zxid() {
         let again = GOT_B.replace("\"zxid\":3", "\"zxid\":4");
-        let sentence = describe(&[INVOKE_A, INVOKE_B, GOT_A, &again]);
+        let sentence = violation_message(&[INVOKE_A, INVOKE_B, GOT_A, &again]);
         assert!(sentence.contains("both returned zxid"), "{sentence}");
     }
 
-    const LOOK: [&str; 2] = [
+    const WATCH_A: [&str; 2] = [
         r#"{"process":2,"session":8,"type":"invoke","id":1,"request":{"op":"exists","path":"/a","watch":true}}"#,
         r#"{"process":2,"session":8,"type":"fail","id":1,"zxid":2,"xid":1,"conn":1,"error":"NoNode"}"#,
     ];
-    const LOOK_AT_B: [&str; 2] = [
+    const WATCH_B: [&str; 2] = [
         r#"{"process":2,"session":8,"type":"invoke","id":2,"request":{"op":"exists","path":"/b","watch":true}}"#,
         r#"{"process":2,"session":8,"type":"fail","id":2,"zxid":2,"xid":2,"conn":1,"error":"NoNode"}"#,
     ];
-    const MAKE: [&str; 4] = [
+    const CREATE_A_AND_B: [&str; 4] = [
         r#"{"process":1,"session":7,"type":"invoke","id":3,"request":{"op":"create","path":"/a","data":[],"mode":"persistent","with_stat":false}}"#,
         r#"{"process":1,"session":7,"type":"ok","id":3,"zxid":3,"xid":1,"conn":1,"result":{"reply":"created","path":"/a","stat":null}}"#,
         r#"{"process":1,"session":7,"type":"invoke","id":4,"request":{"op":"create","path":"/b","data":[],"mode":"persistent","with_stat":false}}"#,
@@ -322,9 +324,9 @@ mod tests {
     ];
 
     #[test]
-    fn an_event_comes_before_what_shows_its_transaction() {
-        let lines = [&LOOK[..], &MAKE[..2], &[EVENT_A], &SYNC].concat();
-        let sentence = explain(&lines, (4, 6));
+    fn an_event_precedes_replies_at_its_zxid() {
+        let lines = [&WATCH_A[..], &CREATE_A_AND_B[..2], &[EVENT_A], &SYNC].concat();
+        let sentence = violation_after_move(&lines, (4, 6));
         assert!(
             sentence.contains("after a reply with zxid ⟨0,3⟩"),
             "{sentence}"
@@ -333,8 +335,8 @@ mod tests {
 
     #[test]
     fn events_come_in_the_order_of_their_transactions() {
-        let lines = [&LOOK[..], &LOOK_AT_B, &MAKE, &[EVENT_A, EVENT_B]].concat();
-        let sentence = explain(&lines, (8, 9));
+        let lines = [&WATCH_A[..], &WATCH_B, &CREATE_A_AND_B, &[EVENT_A, EVENT_B]].concat();
+        let sentence = violation_after_move(&lines, (8, 9));
         assert!(
             sentence.contains("after NodeCreated for /b at zxid ⟨0,4⟩"),
             "{sentence}"
@@ -343,14 +345,14 @@ mod tests {
 
     #[test]
     fn an_event_comes_once() {
-        let lines = [&LOOK[..], &MAKE[..2], &[EVENT_A, EVENT_A]].concat();
-        let sentence = describe(&lines);
+        let lines = [&WATCH_A[..], &CREATE_A_AND_B[..2], &[EVENT_A, EVENT_A]].concat();
+        let sentence = violation_message(&lines);
         assert!(sentence.ends_with("twice, on one connection"), "{sentence}");
     }
 
     /// A persistent watch fires twice for two changes in one transaction.
     #[test]
-    fn an_event_may_come_twice_to_a_watch_that_stays() {
+    fn a_persistent_watch_may_repeat_an_event() {
         let watch = [
             r#"{"process":2,"session":8,"type":"invoke","id":1,"request":{"op":"addWatch","path":"/a","mode":"persistent"}}"#,
             r#"{"process":2,"session":8,"type":"ok","id":1,"zxid":3,"xid":1,"conn":1,"result":{"reply":"watchAdded"}}"#,
@@ -362,8 +364,14 @@ mod tests {
         let notification = EVENT_A
             .replace("Created", "DataChanged")
             .replace(":3", ":4");
-        let lines = [&MAKE[..2], &watch, &set, &[&notification, &notification]].concat();
-        let judged = judged(&lines);
+        let lines = [
+            &CREATE_A_AND_B[..2],
+            &watch,
+            &set,
+            &[&notification, &notification],
+        ]
+        .concat();
+        let judged = check_history(&lines);
         assert_eq!(judged.verdict(), Verdict::Pass, "{:?}", judged.conflict);
     }
 }

@@ -17,11 +17,11 @@ use crate::checks::replay::permissions::{could_return, write_with_permissions};
 use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{Fnv, Mark, Model, Rights, Settings, Stamp, Trigger};
 use candidates::{Candidate, SWEEP_RACE, effect};
-use lookahead::Ahead;
+use lookahead::Lookahead;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
-use unchanged::Quiet;
+use unchanged::UnchangedSpans;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 
@@ -52,17 +52,18 @@ pub(super) struct State {
     /// The number of reads verified.
     read: usize,
     /// The number of sessions created.
-    pub made: usize,
+    pub sessions_created: usize,
     /// The last zxid at which an empty container existed.
     pub sweepable: Zxid,
     /// The number of transactions assumed after the last observed zxid of this epoch.
-    beyond: u32,
+    unobserved_tail: u32,
 }
 
 /// A backtracking point.
 struct Choice {
     before: State,
     model: Mark,
+    /// The length of the log at this point.
     txns: usize,
     /// The remaining alternatives, with the next one last.
     rest: Vec<Move>,
@@ -71,9 +72,9 @@ struct Choice {
 /// An alternative at a backtracking point.
 enum Move {
     /// Fill the current gap with this candidate.
-    Put(Candidate),
+    FillGap(Candidate),
     /// Extend the epoch by one unobserved transaction.
-    Beyond,
+    ExtendEpoch,
 }
 
 /// The point at which a state is memoized. It is part of the key, so that one visit does not count
@@ -90,12 +91,13 @@ struct DeepestFailure {
     failure: Failure,
     taken: Vec<(usize, Candidate)>,
     /// The number of unobserved transactions at the end of each epoch.
-    beyond: BTreeMap<u32, u32>,
+    unobserved_tail: BTreeMap<u32, u32>,
 }
 
+/// The state of the search: the log so far, the model after it, and the backtracking points.
 pub(super) struct Search<'h, 'a> {
     pub history: &'h History<'a>,
-    pub known: &'h Constraints,
+    pub constraints: &'h Constraints,
     settings: &'h Settings,
     pub model: Model,
     pub txns: Vec<CommittedTxn>,
@@ -110,60 +112,63 @@ pub(super) struct Search<'h, 'a> {
     choices: Vec<Choice>,
     /// The number of failures at each node.
     failures: Lookup<ZPath, u64>,
+    /// The memoized states: the place, the zxid, the length of the unobserved tail and the digest.
     seen: LookupSet<(Place, Zxid, u32, u64)>,
+    /// The number of transactions replayed, including those undone.
     pub effort: u64,
+    /// The maximum `effort`.
     limit: u64,
-    worst: Option<DeepestFailure>,
+    deepest: Option<DeepestFailure>,
     /// The choices to repeat when rebuilding the best attempt.
-    follow: Option<DeepestFailure>,
+    best_attempt: Option<DeepestFailure>,
     /// Whether to continue past mismatches, so that the checks have a log to report on.
     pub lenient: bool,
     /// The look-ahead index. `None` during the first attempt.
-    pub ahead: Option<Ahead>,
+    pub lookahead: Option<Lookahead>,
     /// The intervals in which no watch fired. `None` once lost notifications are allowed.
-    pub quiet: Option<Quiet>,
-    /// Whether `quiet` has pruned a candidate. A `Cell`, because candidates are tested through
+    pub unchanged: Option<UnchangedSpans>,
+    /// Whether `unchanged` has pruned a candidate. A `Cell`, because candidates are tested through
     /// `&self`.
-    pub hushed: Cell<bool>,
-    /// The last change that `quiet` pruned.
+    pub pruned_by_watches: Cell<bool>,
+    /// The last change that `unchanged` pruned.
     pub unnotified: Cell<Option<ObservedChange>>,
     /// Whether the search has backtracked. Memoization starts only then.
-    went_back: bool,
+    has_backtracked: bool,
     /// Whether any gap had more than one candidate.
     chose: bool,
     /// Whether the search for a log without lost notifications was cut short.
     cut_short: bool,
     /// Whether memoization is disabled.
-    forgets: bool,
+    memo_disabled: bool,
     /// Whether backjumping is enabled. `jumped` records that it has skipped a choice.
     jumps: bool,
     jumped: bool,
     /// Whether the run ended with a fault-free period, so that every reported expiry is in the log.
-    pub is_over: bool,
+    pub quiet_end: bool,
 }
 
 /// An additional condition that a log must satisfy.
 pub(super) type Accepts<'f> = &'f mut dyn FnMut(&[CommittedTxn]) -> bool;
 
 /// The number of transactions between memoized states.
-const MEMORY_EVERY: u64 = 64;
+const MEMO_INTERVAL: u64 = 64;
 
 /// The longest gap that is walked once the log is known to be inconsistent.
-const CANDIDATES_MAX: u64 = 1_000;
+const LENIENT_GAP_MAX: u64 = 1_000;
 
 impl<'h, 'a> Search<'h, 'a> {
     pub fn new(
         history: &'h History<'a>,
-        known: &'h Constraints,
+        constraints: &'h Constraints,
         settings: &'h Settings,
         limit: u64,
     ) -> Search<'h, 'a> {
         Search {
             history,
-            known,
+            constraints,
             settings,
-            model: empty(history, known, settings),
-            txns: Vec::with_capacity(known.updates.len()),
+            model: initial_model(history, constraints, settings),
+            txns: Vec::with_capacity(constraints.updates.len()),
             taken: Vec::new(),
             used: BTreeSet::new(),
             ended: BTreeSet::new(),
@@ -173,20 +178,20 @@ impl<'h, 'a> Search<'h, 'a> {
             seen: LookupSet::new(),
             effort: 0,
             limit,
-            worst: None,
-            follow: None,
+            deepest: None,
+            best_attempt: None,
             lenient: false,
-            ahead: None,
-            quiet: Some(Quiet::new(history)),
-            hushed: Cell::new(false),
+            lookahead: None,
+            unchanged: Some(UnchangedSpans::new(history)),
+            pruned_by_watches: Cell::new(false),
             unnotified: Cell::new(None),
-            went_back: false,
+            has_backtracked: false,
             chose: false,
             cut_short: false,
-            forgets: false,
+            memo_disabled: false,
             jumps: true,
             jumped: false,
-            is_over: false,
+            quiet_end: false,
         }
     }
 
@@ -201,7 +206,7 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     fn start_over(&mut self) -> State {
-        self.model = empty(self.history, self.known, self.settings);
+        self.model = initial_model(self.history, self.constraints, self.settings);
         self.txns.clear();
         self.taken.clear();
         self.used.clear();
@@ -212,13 +217,13 @@ impl<'h, 'a> Search<'h, 'a> {
             update: 0,
             read: 0,
             // In a subtree, all sessions exist from the start.
-            made: if self.known.is_part {
-                self.known.lives.len()
+            sessions_created: if self.constraints.is_subtree {
+                self.constraints.lifetimes.len()
             } else {
                 0
             },
             sweepable: Zxid::ZERO,
-            beyond: 0,
+            unobserved_tail: 0,
         }
     }
 
@@ -229,31 +234,35 @@ impl<'h, 'a> Search<'h, 'a> {
             None => self.start_over(),
         };
         loop {
-            if self.effort > until && self.ahead.is_some() {
+            if self.effort > until && self.lookahead.is_some() {
                 self.state = Some(state);
                 return None;
             }
             if self.is_too_long() {
                 let zxid = state.at;
-                self.give_up();
+                self.finish_best_attempt();
                 return Some(SearchResult::Unknown { zxid });
             }
             let why = match self.step(&mut state) {
                 Ok(true) => continue,
                 Ok(false) => {
-                    self.end(&mut state);
+                    self.append_unobserved_txns(&mut state);
                     return Some(SearchResult::Whole);
                 }
                 Err(why) => why,
             };
-            let about = self.failed(state.at, why);
+            let about = self.record_failure(state.at, why);
             let out_of_effort = self.effort > self.limit;
             // Reserve half of the effort for logs with a lost notification.
-            let hushed = self.hushed.get() && self.quiet.is_some();
-            let enough = out_of_effort || hushed && self.effort > self.limit / 2;
-            if self.ahead.is_none() && self.chose && !enough {
+            let pruned_by_watches = self.pruned_by_watches.get() && self.unchanged.is_some();
+            let enough = out_of_effort || pruned_by_watches && self.effort > self.limit / 2;
+            if self.lookahead.is_none() && self.chose && !enough {
                 let first = self.settings.first_sequence;
-                self.ahead = Some(Ahead::new(self.history, &self.known.loose, first));
+                self.lookahead = Some(Lookahead::new(
+                    self.history,
+                    &self.constraints.unanswered,
+                    first,
+                ));
                 state = self.start_over();
                 continue;
             }
@@ -262,7 +271,7 @@ impl<'h, 'a> Search<'h, 'a> {
                 self.jumped |= !self.choices.is_empty();
                 self.choices.clear();
             }
-            if let Some(before) = self.way_back(about.as_ref()).filter(|_| !enough) {
+            if let Some(before) = self.pop_choice(about.as_ref()).filter(|_| !enough) {
                 state = self.roll_back(before);
                 continue;
             }
@@ -273,18 +282,18 @@ impl<'h, 'a> Search<'h, 'a> {
                 state = self.start_over();
                 continue;
             }
-            if hushed && !out_of_effort {
+            if pruned_by_watches && !out_of_effort {
                 // Allow lost notifications, so that the watch check has a log to report on.
                 self.cut_short |= enough;
-                self.listen();
+                self.allow_lost_events();
                 state = self.start_over();
                 continue;
             }
             let zxid = self
-                .worst
+                .deepest
                 .as_ref()
-                .map_or(state.at, |worst| worst.failure.zxid);
-            self.give_up();
+                .map_or(state.at, |deepest| deepest.failure.zxid);
+            self.finish_best_attempt();
             return Some(if out_of_effort && self.chose {
                 SearchResult::Unknown { zxid }
             } else {
@@ -293,18 +302,21 @@ impl<'h, 'a> Search<'h, 'a> {
         }
     }
 
-    /// Whether the gaps exceed the effort. An outlying zxid creates a huge gap that stray sessions
-    /// could fill.
+    /// Whether the number of filled gaps exceeds the effort limit. An outlying zxid creates a huge
+    /// gap, which the search would otherwise keep filling with unobserved sessions.
     fn is_too_long(&self) -> bool {
-        let more = self.txns.len().saturating_sub(self.known.updates.len());
+        let more = self
+            .txns
+            .len()
+            .saturating_sub(self.constraints.updates.len());
         more as u64 > self.limit
     }
 
     /// Appends the transactions that must exist but were never observed: remaining session
     /// creations, and expiries if the run ended fault-free.
-    fn end(&mut self, state: &mut State) {
-        let all = &self.known.lives;
-        for life in all.iter().skip(state.made) {
+    fn append_unobserved_txns(&mut self, state: &mut State) {
+        let all = &self.constraints.lifetimes;
+        for life in all.iter().skip(state.sessions_created) {
             if life.connected == u32::MAX || self.settings.local_sessions {
                 continue;
             }
@@ -314,8 +326,8 @@ impl<'h, 'a> Search<'h, 'a> {
             let timeout_ms = life.timeout_ms;
             self.push(stamp, Xid(0), TxnKind::CreateSession { timeout_ms });
         }
-        let is_over = self.is_over;
-        for life in all.iter().filter(|life| life.expired && is_over) {
+        let quiet_end = self.quiet_end;
+        for life in all.iter().filter(|life| life.expired && quiet_end) {
             let session = life.session;
             if self.model.has_session(session) && !self.model.is_local(session) {
                 state.at = Zxid(state.at.0 + 1);
@@ -327,16 +339,16 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     /// Allows logs in which a notification was lost.
-    fn listen(&mut self) {
-        self.quiet = None;
+    fn allow_lost_events(&mut self) {
+        self.unchanged = None;
         self.seen.clear();
-        self.worst = None;
+        self.deepest = None;
         (self.jumps, self.jumped) = (true, false);
     }
 
     /// Rebuilds the best attempt and completes it, ignoring mismatches.
-    pub fn give_up(&mut self) {
-        self.follow = self.worst.take();
+    pub fn finish_best_attempt(&mut self) {
+        self.best_attempt = self.deepest.take();
         self.lenient = true;
         let mut state = self.start_over();
         while self.step(&mut state) == Ok(true) {}
@@ -346,9 +358,13 @@ impl<'h, 'a> Search<'h, 'a> {
     /// failure. The search was incomplete if `effort` then exceeds the limit.
     pub fn exhaust(&mut self, mut accepts: Option<Accepts<'_>>) -> Option<Failure> {
         let first = self.settings.first_sequence;
-        self.ahead = Some(Ahead::new(self.history, &self.known.loose, first));
+        self.lookahead = Some(Lookahead::new(
+            self.history,
+            &self.constraints.unanswered,
+            first,
+        ));
         // Acceptance may depend on the whole log, not only on the state.
-        self.forgets = accepts.is_some();
+        self.memo_disabled = accepts.is_some();
         let mut state = self.start_over();
         loop {
             let why = match self.step(&mut state) {
@@ -356,8 +372,8 @@ impl<'h, 'a> Search<'h, 'a> {
                 Ok(true) => continue,
                 Ok(false) => {
                     let accepts = accepts.as_deref_mut()?;
-                    if !self.known.is_part {
-                        self.end(&mut state);
+                    if !self.constraints.is_subtree {
+                        self.append_unobserved_txns(&mut state);
                         // Checking a log costs about as much as replaying it.
                         self.effort += self.txns.len() as u64;
                     }
@@ -368,35 +384,38 @@ impl<'h, 'a> Search<'h, 'a> {
                 }
                 Err(why) => why,
             };
-            self.failed(state.at, why);
+            self.record_failure(state.at, why);
             match self.choices.pop().filter(|_| self.effort <= self.limit) {
                 Some(before) => state = self.roll_back(before),
-                None => return self.worst.take().map(|worst| worst.failure),
+                None => return self.deepest.take().map(|deepest| deepest.failure),
             }
         }
     }
 
-    fn here(&self, failure: Failure) -> DeepestFailure {
-        let mut beyond: BTreeMap<u32, u32> = BTreeMap::new();
+    fn snapshot_failure(&self, failure: Failure) -> DeepestFailure {
+        let mut unobserved_tail: BTreeMap<u32, u32> = BTreeMap::new();
         for (at, _) in &self.taken {
             let at = self.txns[*at].zxid;
-            if let Some(more) = at.counter().checked_sub(self.named(at.epoch())) {
-                beyond.insert(at.epoch(), more);
+            if let Some(more) = at
+                .counter()
+                .checked_sub(self.last_observed_counter(at.epoch()))
+            {
+                unobserved_tail.insert(at.epoch(), more);
             }
         }
         DeepestFailure {
             failure,
             taken: self.taken.clone(),
-            beyond,
+            unobserved_tail,
         }
     }
 
     /// Restores `choice` and takes its next alternative.
     fn roll_back(&mut self, mut choice: Choice) -> State {
-        self.went_back = true;
-        self.model.back_to(choice.model);
+        self.has_backtracked = true;
+        self.model.roll_back_to(choice.model);
         self.txns.truncate(choice.txns);
-        self.untake(choice.txns);
+        self.undo_choices(choice.txns);
         let next = choice
             .rest
             .pop()
@@ -406,16 +425,16 @@ impl<'h, 'a> Search<'h, 'a> {
             self.choices.push(choice);
         }
         match next {
-            Move::Put(candidate) => self.put(&mut state, &candidate),
-            Move::Beyond => state.beyond += 1,
+            Move::FillGap(candidate) => self.apply_candidate(&mut state, &candidate),
+            Move::ExtendEpoch => state.unobserved_tail += 1,
         }
         state
     }
 
     /// Records a backtracking point.
-    fn choose(&mut self, state: &State, rest: Vec<Move>) {
+    fn push_choice(&mut self, state: &State, rest: Vec<Move>) {
         self.chose = true;
-        if self.ahead.is_none() || self.lenient {
+        if self.lookahead.is_none() || self.lenient {
             return;
         }
         self.model.keep_journal();
@@ -431,42 +450,49 @@ impl<'h, 'a> Search<'h, 'a> {
     fn step(&mut self, state: &mut State) -> Result<bool, Reason> {
         let more = self.next_slot(state)?;
         let upto = if more { state.at } else { Zxid::NO_STATE };
-        self.reads_before(state, upto)?;
+        self.check_reads_before(state, upto)?;
         if !more {
             return Ok(false);
         }
         self.effort += 1;
-        if self.known.foreign.binary_search(&state.at).is_ok() {
+        if self
+            .constraints
+            .outside_zxids
+            .binary_search(&state.at)
+            .is_ok()
+        {
             return Ok(true);
         }
-        match self.known.updates.get(state.update) {
+        match self.constraints.updates.get(state.update) {
             Some((zxid, call)) if *zxid == state.at => {
-                if self.went_back && self.effort.is_multiple_of(MEMORY_EVERY) {
-                    self.remember(Place::Answered, state)?;
+                if self.has_backtracked && self.effort.is_multiple_of(MEMO_INTERVAL) {
+                    self.memoize(Place::Answered, state)?;
                 }
                 state.update += 1;
-                self.answered(state, *call)?;
+                self.replay_answered(state, *call)?;
             }
-            _ => self.gap(state)?,
+            _ => self.fill_gap(state)?,
         }
-        match self.known.lives.get(state.made) {
-            Some(life) if life.made_by <= state.at && !self.lenient => Err(Reason::Unmade {
-                session: life.session,
-            }),
+        match self.constraints.lifetimes.get(state.sessions_created) {
+            Some(life) if life.created_by <= state.at && !self.lenient => {
+                Err(Reason::SessionNotCreated {
+                    session: life.session,
+                })
+            }
             _ => Ok(true),
         }
     }
 
     /// Memoizes the state, and fails if it was visited before.
-    fn remember(&mut self, place: Place, state: &State) -> Result<(), Reason> {
-        if self.lenient || self.forgets || !self.went_back {
+    fn memoize(&mut self, place: Place, state: &State) -> Result<(), Reason> {
+        if self.lenient || self.memo_disabled || !self.has_backtracked {
             return Ok(());
         }
-        let key = (place, state.at, state.beyond, self.digest(state));
+        let key = (place, state.at, state.unobserved_tail, self.digest(state));
         if self.seen.insert(key) {
             return Ok(());
         }
-        Err(Reason::AsBefore)
+        Err(Reason::AlreadyVisited)
     }
 
     /// A hash of everything that determines the rest of the search.
@@ -475,59 +501,70 @@ impl<'h, 'a> Search<'h, 'a> {
         self.model.digest().hash(&mut hasher);
         let swept = state.at.0 - state.sweepable.0 <= SWEEP_RACE;
         let swept = swept.then_some(state.sweepable);
-        (state.made, state.read, &self.ended, &self.used, swept).hash(&mut hasher);
+        (
+            state.sessions_created,
+            state.read,
+            &self.ended,
+            &self.used,
+            swept,
+        )
+            .hash(&mut hasher);
         hasher.finish()
     }
 
     /// The highest observed counter of `epoch`.
-    fn named(&self, epoch: u32) -> u32 {
-        self.known.epochs.get(&epoch).copied().unwrap_or(0)
+    fn last_observed_counter(&self, epoch: u32) -> u32 {
+        self.constraints.epochs.get(&epoch).copied().unwrap_or(0)
     }
 
     /// Advances to the next zxid in this or the next observed epoch. Returns false if there is
     /// none.
     fn next_slot(&mut self, state: &mut State) -> Result<bool, Reason> {
         let (epoch, counter) = (state.at.epoch(), u64::from(state.at.counter()) + 1);
-        let beyond = match &self.follow {
-            Some(worst) => worst.beyond.get(&epoch).copied().unwrap_or(0),
-            None => state.beyond,
+        let unobserved_tail = match &self.best_attempt {
+            Some(deepest) => deepest.unobserved_tail.get(&epoch).copied().unwrap_or(0),
+            None => state.unobserved_tail,
         };
-        let end = u64::from(self.named(epoch)) + u64::from(beyond);
+        let end = u64::from(self.last_observed_counter(epoch)) + u64::from(unobserved_tail);
         if counter <= end {
             state.at = Zxid::new(epoch, counter as u32);
             if self.lenient {
                 // Skip over a huge gap that cannot be explained.
-                let update = self.known.updates.get(state.update).map(|(zxid, _)| *zxid);
+                let update = self
+                    .constraints
+                    .updates
+                    .get(state.update)
+                    .map(|(zxid, _)| *zxid);
                 let goal = update
                     .unwrap_or(Zxid::NO_STATE)
                     .min(Zxid::new(epoch, end as u32));
                 // In a malformed history, the next update may have a lower zxid.
-                if goal.0.saturating_sub(state.at.0) > CANDIDATES_MAX {
+                if goal.0.saturating_sub(state.at.0) > LENIENT_GAP_MAX {
                     state.at = goal;
                 }
             }
             return Ok(true);
         }
-        let Some((next, _)) = self.known.epochs.range(epoch + 1..).next() else {
+        let Some((next, _)) = self.constraints.epochs.range(epoch + 1..).next() else {
             return Ok(false);
         };
-        if !self.lenient && self.may_go_on(state) {
-            self.remember(Place::Tail, state)?;
-            self.choose(state, vec![Move::Beyond]);
+        if !self.lenient && self.can_extend_epoch(state) {
+            self.memoize(Place::Tail, state)?;
+            self.push_choice(state, vec![Move::ExtendEpoch]);
         }
-        (state.at, state.beyond) = (Zxid::new(*next, 0), 0);
+        (state.at, state.unobserved_tail) = (Zxid::new(*next, 0), 0);
         self.next_slot(state)
     }
 
     /// Whether some candidate could follow the last observed zxid of the epoch.
-    fn may_go_on(&mut self, state: &State) -> bool {
+    fn can_extend_epoch(&mut self, state: &State) -> bool {
         let mut next = *state;
         next.at = Zxid(state.at.0 + 1);
         !self.candidates(&next, true).is_empty()
     }
 
-    fn reads_before(&mut self, state: &mut State, at: Zxid) -> Result<(), Reason> {
-        while let Some((zxid, read)) = self.known.reads.get(state.read) {
+    fn check_reads_before(&mut self, state: &mut State, at: Zxid) -> Result<(), Reason> {
+        while let Some((zxid, read)) = self.constraints.reads.get(state.read) {
             if *zxid >= at {
                 break;
             }
@@ -542,9 +579,9 @@ impl<'h, 'a> Search<'h, 'a> {
                     as_of: None,
                 };
                 let expected = || self.model.read_as(call.op(), call.session, rights);
-                let expected = self.is_latest(*zxid).then(expected);
+                let expected = self.is_deepest(*zxid).then(expected);
                 state.at = *zxid;
-                return Err(Reason::Answer {
+                return Err(Reason::WrongResponse {
                     call: *read,
                     expected,
                 });
@@ -554,7 +591,7 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     /// Replays an update that has a reply.
-    fn answered(&mut self, state: &mut State, at: u32) -> Result<(), Reason> {
+    fn replay_answered(&mut self, state: &mut State, at: u32) -> Result<(), Reason> {
         let call = &self.history.calls[at as usize];
         let zxid = state.at;
         let stamp = self.stamp(call.session, zxid);
@@ -572,37 +609,38 @@ impl<'h, 'a> Search<'h, 'a> {
         }
         if !fits {
             let expected = Some(result);
-            return Err(Reason::Answer { call: at, expected });
+            return Err(Reason::WrongResponse { call: at, expected });
         }
-        self.heard(zxid)
+        self.check_watch_events(zxid)
     }
 
     /// Compares a transaction's changes with the watch events for its zxid. The changes may depend
     /// on earlier choices, such as which ephemeral nodes exist.
-    fn heard(&self, zxid: Zxid) -> Result<(), Reason> {
-        let Some(quiet) = &self.quiet else {
+    fn check_watch_events(&self, zxid: Zxid) -> Result<(), Reason> {
+        let Some(unchanged) = &self.unchanged else {
             return Ok(());
         };
         let triggers = self.model.triggers();
-        let fired = |trace: &&ObservedChange| {
-            let same = |trigger: &Trigger| trigger.kind == trace.kind && trigger.path == trace.path;
+        let fired = |change: &&ObservedChange| {
+            let same =
+                |trigger: &Trigger| trigger.kind == change.kind && trigger.path == change.path;
             !triggers.iter().any(same)
         };
-        let wrong = match self.known.observed_at(zxid).iter().find(fired) {
-            Some(trace) => Reason::Untrue(trace.clone()),
+        let wrong = match self.constraints.observed_at(zxid).iter().find(fired) {
+            Some(change) => Reason::SpuriousEvent(change.clone()),
             None => {
-                let forbidden = |trigger: &&Trigger| quiet.forbids(zxid, trigger, self.history);
+                let forbidden = |trigger: &&Trigger| unchanged.forbids(zxid, trigger, self.history);
                 let Some(trigger) = triggers.iter().find(forbidden) else {
                     return Ok(());
                 };
-                Reason::Untold(ObservedChange {
+                Reason::MissingEvent(ObservedChange {
                     zxid,
                     kind: trigger.kind,
                     path: trigger.path.clone(),
                 })
             }
         };
-        self.hushed.set(true);
+        self.pruned_by_watches.set(true);
         Err(wrong)
     }
 
@@ -610,7 +648,7 @@ impl<'h, 'a> Search<'h, 'a> {
         Stamp {
             session,
             zxid,
-            time_ms: self.known.times.get(&zxid).copied().unwrap_or(0),
+            time_ms: self.constraints.times.get(&zxid).copied().unwrap_or(0),
         }
     }
 
@@ -625,17 +663,19 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     /// Fills a zxid that has no reply.
-    fn gap(&mut self, state: &mut State) -> Result<(), Reason> {
-        if let Some(worst) = &self.follow
-            && let Some((at, candidate)) = worst.taken.get(self.taken.len())
+    fn fill_gap(&mut self, state: &mut State) -> Result<(), Reason> {
+        if let Some(deepest) = &self.best_attempt
+            && let Some((at, candidate)) = deepest.taken.get(self.taken.len())
             && *at == self.txns.len()
         {
             let candidate = candidate.clone();
-            self.put(state, &candidate);
+            self.apply_candidate(state, &candidate);
             return Ok(());
         }
-        let mut candidates =
-            self.candidates(state, state.at.counter() > self.named(state.at.epoch()));
+        let mut candidates = self.candidates(
+            state,
+            state.at.counter() > self.last_observed_counter(state.at.epoch()),
+        );
         if candidates.is_empty() {
             if self.lenient {
                 return Ok(());
@@ -643,24 +683,27 @@ impl<'h, 'a> Search<'h, 'a> {
             let unnotified = self
                 .unnotified
                 .take()
-                .filter(|trace| trace.zxid == state.at);
-            return Err(unnotified.map_or(Reason::Nobodys, Reason::Untold));
+                .filter(|change| change.zxid == state.at);
+            return Err(unnotified.map_or(Reason::NoCandidate, Reason::MissingEvent));
         }
         let first = candidates.remove(0);
         if !candidates.is_empty() {
-            self.remember(Place::Gap, state)?;
-            self.choose(state, candidates.into_iter().rev().map(Move::Put).collect());
+            self.memoize(Place::Gap, state)?;
+            self.push_choice(
+                state,
+                candidates.into_iter().rev().map(Move::FillGap).collect(),
+            );
         }
-        self.put(state, &first);
+        self.apply_candidate(state, &first);
         Ok(())
     }
 }
 
 /// The model before the first transaction, including the sessions that have no creation in the log.
-fn empty(history: &History<'_>, known: &Constraints, settings: &Settings) -> Model {
+fn initial_model(history: &History<'_>, constraints: &Constraints, settings: &Settings) -> Model {
     let mut model = Model::with(settings.clone());
-    if known.is_part {
-        for session in sessions(history, known) {
+    if constraints.is_subtree {
+        for session in sessions(history, constraints) {
             model.create_session(Stamp {
                 session,
                 zxid: Zxid::ZERO,

@@ -27,16 +27,16 @@ use zabsim_types::{
 };
 
 /// The projection of a history onto a subtree.
-pub(super) struct Part {
+pub(super) struct Subtree {
     root: ZPath,
     /// The projected events.
     pub events: Vec<HistoryEvent>,
     /// The sorted zxids of answered updates outside the subtree.
-    pub foreign: Vec<Zxid>,
+    pub outside_zxids: Vec<Zxid>,
 }
 
 /// The result of searching a subtree.
-pub(super) enum Shown {
+pub(super) enum SubtreeResult {
     /// No log explains the subtree.
     Contradicted(Box<Contradiction>),
     /// A log explains the subtree, which proves nothing about the whole history.
@@ -58,18 +58,18 @@ pub(super) struct Contradiction {
 
 /// A complete history whose subtrees can be searched.
 #[derive(Clone, Copy)]
-pub(super) struct Whole<'w, 'a> {
+pub(super) struct WholeHistory<'w, 'a> {
     pub history: &'w History<'a>,
-    pub known: &'w Constraints,
+    pub constraints: &'w Constraints,
     /// The servers' configuration.
     pub settings: &'w Settings,
 }
 
-impl Whole<'_, '_> {
+impl WholeHistory<'_, '_> {
     /// Searches the subtree at `root`, replaying at most `limit` transactions. Also returns the
     /// effort used.
-    pub fn explain(self, root: &ZPath, limit: u64) -> (Shown, u64) {
-        self.attempt(root, limit, None)
+    pub fn explain(self, root: &ZPath, limit: u64) -> (SubtreeResult, u64) {
+        self.search_subtree(root, limit, None)
     }
 
     /// Like `explain`, and the log must also pass `check`.
@@ -78,32 +78,37 @@ impl Whole<'_, '_> {
         root: &ZPath,
         limit: u64,
         check: (&str, &Options),
-    ) -> (Shown, u64) {
-        self.attempt(root, limit, Some(check))
+    ) -> (SubtreeResult, u64) {
+        self.search_subtree(root, limit, Some(check))
     }
 
-    fn attempt(self, root: &ZPath, limit: u64, check: Option<(&str, &Options)>) -> (Shown, u64) {
+    fn search_subtree(
+        self,
+        root: &ZPath,
+        limit: u64,
+        check: Option<(&str, &Options)>,
+    ) -> (SubtreeResult, u64) {
         // With quotas, writes depend on nodes outside the subtree.
         let part = match self.settings.enforce_quota {
             true => None,
-            false => Part::of(self.history, root),
+            false => Subtree::of(self.history, root),
         };
         let digest = self.settings.super_digest.as_deref();
         let Some(part) = part else {
-            return (Shown::Unknown, 0);
+            return (SubtreeResult::Unknown, 0);
         };
         let Ok(history) = History::new(&part.events, self.history.given_identities(), digest)
         else {
-            return (Shown::Unknown, 0);
+            return (SubtreeResult::Unknown, 0);
         };
         // Only the ends of sessions matter in a subtree.
         let settings = Settings {
             local_sessions: false,
             ..self.settings.clone()
         };
-        let mut known = Constraints::new(&history, &settings, false);
-        known.narrow(self.known, self.history, &history, &part);
-        let mut search = Search::new(&history, &known, &settings, limit);
+        let mut constraints = Constraints::new(&history, &settings, false);
+        constraints.narrow(self.constraints, self.history, &history, &part);
+        let mut search = Search::new(&history, &constraints, &settings, limit);
         let failure = match check {
             None => search.exhaust(None),
             Some((name, options)) => {
@@ -111,7 +116,7 @@ impl Whole<'_, '_> {
                     settings: settings.clone(),
                     ..options.clone()
                 };
-                let sessions = sessions(&history, &known);
+                let sessions = sessions(&history, &constraints);
                 search.exhaust(Some(&mut |txns| {
                     let txns = txns.to_vec();
                     accepts(
@@ -125,11 +130,11 @@ impl Whole<'_, '_> {
             }
         };
         let shown = match failure {
-            None => Shown::Explained,
-            Some(_) if search.effort > limit => Shown::Unknown,
+            None => SubtreeResult::Explained,
+            Some(_) if search.effort > limit => SubtreeResult::Unknown,
             Some(failure) => {
                 let call = failure.call().map(|at| history.calls[at as usize].id());
-                Shown::Contradicted(Box::new(Contradiction {
+                SubtreeResult::Contradicted(Box::new(Contradiction {
                     root: root.clone(),
                     failure,
                     call,
@@ -148,31 +153,32 @@ pub(super) const LOCAL_CHECKS: [&str; 4] = [
     "no-lost-wakeup",
 ];
 
-impl Part {
-    /// Projects the history. `None` if the subtree depends on nodes outside it, may have been named
-    /// by a lost sequential create, or is under `/zookeeper`, which servers write to.
-    fn of(history: &History<'_>, root: &ZPath) -> Option<Part> {
+impl Subtree {
+    /// Projects the history onto the subtree at `root`. Returns `None` if the subtree depends on
+    /// outside nodes, or if a sequential create without a reply may have created `root` or an
+    /// ancestor. Also returns `None` for `/` and under `/zookeeper`, which the servers modify.
+    fn of(history: &History<'_>, root: &ZPath) -> Option<Subtree> {
         if &**root == "/" || is_within(root, "/zookeeper") {
             return None;
         }
-        let mut part = Part {
+        let mut part = Subtree {
             root: root.clone(),
             events: Vec::with_capacity(history.events.len()),
-            foreign: Vec::new(),
+            outside_zxids: Vec::new(),
         };
         let mut kept = Vec::with_capacity(history.calls.len());
         for call in &history.calls {
-            if part.is_entangled(call.op()) {
+            if part.couples_to_siblings(call.op()) {
                 return None;
             }
-            let (op, reply) = part.narrowed(call)?;
-            if op.is_none() && call.is_definite() && call.is_update() && call.names_state() {
-                part.foreign.push(call.zxid);
+            let (op, reply) = part.project_call(call)?;
+            if op.is_none() && call.is_definite() && call.is_update() && call.has_state_zxid() {
+                part.outside_zxids.push(call.zxid);
             }
             kept.push((op, reply));
         }
-        part.foreign.compact_sort();
-        part.foreign.dedup();
+        part.outside_zxids.compact_sort();
+        part.outside_zxids.dedup();
         for event in history.events {
             let index = |id: &CallId| history.index(*id).expect("the call was examined");
             let kind = match &event.kind {
@@ -202,8 +208,8 @@ impl Part {
                         _ => Reply::Synced { path: "/".into() },
                     },
                 },
-                HistoryKind::Watch { event, .. } if !part.has(&event.path) => continue,
-                HistoryKind::Recipe(recipe) if !part.has(&recipe.object) => continue,
+                HistoryKind::Watch { event, .. } if !part.contains(&event.path) => continue,
+                HistoryKind::Recipe(recipe) if !part.contains(&recipe.object) => continue,
                 kind => kind.clone(),
             };
             part.events.push(HistoryEvent {
@@ -215,19 +221,19 @@ impl Part {
     }
 
     /// Whether `path` is in the subtree.
-    pub fn has(&self, path: &str) -> bool {
+    pub fn contains(&self, path: &str) -> bool {
         is_within(path, &self.root)
     }
 
-    fn is_above(&self, path: &str) -> bool {
+    fn is_ancestor(&self, path: &str) -> bool {
         path != &*self.root && is_within(&self.root, path)
     }
 
     /// Whether `op` couples the subtree to its siblings, through a container or a recursive watch
     /// on an ancestor.
-    fn is_entangled(&self, op: &Op) -> bool {
+    fn couples_to_siblings(&self, op: &Op) -> bool {
         match op {
-            Op::Multi { ops } => ops.iter().any(|op| self.is_entangled(op)),
+            Op::Multi { ops } => ops.iter().any(|op| self.couples_to_siblings(op)),
             Op::Create {
                 path,
                 mode: CreateMode::Container | CreateMode::ContainerSequential,
@@ -236,17 +242,18 @@ impl Part {
             | Op::AddWatch {
                 path,
                 mode: AddWatchMode::PersistentRecursive,
-            } => self.is_above(path),
+            } => self.is_ancestor(path),
             _ => false,
         }
     }
 
-    /// Projects a call's request and response. `None` if that is impossible.
+    /// Projects a call's request and response. Both are `None` if the call is dropped. The outer
+    /// `None` means that the subtree cannot be isolated.
     #[expect(
         clippy::type_complexity,
         reason = "a multi is split into its operations first"
     )]
-    fn narrowed<'a>(
+    fn project_call<'a>(
         &self,
         call: &Call<'a>,
     ) -> Option<(
@@ -260,7 +267,7 @@ impl Part {
                 Some(Ok(Cow::Borrowed(reply))),
             )),
             (Op::AddWatch { path, .. } | Op::RemoveWatches { path, .. }, Outcome::Ok(reply))
-                if self.has(path) =>
+                if self.contains(path) =>
             {
                 Some((
                     Some(Cow::Borrowed(call.op())),
@@ -268,9 +275,11 @@ impl Part {
                 ))
             }
             (_, Outcome::Unsent | Outcome::Refused) => none,
-            (op, Outcome::Unknown) if call.is_update() => Some((self.lost(op)?, None)),
+            (op, Outcome::Unknown) if call.is_update() => {
+                Some((self.project_unanswered(op)?, None))
+            }
             (op, Outcome::Ok(Reply::MultiFailed { errors })) => {
-                let outside = |error: &ErrorCode| is_of_others(*error);
+                let outside = |error: &ErrorCode| may_have_outside_cause(*error);
                 if self.is_all_inside(op) && !errors.iter().any(outside) {
                     let reply = call.observed()?.ok()?;
                     Some((Some(Cow::Borrowed(op)), Some(Ok(Cow::Borrowed(reply)))))
@@ -279,18 +288,18 @@ impl Part {
                 }
             }
             (op, Outcome::Ok(reply)) if call.is_update() => Some(
-                self.done(op, reply)
+                self.project_update(op, reply)
                     .map_or((None, None), |(op, reply)| (Some(op), Some(Ok(reply)))),
             ),
             (op, Outcome::Fail(error)) => {
-                let kept = self.is_all_inside(op) && !is_of_others(error);
+                let kept = self.is_all_inside(op) && !may_have_outside_cause(error);
                 Some(match kept && (call.is_update() || call.is_read()) {
                     true => (Some(Cow::Borrowed(op)), Some(Err(error))),
                     false => (None, None),
                 })
             }
             (op, Outcome::Ok(reply)) if call.is_read() => Some(
-                self.seen(op, reply)
+                self.project_read(op, reply)
                     .map_or((None, None), |(op, reply)| (Some(op), Some(Ok(reply)))),
             ),
             _ => none,
@@ -302,21 +311,25 @@ impl Part {
             Op::Multi { ops } => ops.iter().all(|op| self.is_all_inside(op)),
             // A sequential name depends on the parent's counter.
             Op::Create { path, mode, .. } if mode.is_sequential() => {
-                parent_of(path).is_some_and(|parent| self.has(parent))
+                parent_of(path).is_some_and(|parent| self.contains(parent))
             }
             Op::MultiRead { .. } => false,
-            _ => op.path().is_some_and(|path| self.has(path)),
+            _ => op.path().is_some_and(|path| self.contains(path)),
         }
     }
 
     /// Projects a successful update.
-    fn done<'a>(&self, op: &'a Op, reply: &'a Reply) -> Option<(Cow<'a, Op>, Cow<'a, Reply>)> {
+    fn project_update<'a>(
+        &self,
+        op: &'a Op,
+        reply: &'a Reply,
+    ) -> Option<(Cow<'a, Op>, Cow<'a, Reply>)> {
         let whole = Some((Cow::Borrowed(op), Cow::Borrowed(reply)));
         match (op, reply) {
             (Op::CloseSession, _) => whole,
             (Op::Multi { ops }, Reply::Multi { results }) => {
                 let parts = ops.iter().zip(results);
-                let left = parts.filter_map(|(op, reply)| self.done(op, reply));
+                let left = parts.filter_map(|(op, reply)| self.project_update(op, reply));
                 let (ops, results): (Vec<Op>, Vec<Reply>) = left
                     .map(|(op, reply)| (op.into_owned(), reply.into_owned()))
                     .unzip();
@@ -335,41 +348,47 @@ impl Part {
                 },
                 Reply::Created { path, .. },
             ) => {
-                let above = self.is_above(path);
-                if !above && !self.has(path) {
+                let above = self.is_ancestor(path);
+                if !above && !self.contains(path) {
                     return None;
                 }
-                if !above && parent_of(path).is_some_and(|parent| self.has(parent)) {
+                if !above && parent_of(path).is_some_and(|parent| self.contains(parent)) {
                     return whole;
                 }
                 let plain = Op::Create {
                     path: path.clone(),
                     data: data.clone(),
-                    mode: plain(*mode),
+                    mode: non_sequential(*mode),
                     with_stat: *with_stat,
                     acl: if above { Acl::OPEN } else { acl.clone() },
                 };
                 Some((Cow::Owned(plain), Cow::Borrowed(reply)))
             }
-            (Op::Delete { path, .. }, _) if self.is_above(path) => Some((
+            (Op::Delete { path, .. }, _) if self.is_ancestor(path) => Some((
                 Cow::Owned(Op::Delete {
                     path: path.clone(),
                     version: -1,
                 }),
                 Cow::Borrowed(reply),
             )),
-            (Op::DeleteContainer { path }, _) if self.is_above(path) => whole,
-            _ => whole.filter(|_| op.path().is_some_and(|path| self.has(path))),
+            (Op::DeleteContainer { path }, _) if self.is_ancestor(path) => whole,
+            _ => whole.filter(|_| op.path().is_some_and(|path| self.contains(path))),
         }
     }
 
     /// Projects a read.
-    fn seen<'a>(&self, op: &'a Op, reply: &'a Reply) -> Option<(Cow<'a, Op>, Cow<'a, Reply>)> {
+    fn project_read<'a>(
+        &self,
+        op: &'a Op,
+        reply: &'a Reply,
+    ) -> Option<(Cow<'a, Op>, Cow<'a, Reply>)> {
         match (op, reply) {
             (Op::MultiRead { ops }, Reply::MultiRead { results }) => {
                 let inside = |(op, result): &(&Op, &OpResult)| {
-                    let others = result.as_ref().is_err_and(|error| is_of_others(*error));
-                    op.path().is_some_and(|path| self.has(path)) && !others
+                    let others = result
+                        .as_ref()
+                        .is_err_and(|error| may_have_outside_cause(*error));
+                    op.path().is_some_and(|path| self.contains(path)) && !others
                 };
                 let parts = ops.iter().zip(results).filter(inside);
                 let (ops, results): (Vec<Op>, Vec<OpResult>) = parts
@@ -382,24 +401,25 @@ impl Part {
             }
             _ => op
                 .path()
-                .is_some_and(|path| self.has(path))
+                .is_some_and(|path| self.contains(path))
                 .then_some((Cow::Borrowed(op), Cow::Borrowed(reply))),
         }
     }
 
-    /// Projects an update with unknown outcome.
-    fn lost<'a>(&self, op: &'a Op) -> Option<Option<Cow<'a, Op>>> {
+    /// Projects an update with unknown outcome. Returns `Some(None)` if it does not affect the
+    /// subtree, and `None` if the subtree cannot be isolated.
+    fn project_unanswered<'a>(&self, op: &'a Op) -> Option<Option<Cow<'a, Op>>> {
         Some(match op {
             Op::CloseSession => Some(Cow::Borrowed(op)),
             Op::Multi { ops } => {
                 let mut left = Vec::new();
                 for op in ops {
-                    left.extend(self.lost(op)?.map(Cow::into_owned));
+                    left.extend(self.project_unanswered(op)?.map(Cow::into_owned));
                 }
                 (!left.is_empty()).then_some(Cow::Owned(Op::Multi { ops: left }))
             }
             Op::Create { path, mode, .. } if mode.is_sequential() => {
-                let inside = parent_of(path).is_some_and(|parent| self.has(parent));
+                let inside = parent_of(path).is_some_and(|parent| self.contains(parent));
                 let could_be = |made: &str| crate::committed_log::sequence_of(made, path).is_some();
                 let mut above = Some(&*self.root);
                 while let (Some(node), false) = (above, inside) {
@@ -416,33 +436,33 @@ impl Part {
                 mode,
                 with_stat,
                 ..
-            } if self.is_above(path) => Some(Cow::Owned(Op::Create {
+            } if self.is_ancestor(path) => Some(Cow::Owned(Op::Create {
                 path: path.clone(),
                 data: data.clone(),
                 mode: *mode,
                 with_stat: *with_stat,
                 acl: Acl::OPEN,
             })),
-            Op::Delete { path, .. } if self.is_above(path) => Some(Cow::Owned(Op::Delete {
+            Op::Delete { path, .. } if self.is_ancestor(path) => Some(Cow::Owned(Op::Delete {
                 path: path.clone(),
                 version: -1,
             })),
-            Op::DeleteContainer { path } if self.is_above(path) => Some(Cow::Borrowed(op)),
+            Op::DeleteContainer { path } if self.is_ancestor(path) => Some(Cow::Borrowed(op)),
             _ => op
                 .path()
-                .is_some_and(|path| self.has(path))
+                .is_some_and(|path| self.contains(path))
                 .then_some(Cow::Borrowed(op)),
         })
     }
 }
 
 /// Whether the cause of an error may lie outside the subtree.
-fn is_of_others(error: ErrorCode) -> bool {
+fn may_have_outside_cause(error: ErrorCode) -> bool {
     matches!(error, ErrorCode::NoAuth | ErrorCode::QuotaExceeded)
 }
 
 /// The non-sequential equivalent of `mode`.
-fn plain(mode: CreateMode) -> CreateMode {
+fn non_sequential(mode: CreateMode) -> CreateMode {
     match mode {
         CreateMode::PersistentSequential => CreateMode::Persistent,
         CreateMode::EphemeralSequential => CreateMode::Ephemeral,
@@ -469,22 +489,27 @@ impl Constraints {
         whole: &Constraints,
         history_of_whole: &History<'_>,
         history: &History<'_>,
-        part: &Part,
+        part: &Subtree,
     ) {
-        self.is_part = true;
+        self.is_subtree = true;
         self.epochs = whole.epochs.clone();
-        self.lives = whole.lives.clone();
-        self.foreign = part.foreign.clone();
-        let inside = |trace: &&ObservedChange| part.has(&trace.path);
-        self.traces = whole.traces.iter().filter(inside).cloned().collect();
+        self.lifetimes = whole.lifetimes.clone();
+        self.outside_zxids = part.outside_zxids.clone();
+        let inside = |change: &&ObservedChange| part.contains(&change.path);
+        self.gap_changes = whole.gap_changes.iter().filter(inside).cloned().collect();
         self.notified = whole.notified.iter().filter(inside).cloned().collect();
         let places: Lookup<u64, &UnansweredUpdate> = whole
-            .loose
+            .unanswered
             .iter()
-            .map(|loose| (history_of_whole.calls[loose.call as usize].id().0, loose))
+            .map(|unanswered| {
+                (
+                    history_of_whole.calls[unanswered.call as usize].id().0,
+                    unanswered,
+                )
+            })
             .collect();
-        for loose in &mut self.loose {
-            let id = history.calls[loose.call as usize].id();
+        for unanswered in &mut self.unanswered {
+            let id = history.calls[unanswered.call as usize].id();
             if let Some(UnansweredUpdate {
                 above,
                 below,
@@ -493,10 +518,10 @@ impl Constraints {
                 ..
             }) = places.get(&id.0)
             {
-                (loose.above, loose.below) = (*above, *below);
-                (loose.conn, loose.moved) = (*conn, *moved);
+                (unanswered.above, unanswered.below) = (*above, *below);
+                (unanswered.conn, unanswered.moved) = (*conn, *moved);
             }
         }
-        self.link_loose(history);
+        self.link_unanswered(history);
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use zabsim_types::HistoryEvent;
 use zabsim_types::{ErrorCode, Op, Reply, Zxid};
 
-fn judged(recording: &Recording) -> Judged {
+fn check_history(recording: &Recording) -> Judged {
     judge(recording, &Settings::default()).expect("completions match invocations")
 }
 
@@ -26,7 +26,7 @@ fn recorded_histories_are_accepted() {
         (5_744, 3, 0, 7),
     ];
     for (name, expected) in NAMES.into_iter().zip(expected) {
-        let judged = judged(&recording(name));
+        let judged = check_history(&recording(name));
         assert_eq!(judged.conflict, None, "{name}");
         assert_eq!(
             judged.verdict(),
@@ -50,13 +50,13 @@ fn recorded_histories_are_accepted() {
             .filter(idle)
             .map(|report| report.name)
             .collect();
-        let lost = filled.unknown == 0;
+        let all_answered = filled.unknown == 0;
         // The remaining checks cover application behavior, not calls to the service.
         let all = crate::checks::ALL.iter().map(|check| check.name);
         let of_programs: Vec<&str> = all.skip_while(|name| *name != "timeliness").collect();
         for name in idle {
             assert!(
-                of_programs.contains(&name) || lost && name == "unknown-outcomes",
+                of_programs.contains(&name) || all_answered && name == "unknown-outcomes",
                 "{name}"
             );
         }
@@ -73,7 +73,7 @@ fn many_lost_responses_need_no_exhaustive_search() {
         ("r11-writeheavy-6c-3n-pipelined", 30_000),
         ("r13-v380-killleader-10c-3n", 5_000),
     ] {
-        let judged = judged(&recording(name));
+        let judged = check_history(&recording(name));
         assert_eq!(judged.verdict(), Verdict::Pass, "{name}: {judged:?}");
         assert!(
             judged.filled.effort < effort,
@@ -100,24 +100,26 @@ fn describe(what: &TxnKind) -> String {
 
 /// The reconstructed log equals the servers' log, except for the unobserved tail of an epoch.
 #[test]
-fn the_log_that_is_reconstructed_is_that_of_the_servers() {
+fn the_reconstructed_log_matches_the_servers_log() {
     for name in NAMES {
-        let filled = judged(&recording(name)).filled;
-        let mut source = Source::new(file(&format!("{name}.txnlog.jsonl.gz"))).expect("gzip");
+        let filled = check_history(&recording(name)).filled;
+        let mut source =
+            Source::new(file(&format!("{name}.txnlog.jsonl.gz"))).expect("the file is valid gzip");
         let mut compared = 0;
         let mut unseen = 0;
-        let mut ours = filled.witness.txns.iter().peekable();
+        let mut actual = filled.witness.txns.iter().peekable();
         let mut last = Zxid::ZERO;
-        while let Some(line) = source.take_line().expect("text") {
-            let txn: Value = serde_json::from_str(&line).expect("JSON");
+        while let Some(line) = source.take_line().expect("the file is valid UTF-8") {
+            let txn: Value = serde_json::from_str(&line).expect("the line is valid JSON");
             let zxid = Zxid(txn["zxid"].as_u64().expect("a zxid"));
             if txn["discarded"].as_bool() == Some(true) {
                 continue;
             }
-            let Some(own) = ours.next_if(|own| own.zxid == zxid) else {
+            let Some(own) = actual.next_if(|own| own.zxid == zxid) else {
                 // No client observed this or any later transaction of the epoch.
                 assert!(
-                    ours.peek()
+                    actual
+                        .peek()
                         .is_none_or(|own| own.zxid.epoch() > zxid.epoch()),
                     "{name}: {zxid} is missing"
                 );
@@ -129,7 +131,7 @@ fn the_log_that_is_reconstructed_is_that_of_the_servers() {
             let kind = txn["type"].as_str().expect("a type");
             let failed = kind == "error" || txn["failed"].as_bool() == Some(true);
             let path = txn["path"].as_str().unwrap_or_default();
-            let theirs = match kind {
+            let expected = match kind {
                 _ if failed => "error".to_owned(),
                 "create" | "create2" | "createContainer" => format!("create {path}"),
                 "delete" | "deleteContainer" => format!("delete {path}"),
@@ -137,7 +139,7 @@ fn the_log_that_is_reconstructed_is_that_of_the_servers() {
                 "createSession" | "closeSession" | "multi" => kind.to_owned(),
                 other => panic!("{name}: {other} at {zxid}"),
             };
-            assert_eq!(describe(&own.what), theirs, "{name} at {zxid}");
+            assert_eq!(describe(&own.what), expected, "{name} at {zxid}");
             compared += 1;
             if kind == "createSession" {
                 // The order in which sessions were created is not observable.
@@ -153,10 +155,10 @@ fn the_log_that_is_reconstructed_is_that_of_the_servers() {
                 unseen += 1;
                 continue;
             }
-            assert_eq!(own.session.0, session, "{name} at {zxid}: {theirs}");
+            assert_eq!(own.session.0, session, "{name} at {zxid}: {expected}");
         }
         assert!(
-            ours.next().is_none(),
+            actual.next().is_none(),
             "{name}: the log has more transactions than the servers' log"
         );
         assert!(
@@ -167,8 +169,8 @@ fn the_log_that_is_reconstructed_is_that_of_the_servers() {
 }
 
 /// Removes the replies of the given number of updates, selected at a fixed stride.
-fn forget(recording: &Recording, wanted: usize, seed: usize) -> Recording {
-    let mut forgotten = recording.clone();
+fn remove_replies(recording: &Recording, wanted: usize, seed: usize) -> Recording {
+    let mut without_replies = recording.clone();
     let mut updates = BTreeMap::new();
     let mut answers = Vec::new();
     for (at, event) in recording.events.iter().enumerate() {
@@ -184,19 +186,19 @@ fn forget(recording: &Recording, wanted: usize, seed: usize) -> Recording {
     }
     let stride = answers.len() / wanted;
     for (at, id, xid) in answers.iter().skip(seed % stride).step_by(stride) {
-        forgotten.events[*at].kind = HistoryKind::Info {
+        without_replies.events[*at].kind = HistoryKind::Info {
             id: *id,
             error: ErrorCode::ConnectionLoss,
             sent: true,
             xid: Some(*xid),
         };
     }
-    forgotten
+    without_replies
 }
 
 /// Removed replies leave gaps in the log. The search identifies each gap's request by its effects.
 #[test]
-fn forgotten_replies_are_found_again() {
+fn updates_without_replies_are_recovered() {
     for (name, wanted, seed) in [
         (NAMES[1], 10, 1),
         (NAMES[1], 60, 7),
@@ -204,28 +206,33 @@ fn forgotten_replies_are_found_again() {
         (NAMES[5], 40, 5),
     ] {
         let recording = recording(name);
-        let whole = judged(&recording).filled;
-        let forgotten = judged(&forget(&recording, wanted, seed));
-        assert_eq!(forgotten.conflict, None, "{name}, {wanted}");
+        let whole = check_history(&recording).filled;
+        let without_replies = check_history(&remove_replies(&recording, wanted, seed));
+        assert_eq!(without_replies.conflict, None, "{name}, {wanted}");
         assert_eq!(
-            forgotten.filled.fill,
+            without_replies.filled.fill,
             SearchResult::Whole,
             "{name}, {wanted}"
         );
         assert!(
-            forgotten.filled.happened >= wanted as u64 && forgotten.filled.gaps >= wanted as u64
+            without_replies.filled.happened >= wanted as u64
+                && without_replies.filled.gaps >= wanted as u64
         );
         let effects = |filled: &Filled| -> Vec<(Zxid, String)> {
             let txns = filled.witness.txns.iter();
             txns.map(|txn| (txn.zxid, describe(&txn.what))).collect()
         };
-        let (ours, theirs) = (effects(&forgotten.filled), effects(&whole));
-        let differ = ours
+        let (actual, expected) = (effects(&without_replies.filled), effects(&whole));
+        let differ = actual
             .iter()
-            .zip(&theirs)
+            .zip(&expected)
             .filter(|(one, other)| one != other)
             .count();
-        assert_eq!((ours.len(), differ), (theirs.len(), 0), "{name}, {wanted}");
+        assert_eq!(
+            (actual.len(), differ),
+            (expected.len(), 0),
+            "{name}, {wanted}"
+        );
     }
 }
 
@@ -234,7 +241,7 @@ fn forgotten_replies_are_found_again() {
 #[test]
 fn an_exhausted_budget_is_undecided() {
     let recording = recording(NAMES[1]);
-    let right = forget(&recording, 60, 2);
+    let right = remove_replies(&recording, 60, 2);
     let mut wrong = right.clone();
     let read = |(_, event): &(usize, &mut HistoryEvent)| {
         matches!(
@@ -282,7 +289,7 @@ fn an_exhausted_budget_is_undecided() {
 
 /// Two requests were lost, and one took effect. It cannot be the one whose watch never fired.
 #[test]
-fn a_guess_that_would_make_a_watch_late_is_not_taken() {
+fn the_search_avoids_logs_that_lose_a_watch_event() {
     let event = |process: u32, kind: &str| {
         let session = process + 6;
         format!(r#"{{"time_us":5,"process":{process},"session":{session},{kind}}}"#)
@@ -326,12 +333,12 @@ fn a_guess_that_would_make_a_watch_late_is_not_taken() {
         event(1, &invoke(6, &create("/c"))),
         event(1, &ok(6, 7, 4, &created("/c"))),
     ];
-    let judged = |events: &[String]| {
+    let check_history = |events: &[String]| {
         let end = format!(r#"{{"time_us":99,"type":"end","events":{}}}"#, events.len());
         let lines = events.join("\n") + "\n" + &end;
         check(lines.as_bytes(), &Settings::default(), &mut |_| {}).expect("a valid history")
     };
-    let guessed = judged(&events);
+    let guessed = check_history(&events);
     assert_eq!(guessed.conflict, None);
     assert_eq!(guessed.filled.fill, SearchResult::Whole);
     let sixth = |judged: &Judged| {
@@ -341,12 +348,12 @@ fn a_guess_that_would_make_a_watch_late_is_not_taken() {
     };
     assert_eq!(sixth(&guessed), "setData /b");
 
-    // If it must have been that request, the checker reports a lost watch event.
+    // If a read shows that the watched node changed, the checker reports a lost watch event.
     let again = r#"{"op":"exists","path":"/a","watch":false}"#;
     let stat = r#"{"reply":"exists","stat":{"czxid":4,"mzxid":6,"ctime":0,"mtime":0,"version":1,"cversion":0,"aversion":0,"ephemeralOwner":0,"dataLength":1,"numChildren":0,"pzxid":4}}"#;
     events.push(event(1, &invoke(7, again)));
     events.push(event(1, &ok(7, 7, 5, stat)));
-    let lost = judged(&events);
+    let lost = check_history(&events);
     assert_eq!(lost.filled.fill, SearchResult::Torn { zxid: Zxid(6) });
     assert_eq!(lost.conflict.expect("a watch was lost").check, "watches");
 }
@@ -361,6 +368,10 @@ fn a_notified_change_precedes_later_requests() {
     let history =
         History::new(&recording.events, &[], None).expect("completions match invocations");
     let known = super::constraints::Constraints::new(&history, &Default::default(), true);
-    let above: Vec<Zxid> = known.loose.iter().map(|loose| loose.above).collect();
+    let above: Vec<Zxid> = known
+        .unanswered
+        .iter()
+        .map(|unanswered| unanswered.above)
+        .collect();
     assert_eq!(above, [Zxid(6)]);
 }

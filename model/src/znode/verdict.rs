@@ -1,7 +1,7 @@
 //! Produces the verdict on a history, from its saved log or a reconstructed one.
 
 use super::conflict::{ConflictContext, DiagnosedConflict};
-use super::fill::{self, Filled, Others, Proof, SearchOptions, SearchResult};
+use super::fill::{self, Filled, OtherLogs, Proof, SearchOptions, SearchResult};
 use super::{Judged, Understood, search};
 use crate::checks::{Diagnosed, Options, Report, diagnose_all};
 use crate::committed_log::{CommittedLog, CommittedTxn};
@@ -12,7 +12,7 @@ use zabsim_types::{HistoryEvent, HistoryKind, ZPath};
 
 /// A history to check.
 pub(super) struct Case<'c, 'a> {
-    pub scene: ConflictContext<'c, 'a>,
+    pub context: ConflictContext<'c, 'a>,
     /// The options for the checks.
     pub options: &'c Options,
     pub understood: &'c Understood,
@@ -23,105 +23,112 @@ pub(super) struct Case<'c, 'a> {
 impl Case<'_, '_> {
     /// Checks the history against its saved log. After a violation, also searches with a tenth of
     /// the effort, because proving that no log exists gives a smaller and stronger counterexample.
-    pub fn by_log(&self, log: &CommittedLog) -> Judged {
-        let filled = Filled::given(self.scene.history, log.clone());
-        let reports = self.reports(&filled);
+    pub fn check_with_saved_log(&self, log: &CommittedLog) -> Judged {
+        let filled = Filled::given(self.context.history, log.clone());
+        let reports = self.run_checks(&filled);
         let found = first_report(&reports);
-        let Some(conflict) = found.and_then(|report| self.scene.of_report(report)) else {
-            return self.judged(filled, reports, self.scene.wrong_session());
+        let Some(conflict) = found.and_then(|report| self.context.describe_report(report)) else {
+            return self.build_verdict(filled, reports, self.context.wrong_session());
         };
         let searched = Case {
             effort: self.effort / 10,
             ..*self
         };
-        let searched = searched.by_search();
+        let searched = searched.check_with_search();
         match searched.conflict {
             Some(_) => searched,
-            None => self.judged(filled, reports, Some(conflict)),
+            None => self.build_verdict(filled, reports, Some(conflict)),
         }
     }
 
     /// Checks the history against a reconstructed log.
-    pub fn by_search(&self) -> Judged {
-        let (scene, options) = (self.scene, self.options);
-        let events = &scene.recording.events;
+    pub fn check_with_search(&self) -> Judged {
+        let (context, options) = (self.context, self.options);
+        let events = &context.recording.events;
         // The cheap log-independent checks run now. The rest run only if no legal log is found.
-        let alone: OnceCell<Option<DiagnosedConflict>> = match scene.alone() {
-            Some(conflict) => OnceCell::from(Some(conflict)),
-            None => OnceCell::new(),
-        };
-        let look = || {
+        let response_conflict: OnceCell<Option<DiagnosedConflict>> =
+            match context.find_conflict_without_log() {
+                Some(conflict) => OnceCell::from(Some(conflict)),
+                None => OnceCell::new(),
+            };
+        let has_response_conflict = || {
             let found = || {
                 let reports = diagnose_all(events, None, options);
-                first_report(&reports).and_then(|report| scene.of_report(report))
+                first_report(&reports).and_then(|report| context.describe_report(report))
             };
-            alone.get_or_init(found).is_some()
+            response_conflict.get_or_init(found).is_some()
         };
-        let asked = SearchOptions {
+        let search_options = SearchOptions {
             settings: &options.settings,
-            from_start: scene.recording.is_of_run,
-            strangers: scene.recording.has_strangers,
+            from_start: context.recording.is_of_run,
+            unrecorded_clients: context.recording.has_strangers,
             quiet_end: options.quiet_end,
             limit: self.effort,
         };
-        let mut filled = fill::fill(scene.history, asked, &look);
-        let mut reports = self.reports(&filled);
+        let mut filled = fill::fill(context.history, search_options, &has_response_conflict);
+        let mut reports = self.run_checks(&filled);
         if first_report(&reports).is_some() {
-            look();
+            has_response_conflict();
         }
-        let alone = alone.into_inner().flatten();
-        if let (None, Proof::None, SearchResult::Whole, Some(Diagnosed { report, .. })) =
-            (&alone, &filled.proof, &filled.fill, first_report(&reports))
-        {
-            let nodes = subjects(events, report);
+        let response_conflict = response_conflict.into_inner().flatten();
+        if let (None, Proof::None, SearchResult::Whole, Some(Diagnosed { report, .. })) = (
+            &response_conflict,
+            &filled.proof,
+            &filled.fill,
+            first_report(&reports),
+        ) {
+            let nodes = involved_nodes(events, report);
             let about = (report.name, options);
-            if fill::rests_on_no_guess(scene.history, about, &nodes, self.effort) {
-                filled.proof = Proof::Forced;
+            if fill::fails_in_every_subtree_log(context.history, about, &nodes, self.effort) {
+                filled.proof = Proof::AllLogsFail;
             } else {
                 let accepts = |txns: &[CommittedTxn]| {
                     let txns = txns.to_vec();
                     let reports = diagnose_all(events, Some(&CommittedLog { txns }), options);
                     first_report(&reports).is_none()
                 };
-                match fill::others(scene.history, asked, &accepts) {
-                    Others::Refused => filled.proof = Proof::Forced,
-                    Others::Accepted(other) => {
-                        reports = self.reports(&other);
+                match fill::search_other_logs(context.history, search_options, &accepts) {
+                    OtherLogs::Refused => filled.proof = Proof::AllLogsFail,
+                    OtherLogs::Accepted(other) => {
+                        reports = self.run_checks(&other);
                         filled = *other;
                     }
-                    Others::Unknown => {}
+                    OtherLogs::Unknown => {}
                 }
             }
         }
         let found = first_report(&reports);
-        let conflict = match (alone, &filled.proof, &filled.fill) {
+        let conflict = match (response_conflict, &filled.proof, &filled.fill) {
             (Some(conflict), ..) => Some(conflict),
-            (_, Proof::Log(failure), _) => Some(scene.of_failure(failure, &filled.witness)),
-            (_, Proof::Part(part), _) => Some(scene.of_part(part, &filled.witness)),
-            (_, Proof::Forced, _) => found.and_then(|report| scene.of_report(report)),
+            (_, Proof::Log(failure), _) => Some(context.describe_failure(failure, &filled.witness)),
+            (_, Proof::Subtree(part), _) => {
+                Some(context.describe_subtree_failure(part, &filled.witness))
+            }
+            (_, Proof::AllLogsFail, _) => found.and_then(|report| context.describe_report(report)),
             _ => None,
         };
-        self.judged(filled, reports, conflict)
+        self.build_verdict(filled, reports, conflict)
     }
 
-    fn reports(&self, filled: &Filled) -> Vec<Diagnosed> {
+    fn run_checks(&self, filled: &Filled) -> Vec<Diagnosed> {
         let mut reports = vec![Diagnosed {
-            report: write_order(filled),
+            report: write_order_report(filled),
             cause: None,
         }];
-        let events = &self.scene.recording.events;
+        let events = &self.context.recording.events;
         reports.extend(diagnose_all(events, Some(&filled.witness), self.options));
         reports
     }
 
-    fn judged(
+    /// Assembles the result. `proven` is the violation if one was proven.
+    fn build_verdict(
         &self,
         mut filled: Filled,
         reports: Vec<Diagnosed>,
         proven: Option<DiagnosedConflict>,
     ) -> Judged {
         let (conflict, cause) = proven.unzip();
-        let (scene, understood) = (self.scene, self.understood.clone());
+        let (context, understood) = (self.context, self.understood.clone());
         let undecided = match &filled.fill {
             SearchResult::Unknown { zxid } => Some(format!(
                 "the search for a log replayed {} transactions without explaining the \
@@ -145,7 +152,7 @@ impl Case<'_, '_> {
         };
         let explained = match (&conflict, &filled.fill) {
             (Some(conflict), _) => conflict.prefix,
-            (None, SearchResult::Unknown { zxid }) => scene.answered_before(*zxid),
+            (None, SearchResult::Unknown { zxid }) => context.answered_before(*zxid),
             (None, _) => understood.answered,
         };
         Judged {
@@ -179,7 +186,7 @@ fn first_report(reports: &[Diagnosed]) -> Option<&Diagnosed> {
 }
 
 /// The nodes involved in a violation, as far as its check reports them.
-fn subjects(events: &[HistoryEvent], report: &Report) -> Vec<ZPath> {
+fn involved_nodes(events: &[HistoryEvent], report: &Report) -> Vec<ZPath> {
     let mut nodes: Vec<ZPath> = Vec::new();
     for at in &report.about {
         let Some(event) = events.get(*at as usize) else {
@@ -201,7 +208,7 @@ fn subjects(events: &[HistoryEvent], report: &Report) -> Vec<ZPath> {
 /// The name of the report on the log itself.
 pub(super) const WRITE_ORDER: &str = "write-order";
 
-fn write_order(filled: &Filled) -> Report {
+fn write_order_report(filled: &Filled) -> Report {
     let detail = match &filled.fill {
         SearchResult::Whole if filled.is_given => format!(
             "transactions in the history's log, {} of them without a response",

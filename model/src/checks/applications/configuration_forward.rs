@@ -23,7 +23,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let workflows = match Workflows::new(evidence) {
         Ok(workflows) => workflows,
-        Err(why) => return Finding::nothing(why),
+        Err(why) => return Finding::skipped(why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
@@ -37,7 +37,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             RecipeStep::Follows { change } => {
                 finding.examined += 1;
                 if change < *now {
-                    finding.fail_about(history.time(record.at), &[record.at], || {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "configuration-went-back",
                             "client {client} uses version {change} of {object} after using the \
@@ -53,13 +53,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     continue;
                 };
                 finding.examined += 1;
-                if *now < plan.by {
-                    finding.fail_about(history.time(record.at), &[record.at], || {
-                        let by = plan.by;
+                if *now < plan.config_used {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
+                        let config_used = plan.config_used;
                         diagnosis!(
                             "ran-with-older-configuration",
                             "client {client} executed {object} with configuration {now}, but the \
-                             run was planned with configuration {by}"
+                             run was planned with configuration {config_used}"
                         )
                     });
                 }
@@ -67,14 +67,22 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => {}
         }
     }
-    for (run, Plan { made, by, newest }) in workflows.plans.in_order() {
+    for (
+        run,
+        Plan {
+            created,
+            config_used,
+            newest,
+        },
+    ) in workflows.plans.in_order()
+    {
         finding.examined += 1;
-        if by != newest {
-            finding.fail(evidence.seen(*made), || {
+        if config_used != newest {
+            finding.fail(evidence.seen(*created), || {
                 diagnosis!(
                     "planned-with-older-configuration",
-                    "{run} was planned at {made} with configuration {by}, but the latest was \
-                     {newest}"
+                    "{run} was planned at {created} with configuration {config_used}, but the \
+                     latest was {newest}"
                 )
             });
         }
@@ -89,46 +97,46 @@ mod tests {
 
     const NAME: &str = "configuration-forward";
 
-    fn follows(ensemble: &mut TestEnsemble, client: u32, change: u64) {
+    fn record_version_in_use(ensemble: &mut TestEnsemble, client: u32, change: u64) {
         let change = Zxid(change);
         ensemble.step(client, "/config", RecipeStep::Follows { change });
     }
 
     #[test]
-    fn a_client_that_goes_back_is_found() {
+    fn reverting_to_an_older_configuration_is_found() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        follows(&mut ensemble, 1, 5);
-        follows(&mut ensemble, 2, 4);
-        follows(&mut ensemble, 1, 6);
+        record_version_in_use(&mut ensemble, 1, 5);
+        record_version_in_use(&mut ensemble, 2, 4);
+        record_version_in_use(&mut ensemble, 1, 6);
         assert!(report(&ensemble.clone().finish(), NAME).ok());
-        follows(&mut ensemble, 1, 5);
+        record_version_in_use(&mut ensemble, 1, 5);
         let detail = report(&ensemble.finish(), NAME).detail;
         assert!(detail.contains("client 1 uses version"), "{detail}");
     }
 
     /// Two clients, and a run planned with the latest or the previous configuration.
-    fn planned(by_newest: bool) -> (TestEnsemble, Zxid) {
+    fn ensemble_with_planned_run(by_newest: bool) -> (TestEnsemble, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/etl"));
-        ensemble.now(1, set("/etl", "at *: a"));
-        let old = ensemble.now(1, create("/config"));
-        let new = ensemble.now(1, set("/config", "2"));
-        let by = if by_newest { new } else { old };
-        ensemble.now(1, create("/etl/0"));
-        ensemble.now(1, set("/etl/0", &by.0.to_string()));
-        follows(&mut ensemble, 2, old.0);
+        ensemble.execute(1, create("/etl"));
+        ensemble.execute(1, set("/etl", "at *: a"));
+        let old = ensemble.execute(1, create("/config"));
+        let new = ensemble.execute(1, set("/config", "2"));
+        let config_used = if by_newest { new } else { old };
+        ensemble.execute(1, create("/etl/0"));
+        ensemble.execute(1, set("/etl/0", &config_used.0.to_string()));
+        record_version_in_use(&mut ensemble, 2, old.0);
         (ensemble, new)
     }
 
     #[test]
     fn a_task_with_an_older_configuration_than_its_plan_is_found() {
-        let (mut ensemble, new) = planned(true);
+        let (mut ensemble, new) = ensemble_with_planned_run(true);
         let effect = RecipeStep::TookEffect { token: Zxid(9) };
         let mut late = ensemble.clone();
-        follows(&mut ensemble, 2, new.0);
+        record_version_in_use(&mut ensemble, 2, new.0);
         ensemble.step(2, "/etl/0/a", effect);
-        let fits = report(&ensemble.finish(), NAME);
-        assert!(fits.ok() && fits.examined == 4, "{}", fits.detail);
+        let legal = report(&ensemble.finish(), NAME);
+        assert!(legal.ok() && legal.examined == 4, "{}", legal.detail);
         late.step(2, "/etl/0/a", effect);
         let detail = report(&late.finish(), NAME).detail;
         assert!(detail.contains("client 2 executed /etl/0/a"), "{detail}");
@@ -136,7 +144,7 @@ mod tests {
 
     #[test]
     fn a_run_planned_with_a_stale_configuration_is_found() {
-        let detail = report(&planned(false).0.finish(), NAME).detail;
+        let detail = report(&ensemble_with_planned_run(false).0.finish(), NAME).detail;
         assert!(detail.contains("/etl/0 was planned at"), "{detail}");
     }
 }

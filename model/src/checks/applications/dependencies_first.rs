@@ -17,7 +17,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let workflows = match Workflows::new(evidence) {
         Ok(workflows) => workflows,
-        Err(why) => return Finding::nothing(why),
+        Err(why) => return Finding::skipped(why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
@@ -26,7 +26,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let Some(place) = TaskPath::parse(path) else {
             continue;
         };
-        let Some(workflow) = workflows.known.get(place.workflow) else {
+        let Some(workflow) = workflows.definitions.get(place.workflow) else {
             continue;
         };
         let mut tasks = workflow.tasks.iter();
@@ -37,7 +37,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             finding.examined += 1;
             let before = workflows.effects.get(&*format!("{}/{other}", place.run));
             if before.is_none_or(|before| *before > record.at) {
-                finding.fail_about(history.time(record.at), &[record.at], || {
+                finding.fail_with_events(history.time(record.at), &[record.at], || {
                     let client = history.clients()[record.client as usize].0;
                     diagnosis!(
                         "ran-before-dependency",
@@ -58,15 +58,15 @@ mod tests {
     #[test]
     fn a_task_before_its_dependency_is_found() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/etl"));
-        ensemble.now(1, set("/etl", "at *: a; b; c after a b"));
+        ensemble.execute(1, create("/etl"));
+        ensemble.execute(1, set("/etl", "at *: a; b; c after a b"));
         let effect = RecipeStep::TookEffect { token: Zxid(1) };
         ensemble.step(1, "/etl/0/a", effect);
         let mut early = ensemble.clone();
         ensemble.step(1, "/etl/0/b", effect);
         ensemble.step(1, "/etl/0/c", effect);
-        let fits = report(&ensemble.finish(), "dependencies-first");
-        assert!(fits.ok() && fits.examined == 2, "{}", fits.detail);
+        let legal = report(&ensemble.finish(), "dependencies-first");
+        assert!(legal.ok() && legal.examined == 2, "{}", legal.detail);
         early.step(1, "/etl/1/b", effect);
         early.step(1, "/etl/0/c", effect);
         early.step(1, "/etl/0/b", effect);

@@ -4,8 +4,8 @@
 //! version. If the run ended quietly, the document has the version of its last change in the
 //! committed log.
 //!
-//! A change is a queue element whose data starts with the document's path, which is a child of the
-//! queue's path. The element's zxid is the version.
+//! A change is a queue element whose data starts with the document's path. That path is a child of
+//! the queue's path. The zxid that created the element is the document's version.
 //!
 //! Source: Elasticsearch's resiliency page, on deleted documents that return and on lost updates;
 //! its external versioning.
@@ -38,7 +38,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if let Some((newest, by)) = before
             && version < newest
         {
-            finding.fail_about(history.time(record.at), &[by, record.at], || {
+            finding.fail_with_events(history.time(record.at), &[by, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
                     "stored-older-version",
@@ -51,20 +51,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if stored.is_empty() || !evidence.options.quiet_end {
         return finding.with_detail("stored versions".into());
     }
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
-    let mut asked: Lookup<&str, Zxid> = Lookup::new();
+    let mut latest_versions: Lookup<&str, Zxid> = Lookup::new();
     for txn in &replay.witness.txns {
         if let TxnKind::Create { path, data, .. } = &txn.what
-            && let Some(document) = document(path, data.as_deref().unwrap_or_default())
+            && let Some(document) = changed_document(path, data.as_deref().unwrap_or_default())
         {
-            asked.insert(document, txn.zxid);
+            latest_versions.insert(document, txn.zxid);
         }
     }
     let end = history.time(NEVER);
-    for (document, version) in asked.in_order() {
+    for (document, version) in latest_versions.in_order() {
         let (newest, _) = stored.get(document).copied().unwrap_or_default();
         if newest < *version {
             finding.fail(end, || {
@@ -75,11 +75,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    finding.with_detail(format!("stored versions of {} documents", asked.len()))
+    finding.with_detail(format!(
+        "stored versions of {} documents",
+        latest_versions.len()
+    ))
 }
 
 /// The document that a queue element changes, if it is a change.
-fn document<'a>(element: &str, data: &'a [u8]) -> Option<&'a str> {
+fn changed_document<'a>(element: &str, data: &'a [u8]) -> Option<&'a str> {
     let document = std::str::from_utf8(data).ok()?.split(' ').next()?;
     let queue = parent_of(element).filter(|queue| *queue != "/")?;
     (parent_of(document) == Some(queue)).then_some(document)
@@ -90,7 +93,7 @@ mod tests {
     use crate::checks::testing::{Run, TestEnsemble, create, report};
     use zabsim_types::{CreateMode, Op, RecipeStep, Zxid};
 
-    fn change(ensemble: &mut TestEnsemble, element: &str, data: &str) -> Zxid {
+    fn enqueue_change(ensemble: &mut TestEnsemble, element: &str, data: &str) -> Zxid {
         let mut op = create(element);
         if let Op::Create {
             data: with, mode, ..
@@ -99,33 +102,33 @@ mod tests {
             *with = Some(data.as_bytes().into());
             *mode = CreateMode::Persistent;
         }
-        ensemble.now(1, op)
+        ensemble.execute(1, op)
     }
 
-    fn stores(ensemble: &mut TestEnsemble, version: Zxid) {
+    fn record_stored_version(ensemble: &mut TestEnsemble, version: Zxid) {
         ensemble.step(1, "/shard/doc", RecipeStep::Stored { version });
     }
 
-    fn detail(mut run: Run) -> (bool, String) {
+    fn run_check(mut run: Run) -> (bool, String) {
         run.options.quiet_end = true;
         let report = report(&run, "documents");
         (report.ok(), report.detail)
     }
 
     #[test]
-    fn a_document_that_comes_back_and_one_that_is_lost_are_found() {
+    fn resurrected_documents_and_lost_updates_are_found() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/shard"));
-        let first = change(&mut ensemble, "/shard/a", "/shard/doc put");
-        stores(&mut ensemble, first);
-        assert!(detail(ensemble.clone().finish()).0);
-        let second = change(&mut ensemble, "/shard/b", "/shard/doc delete");
-        let (_, lost) = detail(ensemble.clone().finish());
+        ensemble.execute(1, create("/shard"));
+        let first = enqueue_change(&mut ensemble, "/shard/a", "/shard/doc put");
+        record_stored_version(&mut ensemble, first);
+        assert!(run_check(ensemble.clone().finish()).0);
+        let second = enqueue_change(&mut ensemble, "/shard/b", "/shard/doc delete");
+        let (_, lost) = run_check(ensemble.clone().finish());
         assert!(lost.contains("but its latest version is"), "{lost}");
-        stores(&mut ensemble, second);
-        assert!(detail(ensemble.clone().finish()).0);
-        stores(&mut ensemble, first);
-        let (_, back) = detail(ensemble.finish());
+        record_stored_version(&mut ensemble, second);
+        assert!(run_check(ensemble.clone().finish()).0);
+        record_stored_version(&mut ensemble, first);
+        let (_, back) = run_check(ensemble.finish());
         assert!(
             back.contains("client 1 stored /shard/doc at version"),
             "{back}"

@@ -1,7 +1,7 @@
 //! Effective once: no external side effect happens twice, even by different clients.
 //!
-//! A client that takes over from a crashed one cannot learn from ZooKeeper how far it got, so it
-//! must ask the external system.
+//! A client that takes over from a crashed client cannot learn from ZooKeeper which effects already
+//! happened, so it must query the external system.
 //!
 //! Source: Apache Airflow, "a task instance runs at most once at a time"; Helland, "Idempotence is
 //! not a medical condition" (ACM Queue 2012).
@@ -25,7 +25,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.examined += 1;
         let (before, its_token) = *first.entry(record.object).or_insert((record, token));
         if before.at != record.at {
-            finding.fail_about(history.time(record.at), &[before.at, record.at], || {
+            finding.fail_with_events(history.time(record.at), &[before.at, record.at], || {
                 let object = history.objects[record.object as usize];
                 let client = |place: u32| history.clients()[place as usize].0;
                 diagnosis!(
@@ -51,8 +51,8 @@ mod tests {
         let effect = |token| RecipeStep::TookEffect { token: Zxid(token) };
         ensemble.step(1, "/etl/0/load", effect(5));
         ensemble.step(2, "/etl/1/load", effect(7));
-        let fits = report(&ensemble.clone().finish(), "effective-once");
-        assert!(fits.ok() && fits.examined == 2, "{}", fits.detail);
+        let legal = report(&ensemble.clone().finish(), "effective-once");
+        assert!(legal.ok() && legal.examined == 2, "{}", legal.detail);
         ensemble.step(2, "/etl/0/load", effect(9));
         let twice = report(&ensemble.finish(), "effective-once").detail;
         assert!(twice.contains("/etl/0/load took effect twice"), "{twice}");

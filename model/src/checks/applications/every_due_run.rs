@@ -22,11 +22,11 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let workflows = match Workflows::new(evidence) {
         Ok(workflows) => workflows,
-        Err(why) => return Finding::nothing(why),
+        Err(why) => return Finding::skipped(why),
     };
     let mut finding = evidence.finding();
     for (run, plan) in workflows.plans.in_order() {
-        let place = parent_of(run).and_then(|above| workflows.known.get(above));
+        let place = parent_of(run).and_then(|above| workflows.definitions.get(above));
         let date = run
             .rsplit('/')
             .next()
@@ -35,19 +35,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         };
         finding.examined += 1;
-        let planned = evidence.seen(plan.made);
+        let planned = evidence.seen(plan.created);
         if !workflow.schedule.has(date) || planned.as_ms() < date * 1_000 {
             finding.fail(planned, || {
-                let made = plan.made;
+                let created = plan.created;
                 diagnosis!(
                     "planned-for-unknown-workflow",
-                    "{run} was planned at {made}, which does not match its workflow \"{workflow}\""
+                    "{run} was planned at {created}, which does not match its workflow \
+                     \"{workflow}\""
                 )
             });
         }
     }
     let end = evidence.history.time(NEVER);
-    for (path, workflow) in workflows.known.in_order() {
+    for (path, workflow) in workflows.definitions.in_order() {
         let Some(until_ms) = workflow.until_ms.filter(|_| evidence.options.quiet_end) else {
             continue;
         };
@@ -76,7 +77,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     finding.with_detail(format!(
         "planned or due runs of {} workflows",
-        workflows.known.len()
+        workflows.definitions.len()
     ))
 }
 
@@ -88,9 +89,9 @@ mod tests {
     #[test]
     fn a_skipped_date_and_a_skipped_task_are_found() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/etl"));
-        ensemble.now(1, set("/etl", "at * until 1500 ms: a; b"));
-        ensemble.now(1, create("/etl/0"));
+        ensemble.execute(1, create("/etl"));
+        ensemble.execute(1, set("/etl", "at * until 1500 ms: a; b"));
+        ensemble.execute(1, create("/etl/0"));
         let does = |ensemble: &mut TestEnsemble, task| {
             ensemble.step(1, task, RecipeStep::TookEffect { token: Zxid(1) });
         };
@@ -126,14 +127,14 @@ mod tests {
     #[test]
     fn a_run_that_is_not_due_is_found() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/etl"));
-        ensemble.now(1, set("/etl", "at 0: a"));
-        ensemble.now(1, create("/etl/0"));
+        ensemble.execute(1, create("/etl"));
+        ensemble.execute(1, set("/etl", "at 0: a"));
+        ensemble.execute(1, create("/etl/0"));
         ensemble.step(1, "/etl/0/a", RecipeStep::TookEffect { token: Zxid(1) });
         assert!(report(&ensemble.clone().finish(), "every-due-run").ok());
         for date in ["/etl/7", "/etl/60"] {
             let mut ensemble = ensemble.clone();
-            ensemble.now(1, create(date));
+            ensemble.execute(1, create(date));
             let detail = report(&ensemble.finish(), "every-due-run").detail;
             assert!(detail.contains(date), "{detail}");
         }

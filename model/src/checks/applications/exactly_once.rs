@@ -25,19 +25,20 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-/// A pipeline's elements, with its actual (`results`) and expected (`due`) window results.
+/// A pipeline's elements, with its actual (`results`) and expected (`expected`) window results.
 #[derive(Default)]
 struct Pipeline {
     elements: Vec<Element>,
     results: BTreeMap<u64, Aggregate>,
-    due: BTreeMap<u64, Aggregate>,
+    expected: BTreeMap<u64, Aggregate>,
+    /// The index of the first element after the checkpoint.
     next: usize,
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let mut finding = evidence.finding();
     let mut pipelines: Lookup<&str, Pipeline> = Lookup::new();
@@ -69,7 +70,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         let pipeline = pipelines.entry(path).or_default();
         finding.examined += checkpoint.next.saturating_sub(pipeline.next as u64);
-        if let Some(why) = pipeline.proceed(checkpoint) {
+        if let Some(why) = pipeline.advance_to(checkpoint) {
             finding.fail(evidence.seen(txn.zxid), || {
                 why.map_message(|why| {
                     format!(
@@ -99,7 +100,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 
 impl Pipeline {
     /// Advances to `checkpoint`, and returns a violation if the results are wrong.
-    fn proceed(&mut self, checkpoint: Checkpoint) -> Option<Diagnosis> {
+    fn advance_to(&mut self, checkpoint: Checkpoint) -> Option<Diagnosis> {
         let to = checkpoint.next as usize;
         if to < self.next || to > self.elements.len() {
             let (from, count) = (self.next, self.elements.len());
@@ -109,27 +110,35 @@ impl Pipeline {
             ));
         }
         for element in &self.elements[self.next..to] {
-            let window = self.due.entry(element.window(checkpoint.window_ms));
-            let due = window.or_default();
-            *due = due.with(element);
+            let window = self.expected.entry(element.window(checkpoint.window_ms));
+            let expected = window.or_default();
+            *expected = expected.with(element);
         }
         self.next = to;
-        let windows = self.due.keys().chain(self.results.keys());
-        let mut wrong = windows.filter(|window| self.due.get(window) != self.results.get(window));
+        let windows = self.expected.keys().chain(self.results.keys());
+        let mut wrong =
+            windows.filter(|window| self.expected.get(window) != self.results.get(window));
         let window = wrong.next()?;
-        let words = |result: Option<&Aggregate>| match result {
+        let format_result = |result: Option<&Aggregate>| match result {
             Some(result) => result.to_string(),
             None => "nothing".to_owned(),
         };
-        let (is, due) = (self.results.get(window), self.due.get(window));
+        let (actual, expected) = (self.results.get(window), self.expected.get(window));
         Some(
             diagnosis!(
                 "wrong-window-result",
                 "the result of window {window} is {}; a sequential run produces {}",
-                words(is),
-                words(due)
+                format_result(actual),
+                format_result(expected)
             )
-            .with("result", if is.is_some() { "present" } else { "missing" }),
+            .with(
+                "result",
+                if actual.is_some() {
+                    "present"
+                } else {
+                    "missing"
+                },
+            ),
         )
     }
 }
@@ -139,23 +148,23 @@ mod tests {
     use crate::checks::testing::{Run, TestEnsemble, create, report, set};
 
     /// Checks a pipeline of three elements in 100 ms windows, after writing `sets` in order.
-    fn detail(sets: &[(&str, &str)]) -> (bool, String) {
+    fn run_check(sets: &[(&str, &str)]) -> (bool, String) {
         let mut ensemble = TestEnsemble::new(1, 1);
         for node in ["/beam", "/beam/source", "/beam/window-0", "/beam/window-1"] {
-            ensemble.now(1, create(node));
+            ensemble.execute(1, create(node));
         }
-        ensemble.now(1, create("/beam/checkpoint"));
+        ensemble.execute(1, create("/beam/checkpoint"));
         for (node, data) in [
             ("a", "5 at 10 ms"),
             ("b", "6 at 120 ms"),
             ("c", "7 at 90 ms"),
         ] {
             let path = format!("/beam/source/{node}");
-            ensemble.now(1, create(&path));
-            ensemble.now(1, set(&path, data));
+            ensemble.execute(1, create(&path));
+            ensemble.execute(1, set(&path, data));
         }
         for (node, data) in sets {
-            ensemble.now(1, set(&format!("/beam/{node}"), data));
+            ensemble.execute(1, set(&format!("/beam/{node}"), data));
         }
         let mut run: Run = ensemble.finish();
         run.options.quiet_end = true;
@@ -163,7 +172,7 @@ mod tests {
         (report.ok(), report.detail)
     }
 
-    const TWO: [(&str, &str); 3] = [
+    const WRITES_FOR_TWO_ELEMENTS: [(&str, &str); 3] = [
         ("window-0", "5 of 1"),
         ("window-1", "6 of 1"),
         ("checkpoint", "up to 2 in windows of 100 ms"),
@@ -172,22 +181,29 @@ mod tests {
     #[test]
     fn each_element_counts_once_in_its_window() {
         let last = ("checkpoint", "up to 3 in windows of 100 ms");
-        let all = |result| detail(&[&TWO[..], &[("window-0", result), last]].concat());
+        let all = |result| {
+            run_check(&[&WRITES_FOR_TWO_ELEMENTS[..], &[("window-0", result), last]].concat())
+        };
         assert!(all("12 of 2").0, "{}", all("12 of 2").1);
         let (_, twice) = all("17 of 3");
         assert!(
             twice.contains("window 0 is 17 of 3; a sequential run produces 12 of 2"),
             "{twice}"
         );
-        assert!(!all("5 of 1").0, "one is missing");
+        assert!(!all("5 of 1").0, "the result omits an element");
     }
 
     #[test]
     fn an_element_that_is_left_over_is_found() {
-        let (_, left) = detail(&TWO);
+        let (_, left) = run_check(&WRITES_FOR_TWO_ELEMENTS);
         assert!(left.contains("3 elements, of which only 2"), "{left}");
-        let (_, back) =
-            detail(&[&TWO[..], &[("checkpoint", "up to 1 in windows of 100 ms")]].concat());
+        let (_, back) = run_check(
+            &[
+                &WRITES_FOR_TWO_ELEMENTS[..],
+                &[("checkpoint", "up to 1 in windows of 100 ms")],
+            ]
+            .concat(),
+        );
         assert!(back.contains("the previous checkpoint was at 2"), "{back}");
     }
 }

@@ -23,9 +23,9 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let mut finding = evidence.finding();
     let mut tables: Lookup<&str, Routing> = Lookup::new();
@@ -39,7 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         let before = tables.insert(path, table.clone()).unwrap_or_default();
         finding.examined += 1;
-        if let Some(why) = unfair(&table).or_else(|| moved(&before, &table)) {
+        if let Some(why) = find_imbalance(&table).or_else(|| find_needless_move(&before, &table)) {
             let zxid: Zxid = txn.zxid;
             finding.fail(evidence.seen(zxid), || {
                 why.map_message(|why| {
@@ -51,11 +51,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("shard tables".into())
 }
 
-fn unfair(table: &Routing) -> Option<Diagnosis> {
+fn find_imbalance(table: &Routing) -> Option<Diagnosis> {
     let loads = table.nodes.iter().map(|node| (table.load(*node), *node));
     let (most, least) = (loads.clone().max()?, loads.min()?);
-    let of_nobody = table.shards.iter().find(|node| !table.nodes.contains(node));
-    match of_nobody {
+    let non_member = table.shards.iter().find(|node| !table.nodes.contains(node));
+    match non_member {
         Some(node) => Some(diagnosis!(
             "shard-on-unknown-node",
             "node {node} is not a member"
@@ -72,7 +72,7 @@ fn unfair(table: &Routing) -> Option<Diagnosis> {
     }
 }
 
-fn moved(before: &Routing, table: &Routing) -> Option<Diagnosis> {
+fn find_needless_move(before: &Routing, table: &Routing) -> Option<Diagnosis> {
     let shards = before.shards.iter().zip(&table.shards).enumerate();
     let mut needless = shards.filter(|(_, (from, to))| {
         from != to && table.nodes.contains(from) && before.nodes.contains(to)
@@ -88,11 +88,11 @@ fn moved(before: &Routing, table: &Routing) -> Option<Diagnosis> {
 mod tests {
     use crate::checks::testing::{TestEnsemble, create, report, set};
 
-    fn detail(tables: &[&str]) -> (bool, String) {
+    fn run_check(tables: &[&str]) -> (bool, String) {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/routing"));
+        ensemble.execute(1, create("/routing"));
         for table in tables {
-            ensemble.now(1, set("/routing", table));
+            ensemble.execute(1, set("/routing", table));
         }
         let report = report(&ensemble.finish(), "fair-share");
         assert_eq!(report.examined, tables.len() as u64);
@@ -100,23 +100,23 @@ mod tests {
     }
 
     #[test]
-    fn shards_move_with_their_nodes_and_no_others() {
+    fn shards_move_only_when_a_node_joins_or_leaves() {
         let first = "nodes 1 2; shards 1 2 1 2";
-        assert!(detail(&[first, "nodes 1 2 3; shards 1 2 3 2"]).0);
-        assert!(detail(&[first, "nodes 2; shards 2 2 2 2", first]).0);
-        let (_, why) = detail(&[first, "nodes 1 2 3; shards 2 1 3 2"]);
+        assert!(run_check(&[first, "nodes 1 2 3; shards 1 2 3 2"]).0);
+        assert!(run_check(&[first, "nodes 2; shards 2 2 2 2", first]).0);
+        let (_, why) = run_check(&[first, "nodes 1 2 3; shards 2 1 3 2"]);
         assert!(why.contains("shard 0 moved from node 1 to node 2"), "{why}");
     }
 
     #[test]
     fn unbalanced_shards_are_found() {
-        let (_, why) = detail(&["nodes 1 2; shards 1 1 1 2"]);
+        let (_, why) = run_check(&["nodes 1 2; shards 1 1 1 2"]);
         assert!(
             why.contains("node 1 has 3 shards, and node 2 has 1"),
             "{why}"
         );
         assert!(
-            detail(&["nodes 1 2; shards 1 3"])
+            run_check(&["nodes 1 2; shards 1 3"])
                 .1
                 .contains("node 3 is not a member")
         );

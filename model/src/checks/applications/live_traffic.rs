@@ -1,9 +1,9 @@
 //! Live traffic: no client calls a service instance that has been gone or not ready for longer than
 //! a session timeout.
 //!
-//! Let `d` be the longest negotiated session timeout. If a client calls an instance at time `t`,
-//! the instance's node must be [ready](zabsim_types::discovery::READY) in some state between the
-//! newest ones that any client had seen at `t − d` and at `t`.
+//! Let `d` be the longest negotiated session timeout, and `z(t)` the newest zxid that any client
+//! had seen at time `t`. If a client calls an instance at `t`, the instance's node must be
+//! [ready](zabsim_types::discovery::READY) at some zxid from `z(t − d)` to `z(t)`.
 //!
 //! Source: Hunt et al., "ZooKeeper" (ATC'10), group membership: a failed member disappears when its
 //! session ends.
@@ -24,9 +24,9 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     let calls = history.recipes.iter();
@@ -58,19 +58,19 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .checked_sub(1)
             .map_or(Zxid::ZERO, |last| newest[last].1)
     };
-    let mut lives = None;
+    let mut changes_by_path = None;
     for record in calls {
         finding.examined += 1;
         let node = history.objects[record.object as usize];
         let now = history.time(record.at).as_ms();
         let since = newest_at(now.saturating_sub(session_lifetime_ms));
-        let lives = lives.get_or_insert_with(|| lifetimes_of(replay));
-        let life = lives.get(node).map_or(&[][..], Vec::as_slice);
-        if let Some((change, why)) = unavailable(life, since, newest_at(now)) {
+        let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
+        let changes = changes_by_path.get(node).map_or(&[][..], Vec::as_slice);
+        if let Some((change, why)) = find_unavailability(changes, since, newest_at(now)) {
             // Cite the first response that reflected the change, and the call.
             let known = newest.partition_point(|(_, newest, _)| *newest < change);
             let known = newest.get(known).map_or(record.at, |(_, _, done)| *done);
-            finding.fail_about(history.time(record.at), &[known, record.at], || {
+            finding.fail_with_events(history.time(record.at), &[known, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 why.map_message(|why| format!(
                     "client {client} called {node}, {why}; the instance was not ready at any time \
@@ -84,10 +84,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 
 /// If the node was never ready between `since` and `until`, returns the change that set its state
 /// at `since`, with a diagnosis.
-fn unavailable(life: &[Change<'_>], since: Zxid, until: Zxid) -> Option<(Zxid, Diagnosis)> {
-    let first = life.partition_point(|(at, _)| *at <= since);
-    let last = life.partition_point(|(at, _)| *at <= until);
-    let states = &life[first.saturating_sub(1)..last];
+fn find_unavailability(
+    changes: &[Change<'_>],
+    since: Zxid,
+    until: Zxid,
+) -> Option<(Zxid, Diagnosis)> {
+    let first = changes.partition_point(|(at, _)| *at <= since);
+    let last = changes.partition_point(|(at, _)| *at <= until);
+    let states = &changes[first.saturating_sub(1)..last];
     let is_ready = |(_, holds): &Change<'_>| {
         holds.is_some_and(|data| data.as_deref() == Some(READY.as_bytes()))
     };
@@ -120,7 +124,7 @@ mod tests {
 
     const NAME: &str = "live-traffic";
 
-    fn called(ensemble: &TestEnsemble) -> (bool, String) {
+    fn check_call_to_instance(ensemble: &TestEnsemble) -> (bool, String) {
         let mut ensemble = ensemble.clone();
         ensemble.step(2, "/service/a", RecipeStep::Called);
         let report = report(&ensemble.finish(), NAME);
@@ -131,23 +135,34 @@ mod tests {
     #[test]
     fn a_call_to_a_long_unavailable_instance_is_found() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/service"));
-        ensemble.now(1, create("/service/a"));
-        let (_, message) = called(&ensemble);
+        ensemble.execute(1, create("/service"));
+        ensemble.execute(1, create("/service/a"));
+        let (_, message) = check_call_to_instance(&ensemble);
         assert!(
             message.contains("which was \"x\""),
             "the instance is registered but not ready: {message}"
         );
-        ensemble.now(1, set("/service/a", "ready"));
-        assert!(called(&ensemble).0);
-        ensemble.now(1, set("/service/a", "draining"));
-        assert!(called(&ensemble).0, "{}", called(&ensemble).1);
+        ensemble.execute(1, set("/service/a", "ready"));
+        assert!(check_call_to_instance(&ensemble).0);
+        ensemble.execute(1, set("/service/a", "draining"));
+        assert!(
+            check_call_to_instance(&ensemble).0,
+            "{}",
+            check_call_to_instance(&ensemble).1
+        );
         ensemble.pause(60_000);
-        assert!(called(&ensemble).1.contains("which was \"draining\""));
-        ensemble.now(1, set("/service/a", "ready"));
-        ensemble.now(1, delete("/service/a"));
-        assert!(called(&ensemble).0, "the instance was ready recently");
+        assert!(
+            check_call_to_instance(&ensemble)
+                .1
+                .contains("which was \"draining\"")
+        );
+        ensemble.execute(1, set("/service/a", "ready"));
+        ensemble.execute(1, delete("/service/a"));
+        assert!(
+            check_call_to_instance(&ensemble).0,
+            "the instance was ready recently"
+        );
         ensemble.pause(60_000);
-        assert!(called(&ensemble).1.contains("had removed"));
+        assert!(check_call_to_instance(&ensemble).1.contains("had removed"));
     }
 }

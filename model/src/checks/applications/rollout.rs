@@ -1,8 +1,8 @@
 //! Rollout: a client never installs an older release, and eventually installs the newest.
 //!
-//! Each version of a node that a client installs has a higher zxid than the previous one, across
-//! sessions. If the run ended quietly, a client that exited normally has installed the node's last
-//! version.
+//! Each version that a client installs must have a higher zxid than the version that it installed
+//! before, even in an earlier session. If the run ended quietly, a client that exited normally must
+//! have installed the node's last version.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),
 //! monotonic reads, applied to processes instead of sessions; Kubernetes' level-triggered
@@ -22,9 +22,9 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
@@ -39,7 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if let Some((before, by)) = before
             && before >= change
         {
-            finding.fail_about(history.time(record.at), &[by, record.at], || {
+            finding.fail_with_events(history.time(record.at), &[by, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
                     "installed-older-version",
@@ -60,11 +60,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 };
             }
         }
-        let lives = lifetimes_of(replay);
+        let changes_by_path = lifetimes_of(replay);
         let end = history.time(NEVER);
         for ((client, object), (change, _)) in installed.in_order() {
             let client = history.clients()[*client as usize];
-            let last = lives.get(object).and_then(|life| life.last());
+            let last = changes_by_path
+                .get(object)
+                .and_then(|changes| changes.last());
             if let Some((newest, Some(_))) = last
                 && newest != change
                 && ended.contains(&client)
@@ -88,14 +90,14 @@ mod tests {
     use crate::checks::testing::{Run, TestEnsemble, create, report, set};
     use zabsim_types::{Op, RecipeStep, Zxid};
 
-    fn installs(ensemble: &mut TestEnsemble, change: Zxid) {
+    fn record_install(ensemble: &mut TestEnsemble, change: Zxid) {
         ensemble.step(2, "/release", RecipeStep::Installed { change });
     }
 
     /// The check's result if client 2 exits now.
-    fn detail(ensemble: &TestEnsemble) -> (bool, String) {
+    fn run_check(ensemble: &TestEnsemble) -> (bool, String) {
         let mut ensemble = ensemble.clone();
-        ensemble.now(2, Op::CloseSession);
+        ensemble.execute(2, Op::CloseSession);
         let mut run: Run = ensemble.finish();
         run.options.quiet_end = true;
         let report = report(&run, "rollout");
@@ -105,16 +107,16 @@ mod tests {
     #[test]
     fn the_newest_release_is_installed_in_the_end_and_none_twice() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        let first = ensemble.now(1, create("/release"));
-        installs(&mut ensemble, first);
-        assert!(detail(&ensemble).0, "{}", detail(&ensemble).1);
-        let second = ensemble.now(1, set("/release", "2"));
-        let (_, old) = detail(&ensemble);
+        let first = ensemble.execute(1, create("/release"));
+        record_install(&mut ensemble, first);
+        assert!(run_check(&ensemble).0, "{}", run_check(&ensemble).1);
+        let second = ensemble.execute(1, set("/release", "2"));
+        let (_, old) = run_check(&ensemble);
         assert!(old.contains("but the latest is"), "{old}");
-        installs(&mut ensemble, second);
-        assert!(detail(&ensemble).0);
-        installs(&mut ensemble, first);
-        let (_, back) = detail(&ensemble);
+        record_install(&mut ensemble, second);
+        assert!(run_check(&ensemble).0);
+        record_install(&mut ensemble, first);
+        let (_, back) = run_check(&ensemble);
         assert!(back.contains("after installing version"), "{back}");
     }
 }

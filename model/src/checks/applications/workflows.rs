@@ -2,7 +2,7 @@
 //! history, for the workflow checks.
 
 use crate::checks::replay::history::{At, RecipeRecord};
-use crate::checks::{Evidence, NO_WITNESS};
+use crate::checks::{Evidence, NO_COMMITTED_LOG};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::workflow::Workflow;
@@ -11,7 +11,7 @@ use zabsim_types::{RecipeStep, Zxid, parent_of};
 /// The workflows of a run.
 pub(crate) struct Workflows<'a> {
     /// The latest definition of each workflow, by path.
-    pub known: Lookup<&'a str, Workflow>,
+    pub definitions: Lookup<&'a str, Workflow>,
     /// The plan of each workflow run, by path.
     pub plans: Lookup<&'a str, Plan>,
     /// The position of each task's first effect, by path.
@@ -22,18 +22,18 @@ pub(crate) struct Workflows<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
     /// The transaction that created the run's node.
-    pub made: Zxid,
+    pub created: Zxid,
     /// The zxid of the configuration with which the run was planned.
-    pub by: Zxid,
+    pub config_used: Zxid,
     /// The zxid of the newest configuration at that point in the log.
     pub newest: Zxid,
 }
 
 impl<'a> Workflows<'a> {
     pub fn new(evidence: &Evidence<'a>) -> Result<Workflows<'a>, &'static str> {
-        let replay = evidence.replay.as_ref().ok_or(NO_WITNESS)?;
+        let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
         let mut all = Workflows {
-            known: Lookup::new(),
+            definitions: Lookup::new(),
             plans: Lookup::new(),
             effects: Lookup::new(),
         };
@@ -43,7 +43,7 @@ impl<'a> Workflows<'a> {
             all.effects.entry(task).or_insert(record.at);
         }
         // Skip the log if the history has no workflows.
-        if !history.recipes.iter().any(is_of_workflows) {
+        if !history.recipes.iter().any(is_workflow_step) {
             return Ok(all);
         }
         let configurations: LookupSet<&str> = history
@@ -63,13 +63,13 @@ impl<'a> Workflows<'a> {
                 if configurations.contains(&**path) {
                     newest = txn.zxid;
                 } else if let Some(workflow) = Workflow::parse(data) {
-                    all.known.insert(path, workflow);
-                } else if parent_of(path).is_some_and(|above| all.known.contains_key(above)) {
+                    all.definitions.insert(path, workflow);
+                } else if parent_of(path).is_some_and(|above| all.definitions.contains_key(above)) {
                     let number = std::str::from_utf8(data).ok();
                     let number = number.and_then(|number| number.parse().ok());
                     let plan = Plan {
-                        made: txn.zxid,
-                        by: Zxid(number.unwrap_or(0)),
+                        created: txn.zxid,
+                        config_used: Zxid(number.unwrap_or(0)),
                         newest,
                     };
                     all.plans.insert(path, plan);
@@ -88,7 +88,7 @@ pub(crate) fn effects(records: &[RecipeRecord]) -> impl Iterator<Item = (&Recipe
     })
 }
 
-fn is_of_workflows(record: &RecipeRecord) -> bool {
+fn is_workflow_step(record: &RecipeRecord) -> bool {
     matches!(
         record.step,
         RecipeStep::TookEffect { .. } | RecipeStep::Follows { .. }

@@ -43,7 +43,7 @@ impl Assignments {
             input,
             reads,
             conns: connections(input),
-            shown: shown(input),
+            shown: observed_zxids(input),
             tried: 0,
             done: false,
             found: Vec::new(),
@@ -53,7 +53,7 @@ impl Assignments {
             reads: true,
             no_future: true,
         };
-        enumerate_all.go_on(Model::with(input.options.settings.clone()), begin, 0);
+        enumerate_all.extend_assignment(Model::with(input.options.settings.clone()), begin, 0);
         Assignments(enumerate_all.found)
     }
 
@@ -71,7 +71,7 @@ impl Assignments {
 }
 
 /// The zxid and position of each read response, watch event and `SetWatches` reply.
-fn shown(input: &Input<'_>) -> Vec<(Zxid, At)> {
+fn observed_zxids(input: &Input<'_>) -> Vec<(Zxid, At)> {
     let mut shown: Vec<(Zxid, At)> = input
         .answers()
         .filter(|call| !call.is_update())
@@ -110,11 +110,13 @@ fn connections(input: &Input<'_>) -> Vec<Option<u32>> {
     conns
 }
 
+/// The state of the depth-first search for assignments.
 struct Enumerator<'t, 'a> {
     input: &'t Input<'a>,
     reads: Vec<(Zxid, u32)>,
     conns: Vec<Option<u32>>,
     shown: Vec<(Zxid, At)>,
+    /// The number of transactions tried, which `TRIED_MAX` limits.
     tried: usize,
     /// Whether an assignment satisfies every property, which ends the search.
     done: bool,
@@ -123,18 +125,18 @@ struct Enumerator<'t, 'a> {
 
 impl Enumerator<'_, '_> {
     /// Extends `assignment` from its next transaction. `read` indexes the first unchecked read.
-    fn go_on(&mut self, mut model: Model, mut assignment: Assignment, mut read: usize) {
+    fn extend_assignment(&mut self, mut model: Model, mut assignment: Assignment, mut read: usize) {
         loop {
             let txn = self.input.log.get(assignment.calls.len());
             while let Some((zxid, at)) = self.reads.get(read)
                 && txn.is_none_or(|txn| *zxid < txn.zxid)
             {
-                assignment.reads &= self.is_right(&model, *at);
+                assignment.reads &= self.read_matches_model(&model, *at);
                 read += 1;
             }
             let Some(txn) = txn else {
-                if self.in_real_time(&assignment) && self.is_gapless(&assignment) {
-                    assignment.no_future = self.is_without_future(&assignment);
+                if self.respects_real_time(&assignment) && self.is_gapless(&assignment) {
+                    assignment.no_future = self.has_no_future_reads(&assignment);
                     self.done = assignment.reads && assignment.no_future;
                     self.found.push(assignment);
                 }
@@ -146,14 +148,14 @@ impl Enumerator<'_, '_> {
             }
             let mut named = (0..self.input.history.calls.len() as u32).filter(|at| {
                 let call = self.input.call(*at);
-                call.is_update() && call.names_state() && call.zxid == txn.zxid
+                call.is_update() && call.has_state_zxid() && call.zxid == txn.zxid
             });
             let call = match (named.next(), named.next()) {
-                (Some(at), None) => self.answered(&mut model, at, txn).then_some(Some(at)),
+                (Some(at), None) => self.apply_answered(&mut model, at, txn).then_some(Some(at)),
                 (Some(_), Some(_)) => None,
-                _ => match self.of_the_servers(&mut model, txn) {
+                _ => match self.apply_server_txn(&mut model, txn) {
                     Some(fits) => fits.then_some(None),
-                    None => return self.try_each(&model, &assignment, read, txn),
+                    None => return self.try_unanswered_calls(&model, &assignment, read, txn),
                 },
             };
             let Some(call) = call else { return };
@@ -161,26 +163,26 @@ impl Enumerator<'_, '_> {
         }
     }
 
-    fn is_right(&self, model: &Model, at: u32) -> bool {
+    fn read_matches_model(&self, model: &Model, at: u32) -> bool {
         let call = self.input.call(at);
         let observed = call.observed().expect("the call has a response");
         could_return(model, self.input.history, call, observed)
     }
 
-    /// Whether the response that names `txn` matches both the model and the log.
-    fn answered(&self, model: &mut Model, at: u32, txn: &CommittedTxn) -> bool {
+    /// Applies call `at`, and returns whether its response matches both the model and `txn`.
+    fn apply_answered(&self, model: &mut Model, at: u32, txn: &CommittedTxn) -> bool {
         let call = self.input.call(at);
         let observed = call.observed().expect("the call has a response");
         let fits = |result: &OpResult| observed == result.as_ref().map_err(|code| *code);
         let result = write_with_permissions(model, self.input.history, call, stamp(txn), fits);
         fits(&result)
-            && same(&effect_of(call.op(), Some(&result)), &txn.what)
+            && same_effect(&effect_of(call.op(), Some(&result)), &txn.what)
             && (call.session, call.xid) == (txn.session, txn.cxid)
     }
 
-    /// Whether `txn` is valid as a server-generated transaction. `None` if it needs a client
-    /// request.
-    fn of_the_servers(&self, model: &mut Model, txn: &CommittedTxn) -> Option<bool> {
+    /// Applies `txn` as a server-generated transaction, and returns whether it is valid. Returns
+    /// `None` if `txn` needs a client request.
+    fn apply_server_txn(&self, model: &mut Model, txn: &CommittedTxn) -> Option<bool> {
         match &txn.what {
             TxnKind::CreateSession { .. } => model.create_session(stamp(txn)),
             TxnKind::CloseSession if txn.cxid == Xid(0) => model.close_session(stamp(txn)),
@@ -199,7 +201,7 @@ impl Enumerator<'_, '_> {
         Some(true)
     }
 
-    fn try_each(
+    fn try_unanswered_calls(
         &mut self,
         model: &Model,
         assignment: &Assignment,
@@ -217,13 +219,14 @@ impl Enumerator<'_, '_> {
                 continue;
             }
             let mut model = model.clone();
-            let like = |result: &OpResult| same(&effect_of(call.op(), Some(result)), &txn.what);
+            let like =
+                |result: &OpResult| same_effect(&effect_of(call.op(), Some(result)), &txn.what);
             let result =
                 write_with_permissions(&mut model, self.input.history, call, stamp(txn), like);
             if like(&result) {
                 let mut assignment = assignment.clone();
                 assignment.calls.push(Some(at));
-                self.go_on(model, assignment, read);
+                self.extend_assignment(model, assignment, read);
             }
         }
     }
@@ -251,7 +254,7 @@ impl Enumerator<'_, '_> {
     }
 
     /// Whether no update completed before the invocation of one that precedes it in the log.
-    fn in_real_time(&self, assignment: &Assignment) -> bool {
+    fn respects_real_time(&self, assignment: &Assignment) -> bool {
         let asked: Vec<&Call<'_>> = assignment
             .calls
             .iter()
@@ -266,7 +269,7 @@ impl Enumerator<'_, '_> {
         })
     }
 
-    fn is_without_future(&self, assignment: &Assignment) -> bool {
+    fn has_no_future_reads(&self, assignment: &Assignment) -> bool {
         let calls = assignment.calls.iter().zip(self.input.log);
         let mut asked = calls.filter_map(|(call, txn)| Some((self.input.call((*call)?), txn.zxid)));
         asked.all(|(call, zxid)| {
@@ -310,10 +313,14 @@ fn stamp(txn: &CommittedTxn) -> Stamp {
 }
 
 /// Whether two transactions make the same kind of change to the same paths, or fail alike.
-fn same(one: &TxnKind, other: &TxnKind) -> bool {
+fn same_effect(one: &TxnKind, other: &TxnKind) -> bool {
     match (one, other) {
         (TxnKind::Multi { parts: one }, TxnKind::Multi { parts: other }) => {
-            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| same(one, other))
+            one.len() == other.len()
+                && one
+                    .iter()
+                    .zip(other)
+                    .all(|(one, other)| same_effect(one, other))
         }
         (TxnKind::Create { path, .. }, TxnKind::Create { path: other, .. }) => path == other,
         (TxnKind::Delete { path }, TxnKind::Delete { path: other })

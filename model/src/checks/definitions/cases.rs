@@ -84,17 +84,17 @@ fn watching_op(what: u8, arg: u8) -> Op {
 
 /// The kinds of requests that a run's clients make.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum About {
+pub(super) enum RequestMix {
     Everything,
     Watches,
 }
 
 /// Generates a run whose requests, transactions, deliveries and connection losses interleave
 /// according to `script`.
-pub(super) fn play(script: &Script, about: About) -> Run {
+pub(super) fn generate_run(script: &Script, about: RequestMix) -> Run {
     let mut ensemble = TestEnsemble::new(CLIENTS as usize, REPLICAS);
     for path in &PATHS[..2] {
-        ensemble.now(1, create(path));
+        ensemble.execute(1, create(path));
     }
     for (what, arg) in script {
         let client = u32::from(arg % CLIENTS as u8) + 1;
@@ -108,15 +108,15 @@ pub(super) fn play(script: &Script, about: About) -> Run {
             0..=14 if ensemble.outstanding(client) < 3 => {
                 let byte = what.wrapping_mul(37) ^ arg;
                 let op = match about {
-                    About::Everything => any_op(byte, *arg),
-                    About::Watches => watching_op(byte, *arg),
+                    RequestMix::Everything => any_op(byte, *arg),
+                    RequestMix::Watches => watching_op(byte, *arg),
                 };
                 // A close waits for the session's other requests, and a sync for the leader's
                 // state.
                 if op == Op::CloseSession && ensemble.outstanding(client) > 0 {
                     ensemble.deliver_all(client);
                 } else if matches!(op, Op::Sync { .. } | Op::CloseSession) {
-                    ensemble.now(client, op);
+                    ensemble.execute(client, op);
                 } else {
                     ensemble.invoke(client, op);
                 }
@@ -125,24 +125,24 @@ pub(super) fn play(script: &Script, about: About) -> Run {
             21..=24 => drop(ensemble.apply_one(replica)),
             25 => drop(ensemble.deliver(client)),
             26 => ensemble.new_epoch(),
-            27 | 28 => ensemble.lose(client),
+            27 | 28 => ensemble.disconnect(client),
             29 if arg % 4 == 0 => {
-                ensemble.lose(client);
+                ensemble.disconnect(client);
                 ensemble.expire(client);
             }
             _ => ensemble.deliver_all(client),
         }
     }
-    ensemble.come_to_rest()
+    ensemble.quiesce_and_finish()
 }
 
 /// Generates a run whose clients contend, claim, release and write according to `script`, mostly
 /// correctly.
-pub(super) fn play_recipes(script: &Script) -> Run {
+pub(super) fn generate_recipe_run(script: &Script) -> Run {
     let mut ensemble = TestEnsemble::new(CLIENTS as usize, 1);
     let objects = ["/a", "/b"];
     for object in objects {
-        ensemble.now(1, create(object));
+        ensemble.execute(1, create(object));
     }
     let mut own: Vec<(u32, Zxid)> = Vec::new();
     for (what, arg) in script {
@@ -160,10 +160,10 @@ pub(super) fn play_recipes(script: &Script) -> Run {
         let mut step = |step| ensemble.step(client, object, step);
         match what % 40 {
             0..=5 => {
-                let token = ensemble.now(client, ephemeral_sequential(&format!("{object}/n-")));
+                let token = ensemble.execute(client, ephemeral_sequential(&format!("{object}/n-")));
                 own.push((client, token));
             }
-            6..=8 => drop(ensemble.now(client, list(object))),
+            6..=8 => drop(ensemble.execute(client, list(object))),
             9..=13 => step(RecipeStep::LockAcquired { token }),
             14 | 15 => step(RecipeStep::LockReleased { token }),
             16 => step(RecipeStep::LockLost { token }),
@@ -177,11 +177,11 @@ pub(super) fn play_recipes(script: &Script) -> Run {
             }
             26 | 27 => {
                 let path = format!("{object}/n-{:010}", arg % 4);
-                ensemble.now(client, delete(&path));
+                ensemble.execute(client, delete(&path));
             }
-            28 => ensemble.lose(client),
+            28 => ensemble.disconnect(client),
             29 | 30 => {
-                ensemble.lose(client);
+                ensemble.disconnect(client);
                 ensemble.expire(client);
             }
             31..=36 => {
@@ -208,13 +208,13 @@ pub(super) fn copy(run: &Run) -> Run {
 }
 
 /// Uses `arg` to select the index of an event that satisfies `fits`, if there is one.
-fn pick(run: &Run, arg: u8, fits: impl Fn(&HistoryKind) -> bool) -> Option<usize> {
+fn pick_event(run: &Run, arg: u8, fits: impl Fn(&HistoryKind) -> bool) -> Option<usize> {
     let all = (0..run.history.len()).filter(|at| fits(&run.history[*at].kind));
     let all: Vec<usize> = all.collect();
     all.get(usize::from(arg) * all.len() / 256).copied()
 }
 
-fn is_answer(kind: &HistoryKind) -> bool {
+fn is_response(kind: &HistoryKind) -> bool {
     matches!(kind, HistoryKind::Ok { .. } | HistoryKind::Fail { .. })
 }
 
@@ -222,7 +222,7 @@ fn is_watch(kind: &HistoryKind) -> bool {
     matches!(kind, HistoryKind::Watch { .. })
 }
 
-fn nudge(zxid: &mut Zxid, by: u8) {
+fn shift_zxid(zxid: &mut Zxid, by: u8) {
     *zxid = match by % 4 {
         0 => Zxid(zxid.0 + 1),
         1 => Zxid(zxid.0.saturating_sub(1)),
@@ -232,32 +232,32 @@ fn nudge(zxid: &mut Zxid, by: u8) {
 }
 
 /// Applies one corruption to a run. Timestamps stay in order.
-pub(super) fn damage(run: &mut Run, what: u8, arg: u8) {
+pub(super) fn corrupt_run(run: &mut Run, what: u8, arg: u8) {
     let by = arg.wrapping_mul(57);
     let txns = &mut run.witness.txns;
     let place = usize::from(arg) * txns.len() / 256;
     match what % 32 {
         // Change a response's zxid.
         0..=3 => {
-            let Some(at) = pick(run, arg, is_answer) else {
+            let Some(at) = pick_event(run, arg, is_response) else {
                 return;
             };
             if let HistoryKind::Ok { zxid, .. } | HistoryKind::Fail { zxid, .. } =
                 &mut run.history[at].kind
             {
-                nudge(zxid, by);
+                shift_zxid(zxid, by);
             }
         }
         // Change a response's content.
         4..=7 => {
-            let Some(at) = pick(run, arg, is_answer) else {
+            let Some(at) = pick_event(run, arg, is_response) else {
                 return;
             };
             corrupt_response(&mut run.history[at].kind, by);
         }
         // Change a response's xid.
         8 => {
-            let Some(at) = pick(run, arg, is_answer) else {
+            let Some(at) = pick_event(run, arg, is_response) else {
                 return;
             };
             if let HistoryKind::Ok { xid, .. } | HistoryKind::Fail { xid, .. } =
@@ -268,37 +268,38 @@ pub(super) fn damage(run: &mut Run, what: u8, arg: u8) {
         }
         // Swap two responses or watch events.
         9..=12 => {
-            let Some(at) = pick(run, arg, |kind| !matches!(kind, HistoryKind::Invoke { .. }))
+            let Some(at) = pick_event(run, arg, |kind| !matches!(kind, HistoryKind::Invoke { .. }))
             else {
                 return;
             };
             let other = at + 1 + usize::from(by % 3);
             if other < run.history.len()
-                && is_answer_or_watch(run, at)
-                && is_answer_or_watch(run, other)
+                && is_response_or_watch(run, at)
+                && is_response_or_watch(run, other)
             {
                 run.swap(at, other);
             }
         }
         // Move an invocation earlier, or a response later.
         13 => {
-            let Some(at) = pick(run, arg, |kind| matches!(kind, HistoryKind::Invoke { .. })) else {
+            let Some(at) = pick_event(run, arg, |kind| matches!(kind, HistoryKind::Invoke { .. }))
+            else {
                 return;
             };
             move_event(run, at, at.saturating_sub(usize::from(by % 16)));
         }
         14 => {
-            let Some(at) = pick(run, arg, is_answer) else {
+            let Some(at) = pick_event(run, arg, is_response) else {
                 return;
             };
             move_event(run, at, at + usize::from(by % 16));
         }
         // Corrupt a watch event or a re-registration.
         15 | 16 => {
-            let Some(at) = pick(run, arg, is_watch) else {
+            let Some(at) = pick_event(run, arg, is_watch) else {
                 return;
             };
-            spoil_watch(run, at, by);
+            corrupt_watch_event(run, at, by);
         }
         17 => {
             let set = |kind: &HistoryKind| {
@@ -309,14 +310,14 @@ pub(super) fn damage(run: &mut Run, what: u8, arg: u8) {
                     }
                 )
             };
-            let Some(at) = pick(run, arg, set) else {
+            let Some(at) = pick_event(run, arg, set) else {
                 return;
             };
             if let HistoryKind::Session {
                 change: SessionChange::WatchesSet { zxid, relative, .. },
             } = &mut run.history[at].kind
             {
-                nudge(if by % 8 < 4 { zxid } else { relative }, by);
+                shift_zxid(if by % 8 < 4 { zxid } else { relative }, by);
             }
         }
         // Corrupt the log.
@@ -371,20 +372,21 @@ pub(super) fn damage(run: &mut Run, what: u8, arg: u8) {
             event.kind = HistoryKind::Session {
                 change: SessionChange::Expired,
             };
-            event.time = run.history.last().expect("events").time;
+            event.time = run.history.last().expect("the history is not empty").time;
             run.history.push(event);
             run.options.quiet_end = true;
         }
         27 => {
             let at = usize::from(arg) * run.history.len() / 256;
             let other = run.history[usize::from(by) * run.history.len() / 256].session;
-            if is_answer_or_watch(run, at) {
+            if is_response_or_watch(run, at) {
                 run.history[at].session = other;
             }
         }
         // Mark a lost request as never sent.
         28 => {
-            let Some(at) = pick(run, arg, |kind| matches!(kind, HistoryKind::Info { .. })) else {
+            let Some(at) = pick_event(run, arg, |kind| matches!(kind, HistoryKind::Info { .. }))
+            else {
                 return;
             };
             if let HistoryKind::Info { sent, .. } = &mut run.history[at].kind {
@@ -408,9 +410,9 @@ pub(super) fn damage(run: &mut Run, what: u8, arg: u8) {
     }
 }
 
-fn is_answer_or_watch(run: &Run, at: usize) -> bool {
+fn is_response_or_watch(run: &Run, at: usize) -> bool {
     let kind = &run.history[at].kind;
-    is_answer(kind) || is_watch(kind)
+    is_response(kind) || is_watch(kind)
 }
 
 /// Moves an event toward `to`. It stops at the other end of its own operation. An invocation also
@@ -456,18 +458,18 @@ fn corrupt_response(kind: &mut HistoryKind, by: u8) {
     let HistoryKind::Ok { result, .. } = kind else {
         return;
     };
-    spoil_reply(result, by);
+    corrupt_reply(result, by);
 }
 
-fn spoil_reply(reply: &mut Reply, by: u8) {
+fn corrupt_reply(reply: &mut Reply, by: u8) {
     match reply {
         Reply::Data { data, .. } if by.is_multiple_of(2) => *data = Some(b"2".as_slice().into()),
         Reply::Data { stat, .. } | Reply::Exists { stat } | Reply::Set { stat } => match by % 8 {
             0 => stat.version += 1,
             1 => stat.cversion += 1,
-            2 => nudge(&mut stat.mzxid, by / 8),
-            3 => nudge(&mut stat.pzxid, by / 8),
-            4 => nudge(&mut stat.czxid, by / 8),
+            2 => shift_zxid(&mut stat.mzxid, by / 8),
+            3 => shift_zxid(&mut stat.pzxid, by / 8),
+            4 => shift_zxid(&mut stat.czxid, by / 8),
             5 => stat.ephemeral_owner = SessionId(0x100 + i64::from(by % 5)),
             6 => stat.num_children += 1,
             _ => stat.mzxid = stat.czxid,
@@ -490,7 +492,7 @@ fn spoil_reply(reply: &mut Reply, by: u8) {
             1 => results.reverse(),
             _ => {
                 if let Some(last) = results.last_mut() {
-                    spoil_reply(last, by / 3);
+                    corrupt_reply(last, by / 3);
                 }
             }
         },
@@ -505,7 +507,7 @@ fn spoil_reply(reply: &mut Reply, by: u8) {
 }
 
 /// Drops, duplicates, moves or alters the watch event at index `at`.
-pub(super) fn spoil_watch(run: &mut Run, at: usize, by: u8) {
+pub(super) fn corrupt_watch_event(run: &mut Run, at: usize, by: u8) {
     let process = run.history[at].process;
     let own = |event: &HistoryEvent| {
         event.process == process && !matches!(event.kind, HistoryKind::Invoke { .. })

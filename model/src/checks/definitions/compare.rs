@@ -1,8 +1,8 @@
 //! Tests that each check agrees with its definition on small, mostly corrupted runs. Set
 //! `PROPTEST_CASES` for more runs, as `.ci/nightly` does.
 
-use super::cases::{About, copy, damage, play, play_recipes, script};
-use super::{Input, Verdicts, indexed, recipes, service, watches};
+use super::cases::{RequestMix, copy, corrupt_run, generate_recipe_run, generate_run, script};
+use super::{Input, Verdicts, index_history, recipes, service, watches};
 use crate::checks::testing::Run;
 use crate::checks::{ALL, Evidence};
 use proptest::prelude::*;
@@ -17,18 +17,18 @@ type Tally = RefCell<BTreeMap<&'static str, [u64; 2]>>;
 fn compare(
     run: &Run,
     define: &impl Fn(&Input<'_>) -> Verdicts,
-    wants_whole: bool,
+    needs_completed_replay: bool,
     tally: &Tally,
 ) -> Result<(), TestCaseError> {
     let Ok(evidence) = Evidence::new(&run.history, Some(&run.witness), &run.options) else {
         return Ok(());
     };
     // The checks examine nothing after a wrong transaction.
-    if wants_whole && evidence.whole_replay().is_err() {
+    if needs_completed_replay && evidence.completed_replay().is_err() {
         return Ok(());
     }
-    let history =
-        indexed(&run.history, &run.witness, &run.options).expect("the history is well formed");
+    let history = index_history(&run.history, &run.witness, &run.options)
+        .expect("the history is well formed");
     let input = Input {
         history: &history,
         log: &run.witness.txns,
@@ -59,7 +59,7 @@ fn compare_all(
     runs: u32,
     length: (usize, usize),
     make: impl Fn(&super::cases::Script) -> Run,
-    wants_whole: bool,
+    needs_completed_replay: bool,
     define: impl Fn(&Input<'_>) -> Verdicts,
 ) -> BTreeMap<&'static str, [u64; 2]> {
     let default = ProptestConfig::default();
@@ -79,15 +79,15 @@ fn compare_all(
         &(script(length.0, length.1), damages),
         |(script, damages)| {
             let whole = make(&script);
-            compare(&whole, &define, wants_whole, &tally)?;
+            compare(&whole, &define, needs_completed_replay, &tally)?;
             for (at, (what, arg)) in damages.iter().enumerate() {
                 let mut run = copy(&whole);
-                damage(&mut run, *what, *arg);
+                corrupt_run(&mut run, *what, *arg);
                 // Every fourth case has two corruptions.
                 if at % 4 == 3 {
-                    damage(&mut run, *arg, *what);
+                    corrupt_run(&mut run, *arg, *what);
                 }
-                compare(&run, &define, wants_whole, &tally)?;
+                compare(&run, &define, needs_completed_replay, &tally)?;
             }
             Ok(())
         },
@@ -109,7 +109,7 @@ fn service_checks_agree_with_their_definitions() {
     let tally = compare_all(
         4_000,
         (8, 28),
-        |script| play(script, About::Everything),
+        |script| generate_run(script, RequestMix::Everything),
         false,
         service,
     );
@@ -122,7 +122,7 @@ fn the_watch_check_agrees_with_its_definition() {
     compare_all(
         4_000,
         (10, 40),
-        |script| play(script, About::Watches),
+        |script| generate_run(script, RequestMix::Watches),
         true,
         define,
     );
@@ -139,5 +139,5 @@ fn recipe_checks_agree_with_their_definitions() {
             (&["k-exclusion"], recipes::k_exclusion(input)),
         ]
     };
-    compare_all(4_000, (10, 40), play_recipes, true, define);
+    compare_all(4_000, (10, 40), generate_recipe_run, true, define);
 }

@@ -54,7 +54,7 @@ impl<'a> Input<'a> {
 type Verdicts = Vec<(&'static [&'static str], bool)>;
 
 /// Indexes a history as the checks do. Returns `None` if it is malformed.
-fn indexed<'a>(
+fn index_history<'a>(
     events: &'a [HistoryEvent],
     witness: &CommittedLog,
     options: &Options,
@@ -98,12 +98,12 @@ fn service(input: &Input<'_>) -> Verdicts {
 }
 
 /// The names of the guarantees that a history and its log violate, according to the definitions.
-pub(crate) fn broken(
+pub(crate) fn violated_guarantees(
     events: &[HistoryEvent],
     witness: &CommittedLog,
     options: &Options,
 ) -> Vec<&'static str> {
-    let Some(history) = indexed(events, witness, options) else {
+    let Some(history) = index_history(events, witness, options) else {
         return vec!["well-formed"];
     };
     let input = Input {

@@ -1,7 +1,7 @@
 //! Definitions of the recipes' guarantees, over all pairs of claims or all times and states.
 
 use super::Input;
-use super::responses::above;
+use super::responses::parent_or_root;
 use crate::committed_log::TxnKind;
 use zabsim_types::{
     HistoryEvent, HistoryKind, ProcessId, RecipeEvent, RecipeStep, SessionChange, SessionId, Zxid,
@@ -11,36 +11,36 @@ use zabsim_types::{
 struct Contender {
     path: String,
     owner: SessionId,
-    made: Zxid,
-    gone: Option<Zxid>,
+    created: Zxid,
+    deleted: Option<Zxid>,
     /// Whether the end of its session deleted it.
-    with_session: bool,
+    deleted_by_session_end: bool,
 }
 
 fn contenders(input: &Input<'_>, object: &str) -> Vec<Contender> {
     let mut all: Vec<Contender> = Vec::new();
     for (txn, part) in input.parts() {
-        let standing = all.iter_mut().filter(|node| node.gone.is_none());
+        let active = all.iter_mut().filter(|node| node.deleted.is_none());
         match part {
             TxnKind::Create {
                 path,
                 ephemeral: true,
                 ..
-            } if above(path) == object => all.push(Contender {
+            } if parent_or_root(path) == object => all.push(Contender {
                 path: path.to_string(),
                 owner: txn.session,
-                made: txn.zxid,
-                gone: None,
-                with_session: false,
+                created: txn.zxid,
+                deleted: None,
+                deleted_by_session_end: false,
             }),
             TxnKind::Delete { path } => {
-                for node in standing.filter(|node| node.path == **path) {
-                    node.gone = Some(txn.zxid);
+                for node in active.filter(|node| node.path == **path) {
+                    node.deleted = Some(txn.zxid);
                 }
             }
             TxnKind::CloseSession => {
-                for node in standing.filter(|node| node.owner == txn.session) {
-                    (node.gone, node.with_session) = (Some(txn.zxid), true);
+                for node in active.filter(|node| node.owner == txn.session) {
+                    (node.deleted, node.deleted_by_session_end) = (Some(txn.zxid), true);
                 }
             }
             _ => {}
@@ -55,7 +55,9 @@ struct Claim<'a> {
     token: Zxid,
     process: ProcessId,
     session: SessionId,
+    /// The history position of the claim.
     from: usize,
+    /// The history position of the release, or `usize::MAX` if there is none.
     until: usize,
     /// The newest zxid that the session had seen when it made the claim.
     known: Zxid,
@@ -111,11 +113,11 @@ fn claims<'a>(
 }
 
 /// Whether the claimant's node existed, and no older one did, in the state that it had seen.
-fn is_its_turn(input: &Input<'_>, claim: &Claim<'_>) -> bool {
-    let there = |node: &Contender| node.gone.is_none_or(|gone| gone > claim.known);
+fn is_first_in_line(input: &Input<'_>, claim: &Claim<'_>) -> bool {
+    let there = |node: &Contender| node.deleted.is_none_or(|deleted| deleted > claim.known);
     let all = contenders(input, claim.object);
-    let mut own = all.iter().filter(|node| node.made == claim.token);
-    let mut older = all.iter().filter(|node| node.made < claim.token);
+    let mut own = all.iter().filter(|node| node.created == claim.token);
+    let mut older = all.iter().filter(|node| node.created < claim.token);
     own.any(|node| node.owner == claim.session && there(node)) && !older.any(there)
 }
 
@@ -146,7 +148,7 @@ pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
             _ => None,
         },
     );
-    let together = |one: &Claim<'_>, other: &Claim<'_>| {
+    let are_compatible = |one: &Claim<'_>, other: &Claim<'_>| {
         if one.object != other.object {
             return true;
         }
@@ -156,16 +158,17 @@ pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
         let overlap = one.from < other.until && other.from < one.until;
         let older = one.token.min(other.token);
         let all = contenders(input, one.object);
-        let node = all.iter().find(|node| node.made == older);
-        let given_up = node.is_some_and(|node| node.gone.is_some() && !node.with_session);
+        let node = all.iter().find(|node| node.created == older);
+        let given_up =
+            node.is_some_and(|node| node.deleted.is_some() && !node.deleted_by_session_end);
         !overlap || !given_up
     };
     claims
         .iter()
-        .all(|claim| is_its_turn(input, claim) && ends_with_the_connection(input, claim))
+        .all(|claim| is_first_in_line(input, claim) && ends_with_the_connection(input, claim))
         && claims
             .iter()
-            .all(|one| claims.iter().all(|other| together(one, other)))
+            .all(|one| claims.iter().all(|other| are_compatible(one, other)))
 }
 
 pub(super) fn one_leader(input: &Input<'_>) -> bool {
@@ -180,7 +183,7 @@ pub(super) fn one_leader(input: &Input<'_>) -> bool {
             _ => None,
         },
     );
-    let together = |one: &Claim<'_>, other: &Claim<'_>| {
+    let are_compatible = |one: &Claim<'_>, other: &Claim<'_>| {
         let one_each = one.token != other.token || one.process == other.process;
         let grows =
             one.process != other.process || one.from > other.from || one.token <= other.token;
@@ -188,10 +191,10 @@ pub(super) fn one_leader(input: &Input<'_>) -> bool {
     };
     claims
         .iter()
-        .all(|claim| is_its_turn(input, claim) && ends_with_the_connection(input, claim))
+        .all(|claim| is_first_in_line(input, claim) && ends_with_the_connection(input, claim))
         && claims
             .iter()
-            .all(|one| claims.iter().all(|other| together(one, other)))
+            .all(|one| claims.iter().all(|other| are_compatible(one, other)))
 }
 
 /// A write is accepted if and only if no write with a greater token was accepted before.
@@ -261,7 +264,7 @@ pub(super) fn no_lost_wakeup(input: &Input<'_>) -> bool {
             return true;
         }
         let all = contenders(input, object);
-        let Some(first) = all.iter().find(|node| node.gone.is_none()) else {
+        let Some(first) = all.iter().find(|node| node.deleted.is_none()) else {
             return true;
         };
         let mut events = input.history.events.iter().rev();
@@ -317,14 +320,14 @@ pub(super) fn k_exclusion(input: &Input<'_>) -> bool {
     };
     claims.iter().all(|moment| {
         states().all(|state| {
-            let standing = claims.iter().filter(|claim| {
+            let active = claims.iter().filter(|claim| {
                 claim.object == moment.object
                     && !claimed_again(claim, moment)
                     && (claim.from..claim.until).contains(&moment.from)
                     && (claim.known..over(claim)).contains(&state)
             });
-            let count = standing.clone().count();
-            standing.clone().all(|claim| count <= allows(claim))
+            let count = active.clone().count();
+            active.clone().all(|claim| count <= allows(claim))
         })
     })
 }

@@ -125,8 +125,8 @@ pub(super) fn sync_barrier(input: &Input<'_>) -> bool {
     held && pairs(&lagging).all(one)
 }
 
-/// If no fault was active within the bound, a response is at least as new as every response from
-/// before the bound.
+/// A response reflects every response that arrived at least the staleness bound earlier, unless a
+/// fault was active in between.
 pub(super) fn timeliness(input: &Input<'_>) -> bool {
     let Some(staleness) = &input.options.staleness else {
         return true;
@@ -176,7 +176,7 @@ pub(super) fn sequence_names(input: &Input<'_>) -> bool {
                 && mode.is_sequential()
                 && let Some(number) = sequence_of(path, asked)
             {
-                named.push(((call.zxid, part), above(asked), number));
+                named.push(((call.zxid, part), parent_or_root(asked), number));
             }
         }
     }
@@ -295,12 +295,12 @@ pub(super) fn sessions(input: &Input<'_>) -> bool {
         input.log.iter().find(closes).map(|txn| txn.zxid)
     };
     let over_at = |session: SessionId, zxid: Zxid| closed(session).is_some_and(|end| end <= zxid);
-    let of_log = input.log.iter().all(|txn| {
+    let log_is_valid = input.log.iter().all(|txn| {
         let swept = matches!(txn.what, TxnKind::Delete { .. } | TxnKind::Error { .. });
-        let turned_away = TxnKind::Error {
+        let rejection = TxnKind::Error {
             code: ErrorCode::SessionExpired,
         };
-        if txn.session == SessionId::NONE && swept || txn.what == turned_away {
+        if txn.session == SessionId::NONE && swept || txn.what == rejection {
             return true;
         }
         let made = made(txn.session);
@@ -330,7 +330,7 @@ pub(super) fn sessions(input: &Input<'_>) -> bool {
             },
         }
     });
-    let of_responses = input.answers().all(|call| {
+    let responses_are_valid = input.answers().all(|call| {
         let alive = match made(call.session) {
             Some(_) => !over_at(call.session, call.zxid),
             None => local,
@@ -343,10 +343,10 @@ pub(super) fn sessions(input: &Input<'_>) -> bool {
             .answers()
             .filter(|end| end.session == call.session && *end.op() == Op::CloseSession);
         let ended = ends.map(|end| end.done).min();
-        let on_its_way = !call.op().is_update() && ended.is_some_and(|ended| call.invoked < ended);
-        (alive || on_its_way || *call.op() == Op::CloseSession) && owned
+        let in_flight = !call.op().is_update() && ended.is_some_and(|ended| call.invoked < ended);
+        (alive || in_flight || *call.op() == Op::CloseSession) && owned
     });
-    let of_news = input.history.events.iter().all(|event| match &event.kind {
+    let notifications_are_valid = input.history.events.iter().all(|event| match &event.kind {
         HistoryKind::Watch {
             zxid: Some(zxid), ..
         } => closed(event.session).is_none_or(|end| end >= *zxid),
@@ -364,10 +364,10 @@ pub(super) fn sessions(input: &Input<'_>) -> bool {
         }
         _ => true,
     });
-    of_log && of_responses && of_news
+    log_is_valid && responses_are_valid && notifications_are_valid
 }
 
 /// The parent of `path`, or `/` for the root.
-pub(super) fn above(path: &str) -> &str {
+pub(super) fn parent_or_root(path: &str) -> &str {
     parent_of(path).unwrap_or("/")
 }

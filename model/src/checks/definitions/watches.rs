@@ -2,7 +2,7 @@
 //! transactions.
 
 use super::Input;
-use super::responses::above;
+use super::responses::parent_or_root;
 use crate::committed_log::TxnKind;
 use crate::reference::{grants, watch_of};
 use std::collections::BTreeMap;
@@ -47,7 +47,12 @@ fn all_fired(input: &Input<'_>) -> Vec<Fired> {
                     owned.push((txn.session, path.clone()));
                 }
                 fire(WatchKind::NodeCreated, path, true, false);
-                fire(WatchKind::NodeChildrenChanged, above(path), false, true);
+                fire(
+                    WatchKind::NodeChildrenChanged,
+                    parent_or_root(path),
+                    false,
+                    true,
+                );
             }
             TxnKind::SetData { path, .. } => fire(WatchKind::NodeDataChanged, path, true, false),
             TxnKind::Delete { path } => gone.push(path.clone()),
@@ -59,7 +64,12 @@ fn all_fired(input: &Input<'_>) -> Vec<Fired> {
         }
         for path in gone {
             fire(WatchKind::NodeDeleted, &path, true, true);
-            fire(WatchKind::NodeChildrenChanged, above(&path), false, true);
+            fire(
+                WatchKind::NodeChildrenChanged,
+                parent_or_root(&path),
+                false,
+                true,
+            );
             owned.retain(|(_, other)| *other != path);
         }
     }
@@ -75,7 +85,7 @@ enum Kind {
 }
 
 impl Kind {
-    fn stays(self) -> bool {
+    fn is_persistent(self) -> bool {
         matches!(self, Kind::Persistent | Kind::Recursive)
     }
 }
@@ -89,11 +99,11 @@ struct Watch {
     /// Whether the node existed when the watch was set.
     present: bool,
     /// The indexes of the triggers that the watch has reported.
-    heard: Vec<usize>,
+    reported: Vec<usize>,
 }
 
 impl Watch {
-    fn is_for(&self, fired: &Fired) -> bool {
+    fn is_triggered_by(&self, fired: &Fired) -> bool {
         let here = fired.path == self.path;
         match self.kind {
             Kind::Data => fired.data && here,
@@ -111,7 +121,7 @@ impl Watch {
     }
 
     /// Whether a removeWatches or checkWatches request matches this watch.
-    fn is_meant(&self, path: &ZPath, kind: WatcherType) -> bool {
+    fn matches_request(&self, path: &ZPath, kind: WatcherType) -> bool {
         self.path == *path
             && match kind {
                 WatcherType::Any => true,
@@ -126,15 +136,19 @@ impl Watch {
     /// persistent one.
     fn due(&self, fired: &[Fired]) -> Vec<usize> {
         let after = fired.partition_point(|fired| fired.zxid <= self.since);
-        let due =
-            (after..fired.len()).filter(|at| self.is_for(&fired[*at]) && !self.heard.contains(at));
-        let most = if self.kind.stays() { usize::MAX } else { 1 };
+        let due = (after..fired.len())
+            .filter(|at| self.is_triggered_by(&fired[*at]) && !self.reported.contains(at));
+        let most = if self.kind.is_persistent() {
+            usize::MAX
+        } else {
+            1
+        };
         due.take(most).collect()
     }
 
     /// The catch-up event that is due if the watch is re-registered at zxid `now` by a client that
     /// last saw `seen`. It depends only on the tree at `now`.
-    fn news(&self, fired: &[Fired], seen: Zxid, now: Zxid) -> Option<WatchKind> {
+    fn expected_catch_up(&self, fired: &[Fired], seen: Zxid, now: Zxid) -> Option<WatchKind> {
         let seen = seen.max(self.since);
         let of_node = |fired: &&Fired| fired.zxid <= now && fired.data && fired.path == self.path;
         let last = fired.iter().rfind(of_node);
@@ -149,16 +163,16 @@ impl Watch {
                 && fired.kind == WatchKind::NodeChildrenChanged
         };
         let children = fired.iter().rfind(of_children);
-        let is_news = |fired: Option<&Fired>| fired.is_some_and(|fired| fired.zxid > seen);
+        let is_unseen = |fired: Option<&Fired>| fired.is_some_and(|fired| fired.zxid > seen);
         match self.kind {
             Kind::Persistent | Kind::Recursive => None,
             Kind::Data if !self.present => {
                 (last.is_some() && !is_gone).then_some(WatchKind::NodeCreated)
             }
             _ if is_gone => Some(WatchKind::NodeDeleted),
-            Kind::Data => is_news(last).then_some(WatchKind::NodeDataChanged),
+            Kind::Data => is_unseen(last).then_some(WatchKind::NodeDataChanged),
             Kind::Child => {
-                (is_news(children) || is_news(made)).then_some(WatchKind::NodeChildrenChanged)
+                (is_unseen(children) || is_unseen(made)).then_some(WatchKind::NodeChildrenChanged)
             }
         }
     }
@@ -174,25 +188,29 @@ struct Client {
     /// The catch-up events received on this connection, with the watches that they consumed.
     caught_up: Vec<(Watch, WatchKind)>,
     /// A path whose deletion may be reported a second time.
-    again: Option<ZPath>,
+    may_repeat: Option<ZPath>,
 }
 
 /// Whether every ACL in the history lets anyone read. Otherwise events may be withheld.
-fn is_open(input: &Input<'_>) -> bool {
-    fn guards(op: &Op) -> bool {
+fn all_acls_allow_reads(input: &Input<'_>) -> bool {
+    fn restricts_reads(op: &Op) -> bool {
         match op {
             Op::SetAcl { acl, .. } | Op::Create { acl, .. } => !grants(acl, Perms::READ, &[]),
-            Op::Multi { ops } => ops.iter().any(guards),
+            Op::Multi { ops } => ops.iter().any(restricts_reads),
             _ => false,
         }
     }
-    !input.history.calls.iter().any(|call| guards(call.op()))
+    !input
+        .history
+        .calls
+        .iter()
+        .any(|call| restricts_reads(call.op()))
 }
 
 /// Whether every client received exactly its due watch events, in time. Histories with restrictive
 /// ACLs always pass.
 pub(super) fn watches(input: &Input<'_>) -> bool {
-    if !is_open(input) {
+    if !all_acls_allow_reads(input) {
         return true;
     }
     let fired = all_fired(input);
@@ -203,20 +221,22 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
             HistoryKind::Ok { id, .. } | HistoryKind::Fail { id, .. } => {
                 let call = input.history.call(*id).expect("the call was invoked");
                 let answer = call.observed();
-                answer.is_none_or(|answer| client.answer(&fired, call.op(), call.zxid, answer))
+                answer.is_none_or(|answer| {
+                    client.check_response(&fired, call.op(), call.zxid, answer)
+                })
             }
             HistoryKind::Watch { zxid, event, .. } => match zxid {
-                Some(zxid) => client.event(&fired, *zxid, event),
+                Some(zxid) => client.check_event(&fired, *zxid, event),
                 None => client.catch_up(event),
             },
             HistoryKind::Session { change } => match change {
                 SessionChange::Connected { .. } => {
                     let survive = input.options.watches_survive_reconnect;
-                    client.connected(event.session, survive);
+                    client.on_connected(event.session, survive);
                     true
                 }
                 SessionChange::WatchesSet { relative, zxid, .. } => {
-                    client.set_again(&fired, *relative, *zxid)
+                    client.check_restored_watches(&fired, *relative, *zxid)
                 }
                 SessionChange::Disconnected => {
                     client.detach();
@@ -246,10 +266,10 @@ impl Client {
     fn detach(&mut self) {
         self.detached = true;
         self.caught_up.clear();
-        self.again = None;
+        self.may_repeat = None;
     }
 
-    fn connected(&mut self, session: SessionId, survive: bool) {
+    fn on_connected(&mut self, session: SessionId, survive: bool) {
         self.detach();
         if session != self.session || !survive {
             self.watches.clear();
@@ -265,7 +285,7 @@ impl Client {
 
     /// Checks that a response is preceded by all events due up to its zxid, and updates the
     /// watches.
-    fn answer(
+    fn check_response(
         &mut self,
         fired: &[Fired],
         op: &Op,
@@ -281,7 +301,7 @@ impl Client {
         }
         // removeWatches and checkWatches succeed only if a matching watch exists.
         if let Op::RemoveWatches { path, kind } | Op::CheckWatches { path, kind } = op {
-            let there_are = (self.watches.iter()).any(|watch| watch.is_meant(path, *kind));
+            let there_are = (self.watches.iter()).any(|watch| watch.matches_request(path, *kind));
             if answer.is_ok() != there_are {
                 return false;
             }
@@ -292,17 +312,26 @@ impl Client {
                     AddWatchMode::Persistent => Kind::Persistent,
                     AddWatchMode::PersistentRecursive => Kind::Recursive,
                 };
-                self.leave(kind, path, zxid, true);
+                self.add_watch(kind, path, zxid, true);
             }
             (Op::RemoveWatches { path, kind }, Ok(_)) => {
-                self.watches.retain(|watch| !watch.is_meant(path, *kind));
+                self.watches
+                    .retain(|watch| !watch.matches_request(path, *kind));
             }
-            (op, answer) => self.read(op, zxid, answer.is_ok(), answer.as_ref().err()),
+            (op, answer) => {
+                self.add_watch_from_read(op, zxid, answer.is_ok(), answer.as_ref().err())
+            }
         }
         true
     }
 
-    fn read(&mut self, op: &Op, zxid: Zxid, present: bool, error: Option<&ErrorCode>) {
+    fn add_watch_from_read(
+        &mut self,
+        op: &Op,
+        zxid: Zxid,
+        present: bool,
+        error: Option<&ErrorCode>,
+    ) {
         if !present && error != Some(&ErrorCode::NoNode) {
             return;
         }
@@ -311,11 +340,11 @@ impl Client {
                 crate::reference::WatchList::Data => Kind::Data,
                 crate::reference::WatchList::Child => Kind::Child,
             };
-            self.leave(kind, path, zxid, present);
+            self.add_watch(kind, path, zxid, present);
         }
     }
 
-    fn leave(&mut self, kind: Kind, path: &ZPath, since: Zxid, present: bool) {
+    fn add_watch(&mut self, kind: Kind, path: &ZPath, since: Zxid, present: bool) {
         let mut all = self.watches.iter();
         if all.any(|watch| watch.kind == kind && watch.path == *path) {
             return;
@@ -325,13 +354,13 @@ impl Client {
             path: path.clone(),
             since,
             present,
-            heard: Vec::new(),
+            reported: Vec::new(),
         });
     }
 
     /// Checks that a watch is waiting for this event, and that no earlier transaction's event is
     /// due.
-    fn event(&mut self, fired: &[Fired], zxid: Zxid, event: &WatchEvent) -> bool {
+    fn check_event(&mut self, fired: &[Fired], zxid: Zxid, event: &WatchEvent) -> bool {
         if self.detached || !self.none_due(fired, |due| due < zxid) {
             return false;
         }
@@ -347,21 +376,21 @@ impl Client {
         self.watches.retain_mut(|watch| {
             let waits = watch.due(fired).contains(&input);
             if waits {
-                watch.heard.push(input);
+                watch.reported.push(input);
             }
-            !waits || watch.kind.stays()
+            !waits || watch.kind.is_persistent()
         });
         true
     }
 
-    /// Records a catch-up event. It carries no zxid, so `set_again` verifies it against the
-    /// server's state.
+    /// Records a catch-up event. It carries no zxid, so `check_restored_watches` verifies it
+    /// against the server's state.
     fn catch_up(&mut self, event: &WatchEvent) -> bool {
         let concerns = |watch: &Watch| {
             watch.path == event.path
                 && match event.kind {
                     WatchKind::NodeChildrenChanged => watch.kind == Kind::Child,
-                    WatchKind::NodeDeleted => !watch.kind.stays(),
+                    WatchKind::NodeDeleted => !watch.kind.is_persistent(),
                     _ => watch.kind == Kind::Data,
                 }
         };
@@ -371,32 +400,37 @@ impl Client {
         self.watches = left;
         // A server may report a delete once for each watch list.
         if input.is_empty() {
-            return self.again.take_if(|path| *path == event.path).is_some();
+            return self
+                .may_repeat
+                .take_if(|path| *path == event.path)
+                .is_some();
         }
         if event.kind == WatchKind::NodeDeleted && input.len() == 2 {
-            self.again = Some(event.path.clone());
+            self.may_repeat = Some(event.path.clone());
         }
         let input = input.into_iter().map(|watch| (watch, event.kind));
         self.caught_up.extend(input);
         self.detached
     }
 
-    fn set_again(&mut self, fired: &[Fired], seen: Zxid, now: Zxid) -> bool {
+    /// Re-registers the watches at zxid `now` for a client that last saw `seen`. Returns whether
+    /// the client received exactly the expected catch-up events.
+    fn check_restored_watches(&mut self, fired: &[Fired], seen: Zxid, now: Zxid) -> bool {
         for (watch, kind) in std::mem::take(&mut self.caught_up) {
-            if watch.news(fired, seen, now) != Some(kind) {
+            if watch.expected_catch_up(fired, seen, now) != Some(kind) {
                 return false;
             }
         }
         self.detached = false;
-        self.again = None;
+        self.may_repeat = None;
         for watch in &mut self.watches {
             // Events up to the client's last seen zxid must already have been delivered.
             let lost = watch.due(fired).iter().any(|at| fired[*at].zxid <= seen);
-            if lost || watch.news(fired, seen, now).is_some() {
+            if lost || watch.expected_catch_up(fired, seen, now).is_some() {
                 return false;
             }
             watch.since = now;
-            watch.heard.clear();
+            watch.reported.clear();
         }
         true
     }

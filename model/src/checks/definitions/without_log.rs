@@ -1,12 +1,12 @@
 //! Tests the checker for histories without a log (`znode`) against the definitions, on small,
 //! mostly corrupted runs.
 //!
-//! If it accepts a history, its reconstructed log must satisfy the definitions. If it rejects one,
-//! the servers' actual log must not satisfy them, with or without the transactions that no response
-//! names. Undecided histories are counted.
+//! If the checker accepts a history, the reconstructed log must satisfy the definitions. If it
+//! rejects a history, the servers' actual log must violate them, even after transactions without a
+//! response are removed. Undecided histories are only counted.
 
-use super::broken;
-use super::cases::{About, copy, damage, play, script};
+use super::cases::{RequestMix, copy, corrupt_run, generate_run, script};
+use super::violated_guarantees;
 use crate::checks::testing::Run;
 use crate::committed_log::CommittedLog;
 use crate::znode::{self, Settings};
@@ -20,7 +20,7 @@ use zabsim_types::{HistoryKind, Zxid};
 /// The number of accepted, rejected and undecided histories.
 type Tally = RefCell<[u64; 3]>;
 
-fn verify(run: &Run, whole: &Run, tally: &Tally) -> Result<(), TestCaseError> {
+fn verify(run: &Run, original: &Run, tally: &Tally) -> Result<(), TestCaseError> {
     let mut file = Vec::new();
     znode::write(&mut file, &run.options, &run.history, None).expect("writing to memory succeeds");
     let lines = String::from_utf8(file).expect("valid UTF-8");
@@ -33,7 +33,7 @@ fn verify(run: &Run, whole: &Run, tally: &Tally) -> Result<(), TestCaseError> {
     };
     match judged.verdict() {
         Verdict::Pass => {
-            let broken = broken(&run.history, &judged.filled.witness, &run.options);
+            let broken = violated_guarantees(&run.history, &judged.filled.witness, &run.options);
             prop_assert!(broken.is_empty(), "accepted, but {:?}\n{lines}", broken);
             tally.borrow_mut()[0] += 1;
         }
@@ -43,8 +43,8 @@ fn verify(run: &Run, whole: &Run, tally: &Tally) -> Result<(), TestCaseError> {
                 // The definitions do not apply to a malformed history.
                 return Ok(());
             }
-            for log in logs(run, &whole.witness) {
-                let broken = broken(&run.history, &log, &run.options);
+            for log in candidate_logs(run, &original.witness) {
+                let broken = violated_guarantees(&run.history, &log, &run.options);
                 prop_assert!(
                     !broken.is_empty(),
                     "rejected, but a valid log exists: {log:?}\n{conflict:?}\n{lines}"
@@ -57,16 +57,16 @@ fn verify(run: &Run, whole: &Run, tally: &Tally) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// Candidate logs: `whole` without each subset of the first three transactions that no response
-/// names.
-fn logs(run: &Run, whole: &CommittedLog) -> Vec<CommittedLog> {
+/// Returns variants of the `original` log. Takes the first three transactions whose zxid is in no
+/// response, and omits each subset of them in turn.
+fn candidate_logs(run: &Run, original: &CommittedLog) -> Vec<CommittedLog> {
     let named: BTreeSet<Zxid> = (run.history.iter())
         .filter_map(|event| match event.kind {
             HistoryKind::Ok { zxid, .. } | HistoryKind::Fail { zxid, .. } => Some(zxid),
             _ => None,
         })
         .collect();
-    let unnamed: Vec<Zxid> = (whole.txns.iter())
+    let unnamed: Vec<Zxid> = (original.txns.iter())
         .map(|txn| txn.zxid)
         .filter(|zxid| !named.contains(zxid))
         .take(3)
@@ -76,7 +76,7 @@ fn logs(run: &Run, whole: &CommittedLog) -> Vec<CommittedLog> {
             let at = unnamed.iter().position(|other| *other == zxid);
             at.is_some_and(|at| left_out >> at & 1 == 1)
         };
-        let mut log = whole.clone();
+        let mut log = original.clone();
         log.txns.retain(|txn| !is_left_out(txn.zxid));
         log
     };
@@ -100,12 +100,12 @@ fn verdicts_without_a_log_agree_with_the_definitions() {
     let tally = Tally::default();
     let judged =
         TestRunner::new(config).run(&(script(6, 20), script(10, 11)), |(script, damages)| {
-            let whole = play(&script, About::Everything);
-            verify(&whole, &whole, &tally)?;
+            let original = generate_run(&script, RequestMix::Everything);
+            verify(&original, &original, &tally)?;
             for (what, arg) in damages {
-                let mut run = copy(&whole);
-                damage(&mut run, what, arg);
-                verify(&run, &whole, &tally)?;
+                let mut run = copy(&original);
+                corrupt_run(&mut run, what, arg);
+                verify(&run, &original, &tally)?;
             }
             Ok(())
         });

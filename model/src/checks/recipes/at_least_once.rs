@@ -7,7 +7,7 @@
 //! Source: kazoo's `LockingQueue`; Gray and Reuter, "Transaction Processing" (1993), on queued
 //! requests.
 
-use super::elements::{What, each_change};
+use super::elements::{ChangeKind, each_change};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::diagnosis;
@@ -20,9 +20,9 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     // For each queue and element, the clients that reported it as done, and where.
@@ -37,14 +37,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     let mut finding = evidence.finding();
     each_change(evidence, replay, &queues, |change| {
-        let What::Goes(Some(call)) = change.what else {
+        let ChangeKind::Deleted(Some(call)) = change.what else {
             return;
         };
         finding.examined += 1;
         let done = done.get(&(change.queue, change.item)).into_iter().flatten();
         let mut done = done.filter(|(client, at)| *client == call.client && *at < call.invoked);
         if done.next().is_none() {
-            finding.fail_about(history.time(call.invoked), &[call.invoked], || {
+            finding.fail_with_events(history.time(call.invoked), &[call.invoked], || {
                 let client = history.clients()[call.client as usize].0;
                 let path = change.path;
                 diagnosis!(
@@ -67,21 +67,21 @@ mod tests {
     #[test]
     fn only_the_client_that_processed_an_element_may_remove_it() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/queue"));
-        let first = ensemble.now(1, create("/queue/a"));
-        ensemble.now(1, create("/queue/b"));
+        ensemble.execute(1, create("/queue"));
+        let first = ensemble.execute(1, create("/queue/a"));
+        ensemble.execute(1, create("/queue/b"));
         ensemble.step(2, "/queue", RecipeStep::ItemDone { item: first });
         let mut other = ensemble.clone();
-        ensemble.now(2, delete("/queue/a"));
-        let fits = report(&ensemble.clone().finish(), NAME);
-        assert!(fits.ok() && fits.examined == 1, "{}", fits.detail);
-        ensemble.now(2, delete("/queue/b"));
+        ensemble.execute(2, delete("/queue/a"));
+        let legal = report(&ensemble.clone().finish(), NAME);
+        assert!(legal.ok() && legal.examined == 1, "{}", legal.detail);
+        ensemble.execute(2, delete("/queue/b"));
         let early = report(&ensemble.finish(), NAME).detail;
         assert!(
             early.contains("removed /queue/b before it finished"),
             "{early}"
         );
-        other.now(1, delete("/queue/a"));
+        other.execute(1, delete("/queue/a"));
         assert!(
             !report(&other.finish(), NAME).ok(),
             "another client processed the element"

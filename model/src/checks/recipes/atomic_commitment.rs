@@ -1,8 +1,9 @@
 //! Atomic commitment: a transaction has one outcome, and commits only if every participant voted
 //! yes.
 //!
-//! All clients learn the same outcome, and all yes votes precede any client learning of a commit. A
-//! unanimous vote does not guarantee a commit, because a client may abort the transaction.
+//! All clients learn the same outcome. No client learns of a commit before every participant has
+//! voted yes. A unanimous vote does not guarantee a commit, because a client may abort the
+//! transaction.
 //!
 //! Source: Bernstein, Hadzilacos and Goodman, "Concurrency control and recovery in database
 //! systems" (1987), AC1 to AC3.
@@ -39,7 +40,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 let client = |place: u32| history.clients()[place as usize].0;
                 let outcome_name = |committed| if committed { "committed" } else { "aborted" };
                 let mut fail = |why: Diagnosis| {
-                    finding.fail_about(history.time(record.at), &[record.at], || {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
                         why.map_message(|why| {
                             format!(
                                 "client {} learned that {path} was {}, {why}",
@@ -83,12 +84,12 @@ mod tests {
 
     const NAME: &str = "atomic-commitment";
 
-    fn votes(ensemble: &mut TestEnsemble, client: u32) {
+    fn record_yes_vote(ensemble: &mut TestEnsemble, client: u32) {
         let path = format!("/sale/{client}");
         ensemble.step(client, &path, RecipeStep::VoteCast { yes: true });
     }
 
-    fn learns(ensemble: &mut TestEnsemble, client: u32, committed: bool) {
+    fn record_outcome(ensemble: &mut TestEnsemble, client: u32, committed: bool) {
         ensemble.step(
             client,
             "/sale",
@@ -97,22 +98,22 @@ mod tests {
     }
 
     #[test]
-    fn all_vote_and_all_learn_the_same() {
+    fn a_commit_needs_all_votes_and_outcomes_must_agree() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        votes(&mut ensemble, 1);
+        record_yes_vote(&mut ensemble, 1);
         let mut early = ensemble.clone();
-        learns(&mut early, 1, true);
+        record_outcome(&mut early, 1, true);
         assert!(
             report(&early.finish(), NAME)
                 .detail
                 .contains("1 of 2 participants had voted")
         );
-        votes(&mut ensemble, 2);
-        learns(&mut ensemble, 1, true);
-        learns(&mut ensemble, 2, true);
-        let fits = report(&ensemble.clone().finish(), NAME);
-        assert!(fits.ok() && fits.examined == 2, "{}", fits.detail);
-        learns(&mut ensemble, 2, false);
+        record_yes_vote(&mut ensemble, 2);
+        record_outcome(&mut ensemble, 1, true);
+        record_outcome(&mut ensemble, 2, true);
+        let legal = report(&ensemble.clone().finish(), NAME);
+        assert!(legal.ok() && legal.examined == 2, "{}", legal.detail);
+        record_outcome(&mut ensemble, 2, false);
         assert!(
             report(&ensemble.finish(), NAME)
                 .detail

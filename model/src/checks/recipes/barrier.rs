@@ -1,9 +1,9 @@
 //! Double barrier: no client enters before enough have arrived, and none leaves before all in its
 //! round have finished.
 //!
-//! A client may enter only if the required number of nodes existed together in some state between
-//! its own node's creation and the newest zxid that its session has seen. Nodes left over from
-//! earlier rounds do not count.
+//! A client may enter only if the required number of nodes existed at a single zxid. That zxid must
+//! be between the creation of the client's node and the newest zxid that its session has seen.
+//! Nodes left over from earlier rounds do not count.
 //!
 //! A client may leave only if each client in its round has reported that it is done, or has lost
 //! its session by the newest zxid that the leaving client has seen.
@@ -11,7 +11,7 @@
 //! Source: the double barrier in ZooKeeper's recipes; Jordan, "A special purpose architecture for
 //! finite element analysis" (ICPP 1978), which named the barrier; CURATOR-233 and Curator #1290.
 
-use super::claims::{Hold, Recipe, ends, holds};
+use super::claims::{Hold, Recipe, collect_holds, session_close_zxids};
 use crate::checks::replay::contenders::Contender;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
@@ -28,17 +28,20 @@ pub(crate) const CHECK: Check = Check {
 /// A client that entered a barrier.
 struct Entry<'a> {
     hold: Hold<'a>,
+    /// The number of participants that the barrier requires.
     size: u32,
     round: u32,
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
-    let entries = holds(evidence, Recipe::Barrier).into_iter();
-    let entries: Vec<Entry<'_>> = entries.filter_map(|hold| entry(evidence, hold)).collect();
+    let entries = collect_holds(evidence, Recipe::Barrier).into_iter();
+    let entries: Vec<Entry<'_>> = entries
+        .filter_map(|hold| barrier_entry(evidence, hold))
+        .collect();
     let mut finding = evidence.finding();
     if entries.is_empty() {
         return finding.with_detail("barrier entries".into());
@@ -57,33 +60,37 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     for entry in &entries {
         finding.examined += 1;
         let (hold, size) = (&entry.hold, entry.size);
-        let there = most_at_once(entry, &nodes[&hold.place], &rounds);
-        if there < size as usize {
-            finding.fail_about(hold.from, &[hold.first as u32], || {
+        let arrived = max_concurrent_nodes(entry, &nodes[&hold.place], &rounds);
+        if arrived < size as usize {
+            finding.fail_with_events(hold.from, &[hold.first as u32], || {
                 let (client, object) = (hold.process.0, hold.object);
                 diagnosis!(
                     "entered-early",
                     "client {client} entered the barrier {object}, which requires {size} \
-                     participants, but at most {there} had arrived"
+                     participants, but at most {arrived} had arrived"
                 )
             });
         }
     }
-    let ends = ends(replay);
-    for parting in holds(evidence, Recipe::Parting) {
+    let ends = session_close_zxids(replay);
+    for exit in collect_holds(evidence, Recipe::BarrierExit) {
         finding.examined += 1;
-        let same = |entry: &&Entry<'_>| entry.hold.place == parting.place;
-        let with = |entry: &&Entry<'_>| {
-            entry.round == rounds.get(&parting.token).copied().unwrap_or_default()
+        let same = |entry: &&Entry<'_>| entry.hold.place == exit.place;
+        let same_round = |entry: &&Entry<'_>| {
+            entry.round == rounds.get(&exit.token).copied().unwrap_or_default()
         };
-        let is_in = |entry: &&Entry<'_>| {
+        let is_unfinished = |entry: &&Entry<'_>| {
             let over = ends.get(&entry.hold.session);
-            entry.hold.last > parting.first && over.is_none_or(|over| *over > parting.known)
+            entry.hold.last > exit.first && over.is_none_or(|over| *over > exit.known)
         };
-        let mut others = entries.iter().filter(same).filter(with).filter(is_in);
+        let mut others = entries
+            .iter()
+            .filter(same)
+            .filter(same_round)
+            .filter(is_unfinished);
         if let Some(other) = others.next() {
-            finding.fail_about(parting.from, &[parting.first as u32], || {
-                let (client, object) = (parting.process.0, parting.object);
+            finding.fail_with_events(exit.from, &[exit.first as u32], || {
+                let (client, object) = (exit.process.0, exit.object);
                 let other = other.hold.process.0;
                 diagnosis!(
                     "left-early",
@@ -95,7 +102,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("barrier entries and exits".into())
 }
 
-fn entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a>> {
+fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a>> {
     match &evidence.history.events[hold.first].kind {
         HistoryKind::Recipe(RecipeEvent {
             step: RecipeStep::BarrierEntered { size, round, .. },
@@ -111,25 +118,30 @@ fn entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a>> {
 
 /// The highest number of nodes, including the entrant's, that existed together between its arrival
 /// and its last seen zxid. The count grows only at arrivals, so only those are examined.
-fn most_at_once(entry: &Entry<'_>, nodes: &[&Contender], rounds: &Lookup<Zxid, u32>) -> usize {
+fn max_concurrent_nodes(
+    entry: &Entry<'_>,
+    nodes: &[&Contender],
+    rounds: &Lookup<Zxid, u32>,
+) -> usize {
     let (token, known) = (entry.hold.token, entry.hold.known);
-    let is_late = |node: &&&Contender| {
-        let round = rounds.get(&node.made);
+    let counts_for_round = |node: &&&Contender| {
+        let round = rounds.get(&node.created);
         round.is_none_or(|round| *round >= entry.round)
     };
     let at = |state: Zxid| {
-        let stands =
-            |node: &&&Contender| node.made <= state && node.gone.is_none_or(|gone| state < gone);
-        let standing = nodes.iter().filter(stands);
-        let is_there = standing.clone().any(|node| node.made == token);
+        let exists = |node: &&&Contender| {
+            node.created <= state && node.deleted.is_none_or(|deleted| state < deleted)
+        };
+        let existing = nodes.iter().filter(exists);
+        let is_there = existing.clone().any(|node| node.created == token);
         if is_there {
-            standing.filter(is_late).count()
+            existing.filter(counts_for_round).count()
         } else {
             0
         }
     };
-    let arrivals = nodes.iter().map(|node| node.made);
-    let arrivals = arrivals.filter(|made| (token..=known).contains(made));
+    let arrivals = nodes.iter().map(|node| node.created);
+    let arrivals = arrivals.filter(|created| (token..=known).contains(created));
     arrivals.map(at).max().unwrap_or_default()
 }
 
@@ -146,12 +158,12 @@ mod tests {
     }
 
     /// Three clients at a barrier for two; returns their tokens.
-    fn three() -> (TestEnsemble, [Zxid; 3]) {
+    fn three_participants() -> (TestEnsemble, [Zxid; 3]) {
         let mut ensemble = TestEnsemble::new(3, 1);
-        ensemble.now(1, create("/start"));
-        let tokens =
-            [1, 2, 3].map(|client| ensemble.now(client, ephemeral(&format!("/start/{client}"))));
-        ensemble.now(1, list("/start"));
+        ensemble.execute(1, create("/start"));
+        let tokens = [1, 2, 3]
+            .map(|client| ensemble.execute(client, ephemeral(&format!("/start/{client}"))));
+        ensemble.execute(1, list("/start"));
         (ensemble, tokens)
     }
 
@@ -161,7 +173,7 @@ mod tests {
 
     #[test]
     fn two_clients_enter_and_leave_together() {
-        let (mut ensemble, [one, two, _]) = three();
+        let (mut ensemble, [one, two, _]) = three_participants();
         ensemble.step(1, "/start", entered(one, 1));
         ensemble.step(2, "/start", entered(two, 1));
         ensemble.step(1, "/start", RecipeStep::BarrierDone { token: one });
@@ -174,16 +186,16 @@ mod tests {
         );
         ensemble.step(2, "/start", RecipeStep::BarrierDone { token: two });
         ensemble.step(1, "/start", RecipeStep::BarrierLeft { token: one });
-        let fits = report(&ensemble.finish(), NAME);
-        assert!(fits.ok() && fits.examined == 3, "{}", fits.detail);
+        let legal = report(&ensemble.finish(), NAME);
+        assert!(legal.ok() && legal.examined == 3, "{}", legal.detail);
     }
 
     #[test]
     fn clients_of_an_earlier_round_do_not_count() {
-        let (mut ensemble, [one, two, three]) = three();
+        let (mut ensemble, [one, two, three]) = three_participants();
         ensemble.step(1, "/start", entered(one, 1));
         ensemble.step(2, "/start", entered(two, 1));
-        ensemble.now(3, list("/start"));
+        ensemble.execute(3, list("/start"));
         ensemble.step(3, "/start", entered(three, 2));
         assert!(
             detail(&ensemble).contains("but at most 1 had arrived"),
@@ -195,20 +207,20 @@ mod tests {
     #[test]
     fn departed_clients_do_not_count_and_crashed_ones_are_not_awaited() {
         let mut ensemble = TestEnsemble::new(3, 1);
-        ensemble.now(1, create("/start"));
-        ensemble.now(1, ephemeral("/start/1"));
-        ensemble.now(1, delete("/start/1"));
-        let two = ensemble.now(2, ephemeral("/start/2"));
+        ensemble.execute(1, create("/start"));
+        ensemble.execute(1, ephemeral("/start/1"));
+        ensemble.execute(1, delete("/start/1"));
+        let two = ensemble.execute(2, ephemeral("/start/2"));
         let mut alone = ensemble.clone();
         alone.step(2, "/start", entered(two, 1));
         assert!(detail(&alone).contains("but at most 1 had arrived"));
-        let three = ensemble.now(3, ephemeral("/start/3"));
-        ensemble.now(2, list("/start"));
+        let three = ensemble.execute(3, ephemeral("/start/3"));
+        ensemble.execute(2, list("/start"));
         ensemble.step(2, "/start", entered(two, 1));
         ensemble.step(3, "/start", entered(three, 1));
-        ensemble.lose(3);
+        ensemble.disconnect(3);
         ensemble.expire(3);
-        ensemble.now(2, list("/start"));
+        ensemble.execute(2, list("/start"));
         ensemble.step(2, "/start", RecipeStep::BarrierDone { token: two });
         ensemble.step(2, "/start", RecipeStep::BarrierLeft { token: two });
         assert!(

@@ -1,5 +1,4 @@
-//! Shared by the lock and election checks: who claimed to have won, with which node, and at which
-//! zxid.
+//! Extracts and verifies the claims of lock holders and leaders, for the lock and election checks.
 //!
 //! A contender creates an ephemeral sequential child of the contended node, and wins when it has
 //! the lowest number, which is the oldest child. The child's creation zxid is the fencing token or
@@ -25,7 +24,7 @@ pub(crate) enum Recipe {
     /// The time between entering a barrier and finishing the work.
     Barrier,
     /// Leaving a barrier, which asserts that all clients have finished.
-    Parting,
+    BarrierExit,
 }
 
 impl Recipe {
@@ -34,7 +33,7 @@ impl Recipe {
         match self {
             Recipe::Lock | Recipe::Share => "holds",
             Recipe::Election => "leads",
-            Recipe::Barrier | Recipe::Parting => "is inside",
+            Recipe::Barrier | Recipe::BarrierExit => "is inside",
         }
     }
 
@@ -43,22 +42,22 @@ impl Recipe {
         match self {
             Recipe::Lock | Recipe::Share => "lock",
             Recipe::Election => "election",
-            Recipe::Barrier | Recipe::Parting => "barrier",
+            Recipe::Barrier | Recipe::BarrierExit => "barrier",
         }
     }
 
-    fn won(self, step: &RecipeStep) -> Option<Zxid> {
+    fn acquired_token(self, step: &RecipeStep) -> Option<Zxid> {
         match (self, step) {
             (Recipe::Lock, RecipeStep::LockAcquired { token }) => Some(*token),
             (Recipe::Election, RecipeStep::LeaderElected { term }) => Some(*term),
             (Recipe::Share, RecipeStep::ShareHeld { token, .. })
             | (Recipe::Barrier, RecipeStep::BarrierEntered { token, .. })
-            | (Recipe::Parting, RecipeStep::BarrierLeft { token }) => Some(*token),
+            | (Recipe::BarrierExit, RecipeStep::BarrierLeft { token }) => Some(*token),
             _ => None,
         }
     }
 
-    fn ended(self, step: &RecipeStep) -> Option<Zxid> {
+    fn released_token(self, step: &RecipeStep) -> Option<Zxid> {
         match (self, step) {
             (Recipe::Lock, RecipeStep::LockReleased { token } | RecipeStep::LockLost { token }) => {
                 Some(*token)
@@ -81,17 +80,18 @@ pub(crate) struct Hold<'a> {
     pub process: ProcessId,
     pub session: SessionId,
     pub from: Time,
-    /// The history position of the claim. `last` is that of its release, or `usize::MAX`.
+    /// The history position of the claim.
     pub first: usize,
+    /// The history position of the release, or `usize::MAX` if there is none.
     pub last: usize,
     /// The newest zxid that the session had seen when it made the claim.
     pub known: Zxid,
     /// The position of a disconnect notification that the claim outlasted, if any.
-    pub overstayed: Option<At>,
+    pub outlasted_disconnect: Option<At>,
 }
 
 /// The zxid that closed each closed session.
-pub(crate) fn ends(replay: &Replay<'_>) -> Lookup<SessionId, Zxid> {
+pub(crate) fn session_close_zxids(replay: &Replay<'_>) -> Lookup<SessionId, Zxid> {
     let mut ends = Lookup::new();
     let txns = replay.witness.txns.iter();
     for close in txns.filter(|txn| txn.what == TxnKind::CloseSession) {
@@ -106,11 +106,11 @@ struct OpenClaim {
     /// The indexes of the claim and its repetitions.
     claims: Vec<usize>,
     /// The position of the first disconnect notification during the claim, if any.
-    parted: Option<At>,
+    disconnected: Option<At>,
 }
 
-/// All claims of that recipe, in order.
-pub(crate) fn holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<Hold<'a>> {
+/// Returns all claims made with `recipe`, in history order.
+pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<Hold<'a>> {
     let history = &evidence.history;
     // Each session's newest seen zxid, and the number of its responses examined so far.
     let mut known: BySession<(Zxid, usize)> = BySession::new(history);
@@ -137,13 +137,13 @@ pub(crate) fn holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<Hold<'a>
                     let client = history.client(event.process) as u32;
                     let all = (client, 0, Zxid::ZERO)..(client + 1, 0, Zxid::ZERO);
                     for (_, standing) in open.range_mut(all) {
-                        standing.parted.get_or_insert(place as At);
+                        standing.disconnected.get_or_insert(place as At);
                     }
                 }
                 _ => {}
             }
         }
-        if let Some(token) = recipe.won(&record.step) {
+        if let Some(token) = recipe.acquired_token(&record.step) {
             let event = &history.events[at];
             let (known, looked) = known.of(history, event.session);
             if let Some(slot) = history.slot(event.session) {
@@ -171,15 +171,15 @@ pub(crate) fn holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<Hold<'a>
                 first: at,
                 last: usize::MAX,
                 known: *known,
-                overstayed: None,
+                outlasted_disconnect: None,
             });
-        } else if let Some(token) = recipe.ended(&record.step)
+        } else if let Some(token) = recipe.released_token(&record.step)
             && let Some(standing) = open.remove(&(record.client, record.object, token))
             && let Some(newest) = standing.claims.last()
         {
-            let parted = standing.parted;
-            holds[*newest].overstayed =
-                parted.filter(|parted| history.time(*parted) < history.time(record.at));
+            let disconnected = standing.disconnected;
+            holds[*newest].outlasted_disconnect = disconnected
+                .filter(|disconnected| history.time(*disconnected) < history.time(record.at));
             for claim in standing.claims {
                 holds[claim].last = at;
             }
@@ -189,16 +189,16 @@ pub(crate) fn holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<Hold<'a>
 }
 
 /// The transaction, up to `upto`, that deleted the node created at `token`, if any.
-pub(crate) fn removal(witness: &CommittedLog, token: Zxid, upto: Zxid) -> Option<Zxid> {
-    let made = witness.position(token)?;
-    let TxnKind::Create { path, .. } = &witness.txns[made].what else {
+pub(crate) fn deletion_zxid(witness: &CommittedLog, token: Zxid, upto: Zxid) -> Option<Zxid> {
+    let created = witness.position(token)?;
+    let TxnKind::Create { path, .. } = &witness.txns[created].what else {
         return None;
     };
-    let later = witness.txns[made..]
+    let later = witness.txns[created..]
         .iter()
         .take_while(|txn| txn.zxid <= upto);
-    let mut removing =
-        later.filter(|txn| matches!(&txn.what, TxnKind::Delete { path: gone } if gone == path));
+    let mut removing = later
+        .filter(|txn| matches!(&txn.what, TxnKind::Delete { path: deleted } if deleted == path));
     removing.next().map(|txn| txn.zxid)
 }
 
@@ -212,7 +212,7 @@ pub(crate) struct ContenderIndex<'a> {
 struct Entry<'a> {
     contender: &'a Contender,
     /// The contender that is deleted last, among this one and all older ones.
-    stays: &'a Contender,
+    longest_lived: &'a Contender,
 }
 
 impl<'a> ContenderIndex<'a> {
@@ -221,11 +221,14 @@ impl<'a> ContenderIndex<'a> {
         by_object.resize_with(history.objects.len(), Vec::new);
         for contender in &replay.contenders {
             let entries = &mut by_object[contender.object as usize];
-            let stays = match entries.last() {
-                Some(last) if outlives(last.stays, contender) => last.stays,
+            let longest_lived = match entries.last() {
+                Some(last) if outlives(last.longest_lived, contender) => last.longest_lived,
                 _ => contender,
             };
-            entries.push(Entry { contender, stays });
+            entries.push(Entry {
+                contender,
+                longest_lived,
+            });
         }
         ContenderIndex {
             by_object,
@@ -234,18 +237,24 @@ impl<'a> ContenderIndex<'a> {
         }
     }
 
-    /// The positions involved in a violation, sorted: the requests for the `decide` transactions,
-    /// the latest earlier claim with each of them as token, and the claim itself.
-    pub fn about(&self, hold: &Hold<'_>, recipe: Recipe, decide: &[Zxid]) -> Vec<At> {
+    /// Returns the sorted history positions to cite for a violation by `hold`. In addition to the
+    /// claim itself, each zxid in `relevant_zxids` contributes its request and the latest earlier
+    /// claim that used it as a token.
+    pub fn evidence_positions(
+        &self,
+        hold: &Hold<'_>,
+        recipe: Recipe,
+        relevant_zxids: &[Zxid],
+    ) -> Vec<At> {
         let (first, recipes) = (hold.first as At, &self.history.recipes);
         let earlier = &recipes[..recipes.partition_point(|record| record.at < first)];
         let mut about = vec![first];
-        for zxid in decide {
+        for zxid in relevant_zxids {
             let author = self.replay.author(self.history, *zxid);
             about.extend(author.map(|call| call.invoked));
             let mut claims = earlier.iter().rev();
             let claim = claims.find(|record| {
-                record.object == hold.place && recipe.won(&record.step) == Some(*zxid)
+                record.object == hold.place && recipe.acquired_token(&record.step) == Some(*zxid)
             });
             about.extend(claim.map(|record| record.at));
         }
@@ -254,30 +263,30 @@ impl<'a> ContenderIndex<'a> {
     }
 
     /// The contender created at `token`, if any.
-    pub fn own(&self, object: u32, token: Zxid) -> Option<&'a Contender> {
+    pub fn by_token(&self, object: u32, token: Zxid) -> Option<&'a Contender> {
         let entries = &self.by_object[object as usize];
-        let at = entries.partition_point(|entry| entry.contender.made < token);
+        let at = entries.partition_point(|entry| entry.contender.created < token);
         let entry = entries.get(at)?;
-        (entry.contender.made == token).then_some(entry.contender)
+        (entry.contender.created == token).then_some(entry.contender)
     }
 
     /// The contender that is deleted last among those older than `token`, if any.
-    pub fn before(&self, object: u32, token: Zxid) -> Option<&'a Contender> {
+    pub fn longest_lived_predecessor(&self, object: u32, token: Zxid) -> Option<&'a Contender> {
         let entries = &self.by_object[object as usize];
-        let at = entries.partition_point(|entry| entry.contender.made < token);
-        at.checked_sub(1).map(|last| entries[last].stays)
+        let at = entries.partition_point(|entry| entry.contender.created < token);
+        at.checked_sub(1).map(|last| entries[last].longest_lived)
     }
 
     /// The oldest contender that still exists at the end of the log, if any.
-    pub fn standing(&self, object: u32) -> Option<&'a Contender> {
+    pub fn oldest_remaining(&self, object: u32) -> Option<&'a Contender> {
         let entries = &self.by_object[object as usize];
         let mut standing = entries.iter().map(|entry| entry.contender);
-        standing.find(|contender| contender.gone.is_none())
+        standing.find(|contender| contender.deleted.is_none())
     }
 }
 
 fn outlives(one: &Contender, other: &Contender) -> bool {
-    match (one.gone, other.gone) {
+    match (one.deleted, other.deleted) {
         (None, _) => true,
         (Some(_), None) => false,
         (Some(one), Some(other)) => one >= other,
@@ -289,7 +298,7 @@ fn outlives(one: &Contender, other: &Contender) -> bool {
 /// because its session may then expire and the next contender may win.
 pub(crate) fn verify_claim(
     hold: &Hold<'_>,
-    field: &ContenderIndex<'_>,
+    contenders: &ContenderIndex<'_>,
     recipe: Recipe,
     finding: &mut Finding,
 ) {
@@ -304,8 +313,8 @@ pub(crate) fn verify_claim(
     } = hold;
     let verb = recipe.verb();
     let claim = format_args!("client {} {verb} {object} with token {token}", process.0);
-    let Some(own) = field.own(*place, *token) else {
-        finding.fail_about(hold.from, &[hold.first as u32], || {
+    let Some(own) = contenders.by_token(*place, *token) else {
+        finding.fail_with_events(hold.from, &[hold.first as u32], || {
             diagnosis!(
                 "token-without-node",
                 "{claim}, but that transaction did not create a contender node"
@@ -314,7 +323,8 @@ pub(crate) fn verify_claim(
         return;
     };
     if own.owner != hold.session {
-        finding.fail_about(hold.from, &field.about(hold, recipe, &[*token]), || {
+        let about = contenders.evidence_positions(hold, recipe, &[*token]);
+        finding.fail_with_events(hold.from, &about, || {
             let (owner, session) = (own.owner, hold.session);
             diagnosis!(
                 "node-of-other-session",
@@ -323,20 +333,21 @@ pub(crate) fn verify_claim(
             )
         });
     }
-    if let Some(parted) = hold.overstayed {
-        let about = [hold.first as At, parted, hold.last as At];
-        let parted = field.history.time(parted);
-        finding.fail_about(parted, &about, || {
+    if let Some(disconnected) = hold.outlasted_disconnect {
+        let about = [hold.first as At, disconnected, hold.last as At];
+        let disconnected = contenders.history.time(disconnected);
+        finding.fail_with_events(disconnected, &about, || {
             diagnosis!(
                 "held-after-disconnect",
-                "{claim}, and continued after it was notified of a connection loss at {parted}"
+                "{claim}, and continued after it was notified of a connection loss at \
+                 {disconnected}"
             )
         });
     }
-    if let Some(gone) = own.gone.filter(|gone| gone <= known) {
-        finding.fail_about(
+    if let Some(deleted) = own.deleted.filter(|deleted| deleted <= known) {
+        finding.fail_with_events(
             hold.from,
-            &field.about(hold, recipe, &[*token, gone]),
+            &contenders.evidence_positions(hold, recipe, &[*token, deleted]),
             || {
                 diagnosis!(
                     "held-after-node-deleted",
@@ -346,13 +357,13 @@ pub(crate) fn verify_claim(
             },
         );
     }
-    if let Some(older) = field.before(*place, *token)
-        && older.gone.is_none_or(|gone| gone > *known)
+    if let Some(older) = contenders.longest_lived_predecessor(*place, *token)
+        && older.deleted.is_none_or(|deleted| deleted > *known)
     {
-        let about = field.about(hold, recipe, &[older.made, *token]);
-        finding.fail_about(hold.from, &about, || {
-            let until = match older.gone {
-                Some(gone) => format!("until {gone}"),
+        let about = contenders.evidence_positions(hold, recipe, &[older.created, *token]);
+        finding.fail_with_events(hold.from, &about, || {
+            let until = match older.deleted {
+                Some(deleted) => format!("until {deleted}"),
                 None => "until the end of the run".to_owned(),
             };
             diagnosis!(
@@ -360,11 +371,11 @@ pub(crate) fn verify_claim(
                 "{claim} after observing zxid {known}, but {} (created at {}) was ahead of it \
                  {until}",
                 older.path,
-                older.made
+                older.created
             )
             .with(
                 "predecessor",
-                if older.gone.is_some() {
+                if older.deleted.is_some() {
                     "deleted"
                 } else {
                     "present"

@@ -1,4 +1,5 @@
-//! Convergence: a cached view of nodes never goes back, and is up to date when it says so.
+//! Convergence: a cached view of nodes never reverts to an older version, and is up to date when it
+//! reports itself fresh.
 //!
 //! - Each version that a view shows for a node is a transaction that changed that node, and is
 //!   later than the versions shown before.
@@ -11,7 +12,7 @@
 //! monotonic reads; Shapiro et al., "Conflict-free replicated data types" (SSS'11), eventual
 //! delivery.
 
-use crate::checks::replay::node_lifetimes::{Life, lifetimes_of};
+use crate::checks::replay::node_lifetimes::{NodeChanges, lifetimes_of};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
@@ -29,6 +30,7 @@ pub(crate) const CHECK: Check = Check {
 /// The state of a view at the current position in the history.
 struct View<'a> {
     root: &'a str,
+    /// The number of levels below `root` that the view covers.
     levels: u32,
     /// The version shown for each path, or zero for a node that is no longer shown.
     shown: Lookup<&'a str, Zxid>,
@@ -39,14 +41,14 @@ struct View<'a> {
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut views: Lookup<(u32, u64), View<'_>> = Lookup::new();
-    let mut lives = None;
+    let mut changes_by_path = None;
     for (record, answered) in history.records() {
         let object = history.objects[record.object as usize];
         let client = || history.clients()[record.client as usize].0;
@@ -70,7 +72,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 let newest = view.newest.entry(object).or_default();
                 if version <= *newest && version != Zxid::ZERO {
                     let newest = *newest;
-                    finding.fail_about(history.time(record.at), &[record.at], || {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "view-went-back",
                             "client {} cached version {version} of {object} after caching version \
@@ -80,11 +82,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     });
                 }
                 *newest = version.max(*newest);
-                let lives = lives.get_or_insert_with(|| lifetimes_of(replay));
-                let life = lives.get(object).map_or(&[][..], Vec::as_slice);
-                let made = life.binary_search_by_key(&version, |(at, _)| *at);
-                if version != Zxid::ZERO && made.is_err() {
-                    finding.fail_about(history.time(record.at), &[record.at], || {
+                let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
+                let changes = changes_by_path.get(object).map_or(&[][..], Vec::as_slice);
+                let created = changes.binary_search_by_key(&version, |(at, _)| *at);
+                if version != Zxid::ZERO && created.is_err() {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "view-of-unrelated-transaction",
                             "client {} cached version {version} of {object}, but that transaction \
@@ -101,7 +103,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 finding.examined += 1;
                 let shown = view.shown.get(object).copied().unwrap_or_default();
                 if shown != version {
-                    finding.fail_about(history.time(record.at), &[record.at], || {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "used-older-version",
                             "client {} used version {version} of {object}, but its view has \
@@ -121,10 +123,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     continue;
                 };
                 finding.examined += 1;
-                let lives = lives.get_or_insert_with(|| lifetimes_of(replay));
-                if let Some(why) = stale(view, lives, answered) {
+                let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
+                if let Some(why) = find_stale_node(view, changes_by_path, answered) {
                     let (root, asked) = (view.root, view.asked);
-                    finding.fail_about(history.time(record.at), &[record.at], || {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
                         why.map_message(|why| {
                             format!(
                                 "client {} reported that its view of {root} is current as of \
@@ -146,13 +148,17 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 
 /// Returns a violation if the view is older than `view.asked`. `answered` is the newest zxid that
 /// any client has seen so far.
-fn stale(view: &View<'_>, lives: &BTreeMap<&str, Life<'_>>, answered: Zxid) -> Option<Diagnosis> {
-    let from = lives.range(view.root..);
+fn find_stale_node(
+    view: &View<'_>,
+    changes_by_path: &BTreeMap<&str, NodeChanges<'_>>,
+    answered: Zxid,
+) -> Option<Diagnosis> {
+    let from = changes_by_path.range(view.root..);
     let near = from.take_while(|(path, _)| path.starts_with(view.root));
-    for (path, life) in near.filter(|(path, _)| is_in_reach(view, path)) {
+    for (path, changes) in near.filter(|(path, _)| is_covered_by_view(view, path)) {
         let shown = view.shown.get(path).copied().unwrap_or_default();
-        let known = life.partition_point(|(at, _)| *at <= view.asked);
-        let then = known.checked_sub(1).map(|last| life[last]);
+        let known = changes.partition_point(|(at, _)| *at <= view.asked);
+        let then = known.checked_sub(1).map(|last| changes[last]);
         let (changed, held) = then.unwrap_or_default();
         if shown != Zxid::ZERO && shown < changed {
             return Some(match held {
@@ -169,7 +175,9 @@ fn stale(view: &View<'_>, lives: &BTreeMap<&str, Life<'_>>, answered: Zxid) -> O
                 ),
             });
         }
-        let mut later = life[known..].iter().take_while(|(at, _)| *at <= answered);
+        let mut later = changes[known..]
+            .iter()
+            .take_while(|(at, _)| *at <= answered);
         if shown == Zxid::ZERO && held.is_some() && later.all(|(_, holds)| holds.is_some()) {
             return Some(diagnosis!(
                 "view-lacks-node",
@@ -180,7 +188,7 @@ fn stale(view: &View<'_>, lives: &BTreeMap<&str, Life<'_>>, answered: Zxid) -> O
     None
 }
 
-fn is_in_reach(view: &View<'_>, path: &str) -> bool {
+fn is_covered_by_view(view: &View<'_>, path: &str) -> bool {
     let Some(below) = path.strip_prefix(view.root) else {
         return false;
     };
@@ -196,11 +204,11 @@ mod tests {
 
     const NAME: &str = "convergence";
 
-    fn shows(ensemble: &mut TestEnsemble, path: &str, version: Zxid) {
+    fn record_cached_version(ensemble: &mut TestEnsemble, path: &str, version: Zxid) {
         ensemble.step(2, path, RecipeStep::ViewShown { view: 1, version });
     }
 
-    fn is_fresh(ensemble: &TestEnsemble) -> (bool, String) {
+    fn check_freshness(ensemble: &TestEnsemble) -> (bool, String) {
         let mut ensemble = ensemble.clone();
         ensemble.step(2, "/tree", RecipeStep::ViewFresh { view: 1 });
         let report = report(&ensemble.finish(), NAME);
@@ -210,54 +218,64 @@ mod tests {
     /// Client 1 creates a tree of two nodes, which client 2 follows one level deep.
     fn tree() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
-        let tree = ensemble.now(1, create("/tree"));
-        let leaf = ensemble.now(1, create("/tree/leaf"));
-        ensemble.now(1, create("/trees"));
+        let tree = ensemble.execute(1, create("/tree"));
+        let leaf = ensemble.execute(1, create("/tree/leaf"));
+        ensemble.execute(1, create("/trees"));
         ensemble.step(2, "/tree", RecipeStep::ViewBegun { view: 1, levels: 1 });
-        shows(&mut ensemble, "/tree", tree);
+        record_cached_version(&mut ensemble, "/tree", tree);
         (ensemble, tree, leaf)
     }
 
     #[test]
-    fn a_view_that_lacks_a_node_or_a_change_is_not_the_newest() {
+    fn a_view_that_lacks_a_node_or_a_change_is_stale() {
         let (mut ensemble, _, leaf) = tree();
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(is_fresh(&ensemble).1.contains("lacks /tree/leaf"));
-        shows(&mut ensemble, "/tree/leaf", leaf);
-        assert!(is_fresh(&ensemble).0, "{}", is_fresh(&ensemble).1);
-        let changed = ensemble.now(1, set("/tree/leaf", "green"));
-        assert!(is_fresh(&ensemble).0, "the refresh was requested earlier");
+        assert!(check_freshness(&ensemble).1.contains("lacks /tree/leaf"));
+        record_cached_version(&mut ensemble, "/tree/leaf", leaf);
+        assert!(
+            check_freshness(&ensemble).0,
+            "{}",
+            check_freshness(&ensemble).1
+        );
+        let changed = ensemble.execute(1, set("/tree/leaf", "green"));
+        assert!(
+            check_freshness(&ensemble).0,
+            "the refresh was requested earlier"
+        );
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(is_fresh(&ensemble).1.contains("had modified"));
-        shows(&mut ensemble, "/tree/leaf", changed);
-        assert!(is_fresh(&ensemble).0);
-        ensemble.now(1, create("/tree/leaf/vein"));
+        assert!(check_freshness(&ensemble).1.contains("had modified"));
+        record_cached_version(&mut ensemble, "/tree/leaf", changed);
+        assert!(check_freshness(&ensemble).0);
+        ensemble.execute(1, create("/tree/leaf/vein"));
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(is_fresh(&ensemble).0, "the node is deeper than the view");
+        assert!(
+            check_freshness(&ensemble).0,
+            "the node is deeper than the view"
+        );
     }
 
     #[test]
-    fn a_view_that_keeps_what_has_gone_is_not_the_newest() {
+    fn a_view_that_keeps_a_deleted_node_is_stale() {
         let (mut ensemble, _, leaf) = tree();
-        let bud = ensemble.now(1, ephemeral("/tree/bud"));
-        shows(&mut ensemble, "/tree/leaf", leaf);
-        shows(&mut ensemble, "/tree/bud", bud);
-        ensemble.now(2, delete("/tree/leaf"));
+        let bud = ensemble.execute(1, ephemeral("/tree/bud"));
+        record_cached_version(&mut ensemble, "/tree/leaf", leaf);
+        record_cached_version(&mut ensemble, "/tree/bud", bud);
+        ensemble.execute(2, delete("/tree/leaf"));
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(is_fresh(&ensemble).1.contains("/tree/leaf, which"));
-        shows(&mut ensemble, "/tree/leaf", Zxid::ZERO);
-        assert!(is_fresh(&ensemble).0);
-        ensemble.lose(1);
+        assert!(check_freshness(&ensemble).1.contains("/tree/leaf, which"));
+        record_cached_version(&mut ensemble, "/tree/leaf", Zxid::ZERO);
+        assert!(check_freshness(&ensemble).0);
+        ensemble.disconnect(1);
         ensemble.expire(1);
-        ensemble.now(2, list("/tree"));
+        ensemble.execute(2, list("/tree"));
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(is_fresh(&ensemble).1.contains("/tree/bud, which"));
+        assert!(check_freshness(&ensemble).1.contains("/tree/bud, which"));
     }
 
     #[test]
     fn a_view_of_a_nonexistent_version_is_found() {
         let (mut ensemble, tree, _) = tree();
-        shows(&mut ensemble, "/tree/leaf", tree);
+        record_cached_version(&mut ensemble, "/tree/leaf", tree);
         let made_up = report(&ensemble.finish(), NAME).detail;
         assert!(made_up.contains("did not modify the node"), "{made_up}");
     }
@@ -265,10 +283,10 @@ mod tests {
     #[test]
     fn a_view_that_goes_back_is_found() {
         let (mut ensemble, _, leaf) = tree();
-        let changed = ensemble.now(1, set("/tree/leaf", "green"));
-        shows(&mut ensemble, "/tree/leaf", changed);
+        let changed = ensemble.execute(1, set("/tree/leaf", "green"));
+        record_cached_version(&mut ensemble, "/tree/leaf", changed);
         assert!(report(&ensemble.clone().finish(), NAME).ok());
-        shows(&mut ensemble, "/tree/leaf", leaf);
+        record_cached_version(&mut ensemble, "/tree/leaf", leaf);
         let back = report(&ensemble.finish(), NAME).detail;
         assert!(back.contains("after caching version"), "{back}");
     }

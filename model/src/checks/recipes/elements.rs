@@ -3,7 +3,7 @@
 
 use crate::checks::Evidence;
 use crate::checks::replay::call::Call;
-use crate::checks::replay::{Claim, Replay};
+use crate::checks::replay::{Replay, TxnOrigin};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{Zxid, parent_of};
@@ -15,13 +15,13 @@ pub(crate) struct Change<'a> {
     pub path: &'a str,
     /// The transaction that created the element.
     pub item: Zxid,
-    pub what: What<'a>,
+    pub what: ChangeKind<'a>,
 }
 
-pub(crate) enum What<'a> {
-    Comes,
+pub(crate) enum ChangeKind<'a> {
+    Created,
     /// The element is deleted, by this call if it is known.
-    Goes(Option<&'a Call<'a>>),
+    Deleted(Option<&'a Call<'a>>),
 }
 
 /// Calls `visit` with each change of these queues, in the order of the log.
@@ -36,7 +36,7 @@ pub(crate) fn each_change<'a>(
     }
     let history = &evidence.history;
     let mut items: Lookup<&str, Zxid> = Lookup::new();
-    for (txn, claim) in replay.witness.txns.iter().zip(&replay.claims) {
+    for (txn, origin) in replay.witness.txns.iter().zip(&replay.origins) {
         txn.what.each_part(&mut |part| {
             let (TxnKind::Create { path, .. } | TxnKind::Delete { path }) = part else {
                 return;
@@ -47,13 +47,13 @@ pub(crate) fn each_change<'a>(
             };
             let (item, what) = if let TxnKind::Create { .. } = part {
                 items.insert(path, txn.zxid);
-                (txn.zxid, What::Comes)
+                (txn.zxid, ChangeKind::Created)
             } else if let Some(item) = items.remove(&**path) {
-                let by = match claim {
-                    Claim::Call(call) => Some(&history.calls[*call as usize]),
+                let by = match origin {
+                    TxnOrigin::Call(call) => Some(&history.calls[*call as usize]),
                     _ => None,
                 };
-                (item, What::Goes(by))
+                (item, ChangeKind::Deleted(by))
             } else {
                 return;
             };

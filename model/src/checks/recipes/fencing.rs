@@ -30,9 +30,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         finding.examined += 1;
         let newest = &mut newest[record.object as usize];
-        let fits = token >= *newest;
-        if accepted != fits {
-            finding.fail_about(history.time(record.at), &[record.at], || {
+        let is_current = token >= *newest;
+        if accepted != is_current {
+            finding.fail_with_events(history.time(record.at), &[record.at], || {
                 let did = if accepted { "accepted" } else { "rejected" };
                 let object = history.objects[record.object as usize];
                 let client = history.clients()[record.client as usize].0;
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_under_an_older_hold_is_refused_and_only_that() {
+    fn only_writes_with_an_older_token_are_rejected() {
         for (last, ok) in [
             (write(3, false), true),
             (write(3, true), false),

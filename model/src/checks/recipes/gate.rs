@@ -21,47 +21,47 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // For each client and visit, its start position and the newest zxid seen by then.
     let mut reached: Lookup<(u32, u64), (At, Zxid)> = Lookup::new();
-    let mut lives = None;
+    let mut changes_by_path = None;
     for (record, answered) in history.records() {
         match record.step {
             RecipeStep::GateReached { visit } => {
                 reached.insert((record.client, visit), (record.at, answered));
             }
             RecipeStep::GateFound { visit, closed } => {
-                let Some((came, since)) = reached.remove(&(record.client, visit)) else {
+                let Some((arrival, since)) = reached.remove(&(record.client, visit)) else {
                     continue;
                 };
                 finding.examined += 1;
                 let object = history.objects[record.object as usize];
-                let lives = lives.get_or_insert_with(|| lifetimes_of(replay));
-                let life = lives.get(object).map_or(&[][..], Vec::as_slice);
-                let known = life.partition_point(|(at, _)| *at <= since);
-                let then = known.checked_sub(1).map(|last| life[last]);
-                let (turned, holds) = then.unwrap_or_default();
-                let meanwhile = life[known..].iter();
+                let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
+                let changes = changes_by_path.get(object).map_or(&[][..], Vec::as_slice);
+                let known = changes.partition_point(|(at, _)| *at <= since);
+                let then = known.checked_sub(1).map(|last| changes[last]);
+                let (last_change, holds) = then.unwrap_or_default();
+                let meanwhile = changes[known..].iter();
                 let mut meanwhile = meanwhile.take_while(|(at, _)| *at <= answered);
-                let is_so = |holds: Option<&Data>| is_closed(holds) == closed;
-                if !is_so(holds) && !meanwhile.any(|(_, holds)| is_so(*holds)) {
-                    let by = replay.author(history, turned).map(|call| call.invoked);
-                    let about: Vec<At> = by.into_iter().chain([came, record.at]).collect();
-                    finding.fail_about(history.time(record.at), &about, || {
+                let matches_report = |holds: Option<&Data>| is_closed(holds) == closed;
+                if !matches_report(holds) && !meanwhile.any(|(_, holds)| matches_report(*holds)) {
+                    let by = replay.author(history, last_change).map(|call| call.invoked);
+                    let about: Vec<At> = by.into_iter().chain([arrival, record.at]).collect();
+                    finding.fail_with_events(history.time(record.at), &about, || {
                         let client = history.clients()[record.client as usize].0;
-                        let (so, not) = match closed {
+                        let (reported, actual) = match closed {
                             true => ("closed", "open"),
                             false => ("open", "closed"),
                         };
                         diagnosis!(
                             "stale-gate-state",
-                            "client {client} found {object} {so}, but it had been {not} since \
-                             {turned}, before the client arrived"
+                            "client {client} found {object} {reported}, but it had been {actual} \
+                             since {last_change}, before the client arrived"
                         )
                         .with("found", if closed { "closed" } else { "open" })
                     });
@@ -86,11 +86,11 @@ mod tests {
     /// Checks a visit that starts at a closed gate, runs `meanwhile` and reports the gate open.
     fn visit(meanwhile: impl FnOnce(&mut TestEnsemble)) -> (bool, u64, String) {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/gate"));
-        ensemble.now(1, set("/gate", "closed"));
+        ensemble.execute(1, create("/gate"));
+        ensemble.execute(1, set("/gate", "closed"));
         ensemble.step(2, "/gate", RecipeStep::GateReached { visit: 1 });
         meanwhile(&mut ensemble);
-        ensemble.now(2, list("/gate"));
+        ensemble.execute(2, list("/gate"));
         let (visit, closed) = (1, false);
         ensemble.step(2, "/gate", RecipeStep::GateFound { visit, closed });
         let report = report(&ensemble.finish(), "gate");
@@ -107,12 +107,12 @@ mod tests {
     #[test]
     fn a_waiter_may_pass_a_briefly_open_gate() {
         let (ok, ..) = visit(|ensemble| {
-            ensemble.now(1, set("/gate", "open"));
-            ensemble.now(1, set("/gate", "closed"));
+            ensemble.execute(1, set("/gate", "open"));
+            ensemble.execute(1, set("/gate", "closed"));
         });
         assert!(ok);
         let (ok, ..) = visit(|ensemble| {
-            ensemble.now(1, delete("/gate"));
+            ensemble.execute(1, delete("/gate"));
         });
         assert!(ok, "a missing gate is open");
     }

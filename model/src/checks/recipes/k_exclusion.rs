@@ -1,12 +1,11 @@
-//! k-exclusion: in no state of the service does a resource have more holders than any of them
-//! allows.
+//! k-exclusion: a resource never has more holders than its limit in any state of the service.
 //!
 //! Each claim specifies the maximum number of concurrent holders: a semaphore's permits, one for a
 //! lock or writer, or unlimited for a reader. A paused or partitioned client cannot know that it
 //! has lost its hold, so real time alone is not decisive (see `mutual-exclusion`).
 //!
-//! A claim is active from the newest zxid that its session had seen when it was made, until the
-//! program releases it or the session ends. At no time and state may the active claims exceed the
+//! A claim becomes active at the newest zxid that its session has seen. It stays active until the
+//! program releases it or the session ends. The number of active claims must never exceed the
 //! strictest limit among them. The check ignores how clients coordinate, so it also applies to
 //! custom locks.
 //!
@@ -14,9 +13,9 @@
 //! failure" (FOCS'79); Courtois, Heymans and Parnas, "Concurrent control with readers and writers"
 //! (CACM 1971); kazoo #213.
 
-use super::claims::{Hold, Recipe, ends, holds, removal};
+use super::claims::{Hold, Recipe, collect_holds, deletion_zxid, session_close_zxids};
 use crate::checks::replay::history::At;
-use crate::checks::{Check, Evidence, Finding, NO_WITNESS};
+use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::diagnosis;
@@ -31,25 +30,29 @@ pub(crate) const CHECK: Check = Check {
 /// A claim that its program has not released.
 struct Claim<'a> {
     hold: &'a Hold<'a>,
+    /// The maximum number of concurrent holders that the claim allows, or `None` for no limit.
     most: Option<u32>,
     /// The zxid that closed the claim's session, if any.
-    over: Option<Zxid>,
+    session_closed: Option<Zxid>,
 }
 
 impl Claim<'_> {
-    fn stands_at(&self, state: Zxid) -> bool {
-        self.hold.known <= state && self.over.is_none_or(|over| state < over)
+    fn is_active_at(&self, state: Zxid) -> bool {
+        self.hold.known <= state
+            && self
+                .session_closed
+                .is_none_or(|session_closed| state < session_closed)
     }
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let Some(replay) = &evidence.replay else {
-        return Finding::nothing(NO_WITNESS);
+        return Finding::skipped(NO_COMMITTED_LOG);
     };
-    let holds = holds(evidence, Recipe::Share);
+    let holds = collect_holds(evidence, Recipe::Share);
     let ends = match holds.is_empty() {
         true => Lookup::new(),
-        false => ends(replay),
+        false => session_close_zxids(replay),
     };
     let mut finding = evidence.finding();
     let mut by_object: BTreeMap<u32, Vec<Claim<'_>>> = BTreeMap::new();
@@ -61,20 +64,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         open.retain(|other| other.hold.last > hold.first && !again(other.hold));
         open.push(Claim {
             hold,
-            most: most(evidence, hold),
-            over: ends.get(&hold.session).copied(),
+            most: holder_limit(evidence, hold),
+            session_closed: ends.get(&hold.session).copied(),
         });
-        if let Some((state, holders, most)) = holders(open) {
+        if let Some((state, holders, most)) = find_excess_holders(open) {
             // Cite the claims, and the requests that deleted a claimant's node.
             let claims = holders.iter().map(|claim| claim.hold);
-            let gone = claims
+            let deleted = claims
                 .clone()
-                .filter_map(|hold| removal(replay.witness, hold.token, state));
-            let by = gone.filter_map(|zxid| replay.author(&evidence.history, zxid));
+                .filter_map(|hold| deletion_zxid(replay.witness, hold.token, state));
+            let by = deleted.filter_map(|zxid| replay.author(&evidence.history, zxid));
             let mut about: Vec<At> = by.map(|call| call.invoked).collect();
             about.extend(claims.map(|hold| hold.first as At));
             about.compact_sort();
-            finding.fail_about(hold.from, &about, || {
+            finding.fail_with_events(hold.from, &about, || {
                 let clients = holders.iter().map(|claim| claim.hold.process.0);
                 let mut names: Vec<String> = clients.map(|id| format!("c{id}")).collect();
                 let last = names.pop().unwrap_or_default();
@@ -102,7 +105,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail(format!("claims on {} resources", by_object.len()))
 }
 
-fn most(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
+fn holder_limit(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
     match &evidence.history.events[hold.first].kind {
         HistoryKind::Recipe(RecipeEvent {
             step: RecipeStep::ShareHeld { most, .. },
@@ -115,16 +118,16 @@ fn most(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
 /// Finds a state in which the newest claim exceeds a limit. Returns that state, the claims active
 /// in it and the limit. The count grows only where a claim starts, so only those states are
 /// examined.
-fn holders<'c, 'a>(open: &'c [Claim<'a>]) -> Option<(Zxid, Vec<&'c Claim<'a>>, u32)> {
+fn find_excess_holders<'c, 'a>(open: &'c [Claim<'a>]) -> Option<(Zxid, Vec<&'c Claim<'a>>, u32)> {
     let newest = open.last()?;
     let states = open.iter().map(|claim| claim.hold.known);
     states
-        .filter(|state| newest.stands_at(*state))
+        .filter(|state| newest.is_active_at(*state))
         .find_map(|state| {
-            let standing: Vec<&Claim<'_>> =
-                open.iter().filter(|one| one.stands_at(state)).collect();
-            let most = standing.iter().filter_map(|one| one.most).min()?;
-            (standing.len() > most as usize).then_some((state, standing, most))
+            let active: Vec<&Claim<'_>> =
+                open.iter().filter(|one| one.is_active_at(state)).collect();
+            let most = active.iter().filter_map(|one| one.most).min()?;
+            (active.len() > most as usize).then_some((state, active, most))
         })
 }
 
@@ -140,12 +143,12 @@ mod tests {
     }
 
     /// Three clients, each with a node; returns their tokens.
-    fn three() -> (TestEnsemble, [Zxid; 3]) {
+    fn three_contenders() -> (TestEnsemble, [Zxid; 3]) {
         let mut ensemble = TestEnsemble::new(3, 1);
-        ensemble.now(1, create("/hall"));
+        ensemble.execute(1, create("/hall"));
         let tokens = [1, 2, 3].map(|client| {
-            let token = ensemble.now(client, ephemeral_sequential("/hall/x-"));
-            ensemble.now(client, list("/hall"));
+            let token = ensemble.execute(client, ephemeral_sequential("/hall/x-"));
+            ensemble.execute(client, list("/hall"));
             token
         });
         (ensemble, tokens)
@@ -153,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_repeated_claim_counts_and_ends_once() {
-        let (mut ensemble, [one, two, _]) = three();
+        let (mut ensemble, [one, two, _]) = three_contenders();
         ensemble.step(1, "/hall", held(one, None));
         ensemble.step(1, "/hall", held(one, Some(1)));
         assert!(report(&ensemble.clone().finish(), NAME).ok());
@@ -167,12 +170,12 @@ mod tests {
 
     #[test]
     fn holders_are_limited_to_the_permits() {
-        let (mut ensemble, [one, two, three]) = three();
+        let (mut ensemble, [one, two, three]) = three_contenders();
         ensemble.step(1, "/hall", held(one, Some(2)));
         ensemble.step(2, "/hall", held(two, Some(2)));
         ensemble.step(3, "/other", held(three, Some(1)));
-        let fits = report(&ensemble.clone().finish(), NAME);
-        assert!(fits.ok() && fits.examined == 3, "{}", fits.detail);
+        let legal = report(&ensemble.clone().finish(), NAME);
+        assert!(legal.ok() && legal.examined == 3, "{}", legal.detail);
         let mut after = ensemble.clone();
         after.step(1, "/hall", RecipeStep::ShareEnded { token: one });
         after.step(3, "/hall", held(three, Some(2)));
@@ -187,7 +190,7 @@ mod tests {
 
     #[test]
     fn readers_share_and_a_writer_excludes() {
-        let (mut ensemble, [one, two, three]) = three();
+        let (mut ensemble, [one, two, three]) = three_contenders();
         ensemble.step(1, "/hall", held(one, None));
         ensemble.step(2, "/hall", held(two, None));
         assert!(report(&ensemble.clone().finish(), NAME).ok());
@@ -199,14 +202,14 @@ mod tests {
     /// its place.
     #[test]
     fn a_hold_ends_with_its_session_even_if_its_holder_is_unaware() {
-        let (mut ensemble, [one, two, _]) = three();
+        let (mut ensemble, [one, two, _]) = three_contenders();
         ensemble.step(1, "/hall", held(one, Some(1)));
         let mut early = ensemble.clone();
         early.step(2, "/hall", held(two, Some(1)));
         assert!(!report(&early.finish(), NAME).ok(), "the session was alive");
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         ensemble.expire(1);
-        ensemble.now(2, list("/hall"));
+        ensemble.execute(2, list("/hall"));
         ensemble.step(2, "/hall", held(two, Some(1)));
         let report = report(&ensemble.finish(), NAME);
         assert!(report.ok(), "{}", report.detail);

@@ -23,7 +23,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut finding = evidence.finding();
     let in_set = |step| matches!(step, RecipeStep::HeldInSet { .. });
     if !history.recipes.iter().any(|record| in_set(record.step)) {
-        return Finding::nothing("no lock set was held");
+        return Finding::skipped("no lock set was held");
     }
     // The token by client and lock, and the most recent lock by client and set.
     let mut held: Lookup<(u32, u32), Zxid> = Lookup::new();
@@ -47,7 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let path = history.objects[record.object as usize];
         let at = history.time(record.at);
         if held.get(&hold) != Some(&token) {
-            finding.fail_about(at, &[record.at], || {
+            finding.fail_with_events(at, &[record.at], || {
                 diagnosis!(
                     "lock-of-set-not-held",
                     "client {client} claims a lock set, but does not hold {path} with token \
@@ -60,7 +60,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         let before = history.objects[earlier.object as usize];
         if (before < path) != (its_token < token) {
-            finding.fail_about(at, &[earlier.at, record.at], || {
+            finding.fail_with_events(at, &[earlier.at, record.at], || {
                 diagnosis!(
                     "locks-out-of-order",
                     "client {client} acquired {before} and {path} out of path order, which can \
@@ -96,8 +96,8 @@ mod tests {
 
     #[test]
     fn locks_that_are_all_held_and_were_taken_in_order_pass() {
-        let fits = run_check(["/a", "/b"], None);
-        assert!(fits.ok() && fits.examined == 2, "{}", fits.detail);
+        let legal = run_check(["/a", "/b"], None);
+        assert!(legal.ok() && legal.examined == 2, "{}", legal.detail);
     }
 
     #[test]

@@ -1,10 +1,10 @@
 //! No lost wakeup: after a quiet end, no client is still waiting for a lock or leadership that it
 //! has won.
 //!
-//! If any client is waiting, the oldest contender's program must hold the lock or be disconnected.
-//! A crashed or partitioned client rightly keeps its place until its session expires. If that
-//! program is still waiting, it missed its wakeup. If it has stopped or given up, its node is an
-//! orphan that blocks all others until the session ends.
+//! If any client is waiting, the owner of the oldest contender node must hold the lock or be
+//! disconnected. A crashed or partitioned client keeps its place until its session expires. If a
+//! connected owner is still waiting, it missed its wakeup. If it has stopped or given up, its node
+//! is an orphan that blocks all other clients until the session ends.
 //!
 //! Source: ZooKeeper's recipes (watch the next lower node, and recheck when it fires). CURATOR-45,
 //! CURATOR-79 and kazoo #732 are orphans, and kazoo 4a2dce8 is a watch set too late.
@@ -33,11 +33,11 @@ enum ClientState {
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     if !evidence.options.quiet_end {
-        return Finding::nothing("the run did not end in a quiescent state");
+        return Finding::skipped("the run did not end in a quiescent state");
     }
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     // Keyed by the object's path and index.
@@ -78,7 +78,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .or_default();
         of_object.insert(history.clients()[client as usize], state);
     }
-    let field = ContenderIndex::new(history, replay);
+    let contenders = ContenderIndex::new(history, replay);
     let end = history.time(NEVER);
     let mut finding = evidence.finding();
     for ((object, place), states) in states.in_order() {
@@ -88,7 +88,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .filter(|(_, state)| waits(state))
             .count();
         finding.examined += waiting as u64;
-        let Some(first) = field.standing(*place).filter(|_| waiting > 0) else {
+        let Some(first) = contenders.oldest_remaining(*place).filter(|_| waiting > 0) else {
             continue;
         };
         let owner = owners.get(&first.owner);
@@ -135,11 +135,11 @@ mod tests {
     #[test]
     fn a_waiter_that_is_first_and_an_orphan_are_found() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/lock"));
-        let token = ensemble.now(1, ephemeral_sequential("/lock/x-"));
-        ensemble.now(2, ephemeral_sequential("/lock/x-"));
+        ensemble.execute(1, create("/lock"));
+        let token = ensemble.execute(1, ephemeral_sequential("/lock/x-"));
+        ensemble.execute(2, ephemeral_sequential("/lock/x-"));
         ensemble.step(2, "/lock", RecipeStep::LockWanted);
-        ensemble.now(1, list("/lock"));
+        ensemble.execute(1, list("/lock"));
         ensemble.step(1, "/lock", RecipeStep::LockAcquired { token });
         let mut held = ensemble.clone().finish();
         assert_eq!(report(&held, NAME).examined, 0);
@@ -149,7 +149,7 @@ mod tests {
         let mut orphan = ensemble.clone().finish();
         orphan.options.quiet_end = true;
         assert!(report(&orphan, NAME).detail.contains("abandoned"));
-        ensemble.now(1, delete("/lock/x-0000000000"));
+        ensemble.execute(1, delete("/lock/x-0000000000"));
         let mut lost = ensemble.finish();
         lost.options.quiet_end = true;
         assert!(report(&lost, NAME).detail.contains("it was never woken"));

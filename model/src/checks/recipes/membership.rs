@@ -19,15 +19,16 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let nodes = replay.contenders.iter();
-    let nodes: Lookup<(u32, Zxid), &Contender> =
-        nodes.map(|node| ((node.object, node.made), node)).collect();
+    let nodes: Lookup<(u32, Zxid), &Contender> = nodes
+        .map(|node| ((node.object, node.created), node))
+        .collect();
     for (record, answered) in history.records() {
         let (token, has_left) = match record.step {
             RecipeStep::MemberJoined { token } => (token, false),
@@ -47,15 +48,19 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 node.owner,
                 event.session
             )),
-            Some(node) if has_left && node.gone.is_none_or(|gone| gone > answered) => Some(
-                diagnosis!("node-not-deleted", "but {} still exists", node.path),
-            ),
+            Some(node) if has_left && node.deleted.is_none_or(|deleted| deleted > answered) => {
+                Some(diagnosis!(
+                    "node-not-deleted",
+                    "but {} still exists",
+                    node.path
+                ))
+            }
             Some(_) => None,
         };
         if let Some(why) = why {
             let by = replay.author(history, token).map(|call| call.invoked);
             let about: Vec<_> = by.into_iter().chain([record.at]).collect();
-            finding.fail_about(event.time, &about, || {
+            finding.fail_with_events(event.time, &about, || {
                 let (client, group) = (event.process.0, history.objects[record.object as usize]);
                 let does = if has_left { "has left" } else { "has joined" };
                 why.map_message(|why| {
@@ -73,7 +78,7 @@ mod tests {
     use crate::checks::testing::{TestEnsemble, create, delete, ephemeral, list, report};
     use zabsim_types::{RecipeStep, Zxid};
 
-    fn detail(ensemble: &TestEnsemble) -> (bool, String) {
+    fn run_check(ensemble: &TestEnsemble) -> (bool, String) {
         let report = report(&ensemble.clone().finish(), "membership");
         (report.ok(), report.detail)
     }
@@ -81,30 +86,30 @@ mod tests {
     #[test]
     fn a_member_is_there_until_it_has_left() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/group"));
-        let token = ensemble.now(1, ephemeral("/group/ann"));
+        ensemble.execute(1, create("/group"));
+        let token = ensemble.execute(1, ephemeral("/group/ann"));
         ensemble.step(1, "/group", RecipeStep::MemberJoined { token });
-        assert!(detail(&ensemble).0);
+        assert!(run_check(&ensemble).0);
         let mut early = ensemble.clone();
         early.step(1, "/group", RecipeStep::MemberLeft { token });
-        assert!(detail(&early).1.contains("/group/ann still exists"));
-        ensemble.now(1, delete("/group/ann"));
-        ensemble.now(2, list("/group"));
+        assert!(run_check(&early).1.contains("/group/ann still exists"));
+        ensemble.execute(1, delete("/group/ann"));
+        ensemble.execute(2, list("/group"));
         ensemble.step(1, "/group", RecipeStep::MemberLeft { token });
-        assert!(detail(&ensemble).0, "{}", detail(&ensemble).1);
+        assert!(run_check(&ensemble).0, "{}", run_check(&ensemble).1);
     }
 
     #[test]
     fn a_member_needs_a_node_of_its_own_session() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/group"));
-        let token = ensemble.now(1, ephemeral("/group/ann"));
+        ensemble.execute(1, create("/group"));
+        let token = ensemble.execute(1, ephemeral("/group/ann"));
         let mut other = ensemble.clone();
         other.step(2, "/group", RecipeStep::MemberJoined { token });
-        assert!(detail(&other).1.contains("not to the client's session"));
+        assert!(run_check(&other).1.contains("not to the client's session"));
         ensemble.step(1, "/group", RecipeStep::MemberJoined { token: Zxid(9) });
         assert!(
-            detail(&ensemble)
+            run_check(&ensemble)
                 .1
                 .contains("but that transaction did not create a member node")
         );

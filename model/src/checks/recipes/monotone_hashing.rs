@@ -66,7 +66,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 };
                 let client = history.clients()[record.client as usize].0;
                 let mut fail = |why: Diagnosis| {
-                    finding.fail_about(history.time(record.at), &[record.at], || {
+                    finding.fail_with_events(history.time(record.at), &[record.at], || {
                         why.map_message(|why| {
                             format!(
                                 "client {client} routed key {key} of {group} to {member}, {why}"
@@ -104,14 +104,14 @@ mod tests {
 
     const NAME: &str = "monotone-hashing";
 
-    fn shows(ensemble: &mut TestEnsemble, client: u32, members: &[&str], version: Zxid) {
+    fn record_view(ensemble: &mut TestEnsemble, client: u32, members: &[&str], version: Zxid) {
         for member in members {
             let path = format!("/group/{client}-member-{member}");
             ensemble.step(client, &path, RecipeStep::ViewShown { view: 1, version });
         }
     }
 
-    fn sends(ensemble: &mut TestEnsemble, client: u32, member: &str) {
+    fn record_route(ensemble: &mut TestEnsemble, client: u32, member: &str) {
         let path = format!("/group/{client}-member-{member}");
         ensemble.step(client, &path, RecipeStep::KeyRouted { view: 1, key: 7 });
     }
@@ -119,19 +119,19 @@ mod tests {
     #[test]
     fn a_key_moves_only_with_a_membership_change() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        shows(&mut ensemble, 1, &["ann", "bob", "eve"], Zxid(5));
-        shows(&mut ensemble, 2, &["ann", "eve"], Zxid(5));
-        sends(&mut ensemble, 1, "bob");
-        sends(&mut ensemble, 2, "eve");
+        record_view(&mut ensemble, 1, &["ann", "bob", "eve"], Zxid(5));
+        record_view(&mut ensemble, 2, &["ann", "eve"], Zxid(5));
+        record_route(&mut ensemble, 1, "bob");
+        record_route(&mut ensemble, 2, "eve");
         let moved = report(&ensemble.clone().finish(), NAME);
         assert!(moved.ok() && moved.examined == 2, "{}", moved.detail);
         // Client 1 stops seeing bob and picks a different member than client 2.
-        shows(&mut ensemble, 1, &["bob"], Zxid::ZERO);
-        sends(&mut ensemble, 1, "ann");
+        record_view(&mut ensemble, 1, &["bob"], Zxid::ZERO);
+        record_route(&mut ensemble, 1, "ann");
         let astray = report(&ensemble.clone().finish(), NAME).detail;
         assert!(astray.contains("but it was also routed to eve"), "{astray}");
-        sends(&mut ensemble, 1, "bob");
-        let gone = report(&ensemble.finish(), NAME).detail;
-        assert!(gone.contains("(2 violations)"), "{gone}");
+        record_route(&mut ensemble, 1, "bob");
+        let deleted = report(&ensemble.finish(), NAME).detail;
+        assert!(deleted.contains("(2 violations)"), "{deleted}");
     }
 }

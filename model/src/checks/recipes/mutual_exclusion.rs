@@ -1,5 +1,5 @@
-//! Mutual exclusion: in no state of the service do two clients hold one lock, and a holder does not
-//! release its node while it is still acting.
+//! Mutual exclusion: two clients never hold one lock in the same state of the service, and a holder
+//! does not delete its node while it still uses the lock.
 //!
 //! A paused or partitioned client may assume that it holds a lock that has passed to another. No
 //! lock service can prevent that, and `fencing` makes it harmless. The property is therefore
@@ -17,7 +17,7 @@
 //! Source: ZooKeeper's lock recipe and Curator's tech note on session loss; CURATOR-498,
 //! ZOOKEEPER-2931; Burrows, "The Chubby lock service" (OSDI'06).
 
-use super::claims::{ContenderIndex, Hold, Recipe, holds, verify_claim};
+use super::claims::{ContenderIndex, Hold, Recipe, collect_holds, verify_claim};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
@@ -30,22 +30,22 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
-    let holds = holds(evidence, Recipe::Lock);
-    let field = ContenderIndex::new(&evidence.history, replay);
+    let holds = collect_holds(evidence, Recipe::Lock);
+    let contenders = ContenderIndex::new(&evidence.history, replay);
     let mut finding = evidence.finding();
     let mut by_object: Lookup<&str, Vec<&Hold<'_>>> = Lookup::new();
     for hold in &holds {
-        verify_claim(hold, &field, Recipe::Lock, &mut finding);
+        verify_claim(hold, &contenders, Recipe::Lock, &mut finding);
         by_object.entry(hold.object).or_default().push(hold);
     }
     let mut overlaps = 0;
     for (_, claims) in by_object.in_order() {
-        same_token(claims, &field, &mut finding);
-        overlaps += overlapping(claims, &field, &mut finding);
+        check_tokens_unshared(claims, &contenders, &mut finding);
+        overlaps += check_overlaps(claims, &contenders, &mut finding);
     }
     finding.with_detail(format!(
         "claims on {} locks; {overlaps} overlapped a claim whose session had ended",
@@ -53,13 +53,17 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
-fn same_token(claims: &[&Hold<'_>], field: &ContenderIndex<'_>, finding: &mut Finding) {
+fn check_tokens_unshared(
+    claims: &[&Hold<'_>],
+    contenders: &ContenderIndex<'_>,
+    finding: &mut Finding,
+) {
     let mut owners = Lookup::new();
     for hold in claims {
         let owner = *owners.entry(hold.token).or_insert(hold.session);
         if owner != hold.session {
-            let about = field.about(hold, Recipe::Lock, &[hold.token]);
-            finding.fail_about(hold.from, &about, || {
+            let about = contenders.evidence_positions(hold, Recipe::Lock, &[hold.token]);
+            finding.fail_with_events(hold.from, &about, || {
                 let (object, token) = (hold.object, hold.token);
                 diagnosis!(
                     "token-shared",
@@ -73,7 +77,11 @@ fn same_token(claims: &[&Hold<'_>], field: &ContenderIndex<'_>, finding: &mut Fi
 
 /// Checks overlapping claims and returns the number of legal overlaps. `claims` must be sorted by
 /// start.
-fn overlapping(claims: &[&Hold<'_>], field: &ContenderIndex<'_>, finding: &mut Finding) -> u64 {
+fn check_overlaps(
+    claims: &[&Hold<'_>],
+    contenders: &ContenderIndex<'_>,
+    finding: &mut Finding,
+) -> u64 {
     let mut open: Vec<&Hold<'_>> = Vec::new();
     let mut legal = 0;
     for hold in claims {
@@ -84,12 +92,12 @@ fn overlapping(claims: &[&Hold<'_>], field: &ContenderIndex<'_>, finding: &mut F
             } else {
                 (*hold, *other)
             };
-            match field.own(older.place, older.token) {
-                Some(node) if node.gone.is_some() && !node.with_session => {
-                    let gone = node.gone.unwrap_or_default();
-                    let decide = [older.token, newer.token, gone];
-                    let about = field.about(hold, Recipe::Lock, &decide);
-                    finding.fail_about(hold.from, &about, || {
+            match contenders.by_token(older.place, older.token) {
+                Some(node) if node.deleted.is_some() && !node.deleted_by_session_end => {
+                    let deleted = node.deleted.unwrap_or_default();
+                    let relevant_zxids = [older.token, newer.token, deleted];
+                    let about = contenders.evidence_positions(hold, Recipe::Lock, &relevant_zxids);
+                    finding.fail_with_events(hold.from, &about, || {
                         diagnosis!(
                             "node-deleted-while-held",
                             "clients {} and {} both hold {}: {} was deleted at {} while its \
@@ -98,7 +106,7 @@ fn overlapping(claims: &[&Hold<'_>], field: &ContenderIndex<'_>, finding: &mut F
                             newer.process.0,
                             hold.object,
                             node.path,
-                            gone
+                            deleted
                         )
                     });
                 }
@@ -126,12 +134,12 @@ mod tests {
     }
 
     /// Two contenders; returns their tokens.
-    fn contest() -> (TestEnsemble, Zxid, Zxid) {
+    fn two_contenders() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/lock"));
-        let first = ensemble.now(1, ephemeral_sequential("/lock/x-"));
-        let second = ensemble.now(2, ephemeral_sequential("/lock/x-"));
-        ensemble.now(1, list("/lock"));
+        ensemble.execute(1, create("/lock"));
+        let first = ensemble.execute(1, ephemeral_sequential("/lock/x-"));
+        let second = ensemble.execute(2, ephemeral_sequential("/lock/x-"));
+        ensemble.execute(1, list("/lock"));
         ensemble.step(1, "/lock", acquired(first));
         (ensemble, first, second)
     }
@@ -141,11 +149,11 @@ mod tests {
     }
 
     #[test]
-    fn one_after_the_other_is_legal() {
-        let (mut ensemble, first, second) = contest();
+    fn consecutive_holders_are_legal() {
+        let (mut ensemble, first, second) = two_contenders();
         ensemble.step(1, "/lock", RecipeStep::LockReleased { token: first });
-        ensemble.now(1, delete("/lock/x-0000000000"));
-        ensemble.now(2, list("/lock"));
+        ensemble.execute(1, delete("/lock/x-0000000000"));
+        ensemble.execute(2, list("/lock"));
         ensemble.step(2, "/lock", acquired(second));
         let report = report(&ensemble.finish(), NAME);
         assert!(report.ok() && report.examined == 2, "{}", report.detail);
@@ -153,18 +161,18 @@ mod tests {
 
     #[test]
     fn claiming_out_of_turn_is_found() {
-        let (mut ensemble, _, second) = contest();
-        ensemble.now(2, list("/lock"));
+        let (mut ensemble, _, second) = two_contenders();
+        ensemble.execute(2, list("/lock"));
         ensemble.step(2, "/lock", acquired(second));
         assert!(detail(&ensemble.finish()).contains("was ahead of it"));
     }
 
     #[test]
     fn overlap_with_an_expired_holder_is_legal() {
-        let (mut ensemble, _, second) = contest();
-        ensemble.lose(1);
+        let (mut ensemble, _, second) = two_contenders();
+        ensemble.disconnect(1);
         ensemble.expire(1);
-        ensemble.now(2, list("/lock"));
+        ensemble.execute(2, list("/lock"));
         ensemble.step(2, "/lock", acquired(second));
         let report = report(&ensemble.finish(), NAME);
         assert!(report.ok(), "{}", report.detail);
@@ -175,19 +183,19 @@ mod tests {
     #[test]
     fn holding_on_without_a_connection_is_found() {
         for (held_on, ok) in [(false, true), (true, false)] {
-            let (mut ensemble, first, _) = contest();
-            ensemble.lose(1);
+            let (mut ensemble, first, _) = two_contenders();
+            ensemble.disconnect(1);
             if held_on {
-                ensemble.now(2, list("/lock"));
+                ensemble.execute(2, list("/lock"));
             }
             ensemble.step(1, "/lock", RecipeStep::LockLost { token: first });
             let mut run = ensemble.finish();
             if !held_on {
                 // The client releases the lock at the time of the notification.
-                let [.., told, lost] = &mut run.history[..] else {
-                    unreachable!("there are more")
+                let [.., notification, lost] = &mut run.history[..] else {
+                    unreachable!("the history has at least two events")
                 };
-                lost.time = told.time;
+                lost.time = notification.time;
             }
             let report = report(&run, NAME);
             assert_eq!(report.ok(), ok, "{}", report.detail);
@@ -200,9 +208,9 @@ mod tests {
 
     #[test]
     fn releasing_while_still_acting_is_found() {
-        let (mut ensemble, first, second) = contest();
-        ensemble.now(1, delete("/lock/x-0000000000"));
-        ensemble.now(2, list("/lock"));
+        let (mut ensemble, first, second) = two_contenders();
+        ensemble.execute(1, delete("/lock/x-0000000000"));
+        ensemble.execute(2, list("/lock"));
         ensemble.step(2, "/lock", acquired(second));
         ensemble.step(1, "/lock", RecipeStep::LockReleased { token: first });
         assert!(detail(&ensemble.finish()).contains("while its holder was still active"));
@@ -210,7 +218,7 @@ mod tests {
 
     #[test]
     fn a_claim_needs_its_own_living_node() {
-        let (mut ensemble, first, _) = contest();
+        let (mut ensemble, first, _) = two_contenders();
         ensemble.step(2, "/lock", acquired(first));
         let run = ensemble.clone().finish();
         assert!(detail(&run).contains("not to the client's session"));
@@ -223,10 +231,10 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_after_ones_own_node_was_seen_gone_is_found() {
-        let (mut ensemble, first, _) = contest();
+    fn a_claim_after_deleting_its_node_is_found() {
+        let (mut ensemble, first, _) = two_contenders();
         ensemble.step(1, "/lock", RecipeStep::LockReleased { token: first });
-        ensemble.now(1, delete("/lock/x-0000000000"));
+        ensemble.execute(1, delete("/lock/x-0000000000"));
         ensemble.step(1, "/lock", acquired(first));
         assert!(detail(&ensemble.finish()).contains("was already deleted"));
     }

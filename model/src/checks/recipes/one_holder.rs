@@ -2,7 +2,8 @@
 //!
 //! A claim is the period in which a party assumes that it holds something (see `claim.rs` in
 //! `zabsim-types`). It has no token or node, so only virtual time orders claims. An overlap is
-//! excused while either holder is paused or has just resumed, because that holder could not know.
+//! excused while either holder is paused or has just resumed, because that holder cannot yet know
+//! that it lost the claim.
 //!
 //! Source: Gray and Cheriton, "Leases" (SOSP'89); Curator's tech note on session loss;
 //! apache/samza#499.
@@ -34,7 +35,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         &evidence.options.unaware,
         evidence.since,
         &mut |overlap| match overlap.counts_from {
-            Some(at) => finding.fail_about(at, &overlap.claims(), || overlap.diagnosis()),
+            Some(at) => finding.fail_with_events(at, &overlap.claims(), || overlap.diagnosis()),
             None => excused += 1,
         },
     );
@@ -94,7 +95,8 @@ struct Overlap<'s, 'a> {
     newer: &'s ClaimPeriod<'a>,
     from: Time,
     until: Time,
-    /// The first time at which neither holder is excused, or `None` if the whole overlap is.
+    /// The first time at which neither holder is excused, or `None` if the whole overlap is
+    /// excused.
     unexcused: Option<Time>,
     /// Like `unexcused`, but no earlier than the start of the checked period.
     counts_from: Option<Time>,
@@ -159,7 +161,7 @@ fn each_overlap<'a>(
     visit: &mut dyn FnMut(&Overlap<'_, 'a>),
 ) -> u64 {
     let periods = periods(events);
-    let unaware = Spans::new(unaware);
+    let unaware = UnawareSpans::new(unaware);
     let mut by_object: Lookup<&str, Vec<&ClaimPeriod<'a>>> = Lookup::new();
     for newer in periods
         .iter()
@@ -175,9 +177,11 @@ fn each_overlap<'a>(
             if from.max(since) >= until {
                 continue;
             }
-            let unexcused = unaware.first_known(from, until, [older, newer]);
+            let unexcused = unaware.first_unexcused_time(from, until, [older, newer]);
             let counts_from = match unexcused {
-                Some(at) if at < since => unaware.first_known(since, until, [older, newer]),
+                Some(at) if at < since => {
+                    unaware.first_unexcused_time(since, until, [older, newer])
+                }
                 unexcused => unexcused,
             };
             visit(&Overlap {
@@ -230,25 +234,30 @@ fn periods<'a>(events: impl Iterator<Item = (At, &'a HistoryEvent)>) -> Vec<Clai
 
 /// The periods in which each holder could not observe events. The key `None` applies to all
 /// holders.
-struct Spans<'a>(Lookup<Option<&'a str>, Vec<(Time, Time)>>);
+struct UnawareSpans<'a>(Lookup<Option<&'a str>, Vec<(Time, Time)>>);
 
-impl<'a> Spans<'a> {
-    fn new(unaware: &'a [Unaware]) -> Spans<'a> {
+impl<'a> UnawareSpans<'a> {
+    fn new(unaware: &'a [Unaware]) -> UnawareSpans<'a> {
         let mut spans: Lookup<_, Vec<(Time, Time)>> = Lookup::new();
         for one in unaware {
             let own = spans.entry(one.who.as_deref()).or_default();
             own.push((one.from, one.until));
         }
-        Spans(spans)
+        UnawareSpans(spans)
     }
 
     /// The first time in `from..until` at which neither holder is excused, if any.
-    fn first_known(&self, from: Time, until: Time, holders: [&ClaimPeriod<'_>; 2]) -> Option<Time> {
+    fn first_unexcused_time(
+        &self,
+        from: Time,
+        until: Time,
+        holders: [&ClaimPeriod<'_>; 2],
+    ) -> Option<Time> {
         let mut at = from;
         while at < until {
             let excuses = holders.iter().flat_map(|holder| {
                 let (who, grace_us) = (&*holder.claim.who, holder.grace_us());
-                [Some(who), None].map(|who| self.excuses(who, at, grace_us))
+                [Some(who), None].map(|who| self.excused_until(who, at, grace_us))
             });
             match excuses.flatten().max() {
                 Some(excused) => at = excused,
@@ -259,7 +268,7 @@ impl<'a> Spans<'a> {
     }
 
     /// If `who` is excused at time `at`, returns the end of the excuse, including the grace period.
-    fn excuses(&self, who: Option<&str>, at: Time, grace_us: u64) -> Option<Time> {
+    fn excused_until(&self, who: Option<&str>, at: Time, grace_us: u64) -> Option<Time> {
         let spans = self.0.get(&who)?;
         let begun = spans.partition_point(|(from, _)| *from <= at);
         let (_, until) = spans[..begun].last()?;
@@ -324,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn one_after_the_other_is_right() {
+    fn consecutive_claims_are_legal() {
         let claims = [(1, "one", "+"), (5, "one", "-"), (5, "two", "+")];
         let report = run_check(&claims, &[]);
         assert!(report.ok() && report.examined == 2, "{}", report.detail);
@@ -348,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_holder_could_not_know_is_excused_and_counted() {
+    fn an_overlap_during_a_pause_is_excused_and_counted() {
         let claims = |end| [(0, "one", "+"), (5_000, "two", "+"), (end, "one", "-")];
         let paused = [(Some("one"), 1_000, 6_000)];
         let excused = run_check(&claims(6_100), &paused);
@@ -373,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn one_pause_after_the_other_excuses_both() {
+    fn consecutive_pauses_excuse_the_whole_overlap() {
         let claims = [(0, "one", "+"), (5_000, "two", "+"), (9_000, "one", "-")];
         let pauses = [(Some("one"), 1_000, 6_000), (Some("two"), 6_050, 8_950)];
         assert!(run_check(&claims, &pauses).ok());

@@ -13,7 +13,7 @@
 //! Source: ZooKeeper's leader election recipe; Curator `LeaderLatch`; "at most one leader per term"
 //! as in Raft (Ongaro 2014) and Chubby's lease epochs.
 
-use super::claims::{ContenderIndex, Recipe, holds, verify_claim};
+use super::claims::{ContenderIndex, Recipe, collect_holds, verify_claim};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
@@ -25,23 +25,23 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
-    let field = ContenderIndex::new(&evidence.history, replay);
+    let contenders = ContenderIndex::new(&evidence.history, replay);
     let mut finding = evidence.finding();
     let mut leaders = Lookup::new();
     let mut terms = Lookup::new();
     let mut late = 0;
     let mut newest = Lookup::new();
-    for hold in holds(evidence, Recipe::Election) {
-        verify_claim(&hold, &field, Recipe::Election, &mut finding);
+    for hold in collect_holds(evidence, Recipe::Election) {
+        verify_claim(&hold, &contenders, Recipe::Election, &mut finding);
         let (object, term) = (hold.object, hold.token);
         let leader = *leaders.entry((object, term)).or_insert(hold.process);
         if leader != hold.process {
-            let about = field.about(&hold, Recipe::Election, &[term]);
-            finding.fail_about(hold.from, &about, || {
+            let about = contenders.evidence_positions(&hold, Recipe::Election, &[term]);
+            finding.fail_with_events(hold.from, &about, || {
                 diagnosis!(
                     "two-leaders-in-term",
                     "term {term} of {object} is led by clients {} and {}",
@@ -53,8 +53,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         // The same session may lead again in its term after it was disconnected for a while.
         let before = terms.insert((object, hold.process), term);
         if let Some(before) = before.filter(|before| *before > term) {
-            let about = field.about(&hold, Recipe::Election, &[before, term]);
-            finding.fail_about(hold.from, &about, || {
+            let about = contenders.evidence_positions(&hold, Recipe::Election, &[before, term]);
+            finding.fail_with_events(hold.from, &about, || {
                 diagnosis!(
                     "term-decreased",
                     "client {} leads {object} in term {term} after leading in term {before}",
@@ -83,18 +83,18 @@ mod tests {
         RecipeStep::LeaderElected { term }
     }
 
-    fn contest() -> (TestEnsemble, Zxid, Zxid) {
+    fn two_contenders() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/vote"));
-        let first = ensemble.now(1, ephemeral_sequential("/vote/x-"));
-        let second = ensemble.now(2, ephemeral_sequential("/vote/x-"));
-        ensemble.now(1, list("/vote"));
+        ensemble.execute(1, create("/vote"));
+        let first = ensemble.execute(1, ephemeral_sequential("/vote/x-"));
+        let second = ensemble.execute(2, ephemeral_sequential("/vote/x-"));
+        ensemble.execute(1, list("/vote"));
         (ensemble, first, second)
     }
 
     #[test]
     fn a_term_has_one_leader() {
-        let (mut ensemble, first, _) = contest();
+        let (mut ensemble, first, _) = two_contenders();
         ensemble.step(1, "/vote", elected(first));
         assert!(report(&ensemble.clone().finish(), NAME).ok());
         ensemble.step(2, "/vote", elected(first));
@@ -103,8 +103,8 @@ mod tests {
 
     #[test]
     fn only_the_first_candidate_leads() {
-        let (mut ensemble, _, second) = contest();
-        ensemble.now(2, list("/vote"));
+        let (mut ensemble, _, second) = two_contenders();
+        ensemble.execute(2, list("/vote"));
         ensemble.step(2, "/vote", elected(second));
         assert!(
             report(&ensemble.finish(), NAME)
@@ -116,10 +116,10 @@ mod tests {
     /// Client 1 wins, is paused, and announces its term only after client 2 has become leader.
     #[test]
     fn a_paused_client_may_announce_late() {
-        let (mut ensemble, first, second) = contest();
-        ensemble.lose(1);
+        let (mut ensemble, first, second) = two_contenders();
+        ensemble.disconnect(1);
         ensemble.expire(1);
-        ensemble.now(2, list("/vote"));
+        ensemble.execute(2, list("/vote"));
         ensemble.step(2, "/vote", elected(second));
         let mut run = ensemble.finish();
         let mut late = run.history.last().expect("a step").clone();

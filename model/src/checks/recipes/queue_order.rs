@@ -1,14 +1,14 @@
 //! Queue order: each element is taken at most once, in order of rank and then of age.
 //!
 //! A client that reports taking an element must be the one that deleted it, and no other client may
-//! report it. At the deletion, no preceding element may remain that the client had seen, either
-//! because it is older or because it was in the client's listing. Processing is not guaranteed,
+//! report it. The client must not skip an element that it has seen. An element counts as seen if it
+//! is older than the taken one or was in the client's listing. Processing is not guaranteed,
 //! because a client may crash after taking an element.
 //!
 //! Source: Herlihy and Wing, "Linearizability" (TOPLAS 1990), with the order given by the log;
 //! ZooKeeper's queue recipe.
 
-use super::elements::{What, each_change};
+use super::elements::{ChangeKind, each_change};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
@@ -24,7 +24,7 @@ pub(crate) const CHECK: Check = Check {
 };
 
 /// The deletion of an element.
-struct Gone {
+struct Deletion {
     /// The index of the client that deleted it, if known.
     by: Option<u32>,
     /// A preceding element that still existed and that the client had seen, if any.
@@ -43,9 +43,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let queues: LookupSet<u32> = taken().map(|(record, ..)| record.object).collect();
     let mut finding = evidence.finding();
     let seen = taken().map(|(record, item, seen)| ((record.client, record.object, item), seen));
-    let ends = match ends(evidence, &queues, &seen.collect()) {
-        Ok(ends) => ends,
-        Err(why) => return Finding::nothing(&why),
+    let deletions = match collect_deletions(evidence, &queues, &seen.collect()) {
+        Ok(deletions) => deletions,
+        Err(why) => return Finding::skipped(&why),
     };
     let mut takers: Lookup<(u32, Zxid), u32> = Lookup::new();
     for (record, item, _) in taken() {
@@ -57,7 +57,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             client(record.client)
         );
         let mut fail = |why: Diagnosis| {
-            finding.fail_about(history.time(record.at), &[record.at], || {
+            finding.fail_with_events(history.time(record.at), &[record.at], || {
                 why.map_message(|why| format!("{claim}, {why}"))
             });
         };
@@ -69,15 +69,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             ));
             continue;
         }
-        match ends.get(&(record.object, item)) {
+        match deletions.get(&(record.object, item)) {
             None => fail(diagnosis!("taken-but-not-deleted", "but did not delete it")),
-            Some(Gone { by, .. }) if *by != Some(record.client) => {
+            Some(Deletion { by, .. }) if *by != Some(record.client) => {
                 fail(diagnosis!(
                     "deleted-by-other-client",
                     "but another client deleted it"
                 ));
             }
-            Some(Gone {
+            Some(Deletion {
                 before: Some(other),
                 ..
             }) => fail(diagnosis!(
@@ -92,20 +92,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 
 /// The deletion of each element of `queues`. `seen` maps (client, queue, element) to the zxid at
 /// which the client chose the element.
-fn ends(
+fn collect_deletions(
     evidence: &Evidence<'_>,
     queues: &LookupSet<u32>,
     seen: &Lookup<(u32, u32, Zxid), Zxid>,
-) -> Result<Lookup<(u32, Zxid), Gone>, String> {
-    let replay = evidence.whole_replay()?;
-    let mut ends = Lookup::new();
+) -> Result<Lookup<(u32, Zxid), Deletion>, String> {
+    let replay = evidence.completed_replay()?;
+    let mut deletions = Lookup::new();
     // Each queue's elements, in the order in which they must be taken.
     let mut waiting: Lookup<u32, BTreeSet<(u32, Zxid)>> = Lookup::new();
     each_change(evidence, replay, queues, |change| {
         let (queue, item) = (change.queue, change.item);
         let waiting = waiting.entry(queue).or_default();
         let place = (rank(change.path), item);
-        let What::Goes(by) = change.what else {
+        let ChangeKind::Deleted(by) = change.what else {
             waiting.insert(place);
             return;
         };
@@ -115,9 +115,9 @@ fn ends(
         let mut first = waiting.range(..place).map(|(_, other)| *other);
         let before = first.find(|other| *other < item || *other <= seen);
         let by = by.map(|call| call.client);
-        ends.insert((queue, item), Gone { by, before });
+        deletions.insert((queue, item), Deletion { by, before });
     });
-    Ok(ends)
+    Ok(deletions)
 }
 
 /// The rank in an element's name, or 0 if it has none.
@@ -137,17 +137,17 @@ mod tests {
     /// Two clients, and a queue of two elements.
     fn queue() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/queue"));
-        let first = ensemble.now(1, create("/queue/a"));
-        let second = ensemble.now(2, create("/queue/b"));
+        ensemble.execute(1, create("/queue"));
+        let first = ensemble.execute(1, create("/queue/a"));
+        let second = ensemble.execute(2, create("/queue/b"));
         (ensemble, first, second)
     }
 
-    fn takes(ensemble: &mut TestEnsemble, client: u32, item: Zxid) {
-        chooses(ensemble, client, item, item);
+    fn record_take(ensemble: &mut TestEnsemble, client: u32, item: Zxid) {
+        record_take_as_of(ensemble, client, item, item);
     }
 
-    fn chooses(ensemble: &mut TestEnsemble, client: u32, item: Zxid, seen: Zxid) {
+    fn record_take_as_of(ensemble: &mut TestEnsemble, client: u32, item: Zxid, seen: Zxid) {
         ensemble.step(client, "/queue", RecipeStep::ItemTaken { item, seen });
     }
 
@@ -156,23 +156,23 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_first_and_each_once() {
+    fn elements_are_taken_oldest_first_and_only_once() {
         let (mut ensemble, first, second) = queue();
-        ensemble.now(2, delete("/queue/a"));
-        takes(&mut ensemble, 2, first);
-        ensemble.now(1, delete("/queue/b"));
-        takes(&mut ensemble, 1, second);
-        let fits = report(&ensemble.clone().finish(), NAME);
-        assert!(fits.ok() && fits.examined == 2, "{}", fits.detail);
-        takes(&mut ensemble, 1, first);
+        ensemble.execute(2, delete("/queue/a"));
+        record_take(&mut ensemble, 2, first);
+        ensemble.execute(1, delete("/queue/b"));
+        record_take(&mut ensemble, 1, second);
+        let legal = report(&ensemble.clone().finish(), NAME);
+        assert!(legal.ok() && legal.examined == 2, "{}", legal.detail);
+        record_take(&mut ensemble, 1, first);
         assert!(detail(ensemble).contains("and so did client 2"));
     }
 
     #[test]
-    fn a_younger_one_first_is_found() {
+    fn skipping_an_older_element_is_found() {
         let (mut ensemble, _, second) = queue();
-        ensemble.now(1, delete("/queue/b"));
-        takes(&mut ensemble, 1, second);
+        ensemble.execute(1, delete("/queue/b"));
+        record_take(&mut ensemble, 1, second);
         assert!(detail(ensemble).contains("was ahead of it in the queue"));
     }
 
@@ -181,13 +181,13 @@ mod tests {
     #[test]
     fn a_lesser_rank_goes_first_once_it_was_seen() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/queue"));
-        let late = ensemble.now(1, create("/queue/a-rank-10-item-0"));
-        let lesser = ensemble.now(1, create("/queue/b-rank-9-item-1"));
-        ensemble.now(2, delete("/queue/a-rank-10-item-0"));
+        ensemble.execute(1, create("/queue"));
+        let late = ensemble.execute(1, create("/queue/a-rank-10-item-0"));
+        let lesser = ensemble.execute(1, create("/queue/b-rank-9-item-1"));
+        ensemble.execute(2, delete("/queue/a-rank-10-item-0"));
         for (seen, ok) in [(late, true), (lesser, false)] {
             let mut ensemble = ensemble.clone();
-            chooses(&mut ensemble, 2, late, seen);
+            record_take_as_of(&mut ensemble, 2, late, seen);
             assert_eq!(report(&ensemble.finish(), NAME).ok(), ok);
         }
     }
@@ -195,9 +195,9 @@ mod tests {
     #[test]
     fn taking_an_element_requires_deleting_it() {
         let (mut ensemble, first, _) = queue();
-        takes(&mut ensemble, 1, first);
+        record_take(&mut ensemble, 1, first);
         assert!(detail(ensemble.clone()).contains("did not delete it"));
-        ensemble.now(2, delete("/queue/a"));
+        ensemble.execute(2, delete("/queue/a"));
         assert!(detail(ensemble).contains("another client deleted it"));
     }
 }

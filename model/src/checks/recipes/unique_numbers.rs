@@ -27,7 +27,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.examined += 1;
         let client = |place: u32| history.clients()[place as usize].0;
         if let Some(other) = owners.insert((record.object, number), record.client) {
-            finding.fail_about(history.time(record.at), &[record.at], || {
+            finding.fail_with_events(history.time(record.at), &[record.at], || {
                 let source = history.objects[record.object as usize];
                 let (one, other) = (client(record.client), client(other));
                 diagnosis!(
@@ -39,7 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
         let before = last.insert((record.client, source), number);
         if let Some(before) = before.filter(|before| *before > number) {
-            finding.fail_about(history.time(record.at), &[record.at], || {
+            finding.fail_with_events(history.time(record.at), &[record.at], || {
                 let (one, source) = (
                     client(record.client),
                     history.objects[record.object as usize],
@@ -62,23 +62,23 @@ mod tests {
     const NAME: &str = "unique-numbers";
 
     #[test]
-    fn numbers_differ() {
+    fn reused_and_decreasing_numbers_are_found() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        let draws = |ensemble: &mut TestEnsemble, client, number| {
+        let record_number = |ensemble: &mut TestEnsemble, client, number| {
             let source = u64::from(number > 9);
             ensemble.step(client, "/ids", RecipeStep::NumberDrawn { source, number });
         };
-        draws(&mut ensemble, 1, 10);
-        draws(&mut ensemble, 2, 3);
-        draws(&mut ensemble, 1, 12);
-        draws(&mut ensemble, 1, 1);
-        let fits = report(&ensemble.clone().finish(), NAME);
-        assert!(fits.ok() && fits.examined == 4, "{}", fits.detail);
+        record_number(&mut ensemble, 1, 10);
+        record_number(&mut ensemble, 2, 3);
+        record_number(&mut ensemble, 1, 12);
+        record_number(&mut ensemble, 1, 1);
+        let legal = report(&ensemble.clone().finish(), NAME);
+        assert!(legal.ok() && legal.examined == 4, "{}", legal.detail);
         let mut falling = ensemble.clone();
-        draws(&mut falling, 1, 11);
+        record_number(&mut falling, 1, 11);
         let detail = report(&falling.finish(), NAME).detail;
         assert!(detail.contains("after receiving 12"), "{detail}");
-        draws(&mut ensemble, 2, 12);
+        record_number(&mut ensemble, 2, 12);
         assert!(
             report(&ensemble.finish(), NAME)
                 .detail

@@ -1,7 +1,7 @@
 //! IP addresses of individual clients, for `ip` ACLs and `whoAmI`.
 //!
-//! They are stored among the identities that all connections have, under the scheme `ip@N` for
-//! client N. No ACL can name that scheme, so such an entry grants nothing to other clients.
+//! Client N's address is stored in [`Options::identities`] under the scheme `ip@N`. All connections
+//! share that list, but no ACL can name the scheme, so the entry grants nothing to other clients.
 
 use crate::checks::Options;
 use std::net::Ipv4Addr;
@@ -23,7 +23,7 @@ impl Options {
     }
 }
 
-/// The client and address of such an entry, or `None` for an identity that all clients share.
+/// Parses an `ip@N` identity into its client and address. Returns `None` for other identities.
 pub(crate) fn parse(id: &Id) -> Option<(ProcessId, Ipv4Addr)> {
     let client = id.scheme.strip_prefix(PREFIX)?.parse().ok()?;
     Some((ProcessId(client), id.id.parse().ok()?))

@@ -59,10 +59,11 @@ fn is_refusal(code: ErrorCode) -> bool {
 /// repeatedly and the history's events are much larger.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Call<'a> {
-    made: &'a HistoryEvent,
+    invoke_event: &'a HistoryEvent,
     /// The reply, if the outcome is `Ok`.
     reply: Option<&'a Reply>,
-    /// The session in which the request completed, or else was sent, or else was invoked.
+    /// The session in which the request completed. Without a response, the session in which it was
+    /// sent, or in which it was invoked if it was never sent.
     pub session: SessionId,
     /// The zxid in the reply's header, or zero if there is none.
     pub zxid: Zxid,
@@ -94,7 +95,7 @@ enum End {
 
 /// A summary of the `Stat` in a response.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shown {
+pub(crate) struct StatSummary {
     /// The call's index.
     pub call: u32,
     /// The highest of czxid, mzxid and pzxid.
@@ -111,10 +112,10 @@ impl CallFlags {
     const UPDATE: u16 = 1;
     const READ: u16 = 1 << 1;
     /// The response carries the zxid of the state that produced it.
-    const NAMES_STATE: u16 = 1 << 2;
+    const HAS_STATE_ZXID: u16 = 1 << 2;
     const WATCHES: u16 = 1 << 3;
     const SYNC: u16 = 1 << 4;
-    const PROOF: u16 = 1 << 5;
+    const ADD_AUTH: u16 = 1 << 5;
     const MULTI: u16 = 1 << 6;
     const SEQUENTIAL: u16 = 1 << 7;
     const CLOSE: u16 = 1 << 8;
@@ -123,7 +124,7 @@ impl CallFlags {
 
     fn of(op: &Op) -> CallFlags {
         let kind = match op {
-            Op::AddAuth { .. } => CallFlags::PROOF,
+            Op::AddAuth { .. } => CallFlags::ADD_AUTH,
             Op::Sync { .. } => CallFlags::SYNC,
             Op::Multi { .. } => CallFlags::MULTI,
             Op::CloseSession => CallFlags::CLOSE,
@@ -145,12 +146,12 @@ impl CallFlags {
         flags.set(CallFlags::WATCHES, watch_of(op, true).is_some());
         // The responses to `addAuth` and to a `check` outside a multi reflect no state.
         let stateless = matches!(op, Op::AddAuth { .. } | Op::Check { .. });
-        flags.set(CallFlags::NAMES_STATE, !stateless);
+        flags.set(CallFlags::HAS_STATE_ZXID, !stateless);
         flags
     }
 
-    fn set(&mut self, what: u16, also: bool) {
-        self.0 |= if also { what } else { 0 };
+    fn set(&mut self, what: u16, condition: bool) {
+        self.0 |= if condition { what } else { 0 };
     }
 
     fn is(self, what: u16) -> bool {
@@ -160,9 +161,9 @@ impl CallFlags {
 
 impl<'a> Call<'a> {
     /// A newly invoked call, without an outcome.
-    pub(crate) fn made(event: &'a HistoryEvent, request: &Op, at: At, client: u32) -> Call<'a> {
+    pub(crate) fn new(event: &'a HistoryEvent, request: &Op, at: At, client: u32) -> Call<'a> {
         Call {
-            made: event,
+            invoke_event: event,
             reply: None,
             session: event.session,
             zxid: Zxid::ZERO,
@@ -203,12 +204,12 @@ impl<'a> Call<'a> {
         // This marker means that the response reflects no state.
         if zxid == Zxid::NO_STATE {
             self.zxid = Zxid::ZERO;
-            self.flags.0 &= !CallFlags::NAMES_STATE;
+            self.flags.0 &= !CallFlags::HAS_STATE_ZXID;
         }
     }
 
     /// Marks the call as closing a session that is not in the log.
-    pub(crate) fn closes_unlogged(&mut self) {
+    pub(crate) fn mark_as_unlogged_close(&mut self) {
         self.flags.0 |= CallFlags::CLOSES_UNLOGGED;
     }
 
@@ -230,14 +231,14 @@ impl<'a> Call<'a> {
     }
 
     fn invocation(&self) -> (CallId, &'a Op) {
-        match &self.made.kind {
+        match &self.invoke_event.kind {
             HistoryKind::Invoke { id, request } => (*id, request),
             _ => unreachable!("a call starts with an invocation"),
         }
     }
 
     pub fn process(&self) -> ProcessId {
-        self.made.process
+        self.invoke_event.process
     }
 
     pub fn outcome(&self) -> Outcome<'a> {
@@ -284,8 +285,8 @@ impl<'a> Call<'a> {
     }
 
     /// Whether the response carries the zxid of the state that produced it.
-    pub fn names_state(&self) -> bool {
-        self.is_definite() && self.flags.is(CallFlags::NAMES_STATE)
+    pub fn has_state_zxid(&self) -> bool {
+        self.is_definite() && self.flags.is(CallFlags::HAS_STATE_ZXID)
     }
 
     /// The position of the definite response, or `NEVER`. After a connection loss, the request may
@@ -312,8 +313,8 @@ impl<'a> Call<'a> {
     }
 
     /// Whether the request is an `addAuth`.
-    pub fn is_proof(&self) -> bool {
-        self.flags.is(CallFlags::PROOF)
+    pub fn is_add_auth(&self) -> bool {
+        self.flags.is(CallFlags::ADD_AUTH)
     }
 
     pub fn is_multi(&self) -> bool {

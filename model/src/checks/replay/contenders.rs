@@ -13,30 +13,30 @@ pub(crate) struct Contender {
     /// The index of the node's parent in [`History::objects`].
     pub object: u32,
     pub owner: SessionId,
-    pub made: Zxid,
+    pub created: Zxid,
     /// The transaction that deleted the node, or `None` if it still exists.
-    pub gone: Option<Zxid>,
+    pub deleted: Option<Zxid>,
     /// Whether the end of its session deleted it.
-    pub with_session: bool,
+    pub deleted_by_session_end: bool,
 }
 
 /// Collects the ephemeral children of the recipes' objects.
-pub(crate) struct Contended<'h, 'a> {
+pub(crate) struct ContenderTracker<'h, 'a> {
     history: &'h History<'a>,
     alive: Lookup<ZPath, u32>,
     pub all: Vec<Contender>,
 }
 
-impl<'h, 'a> Contended<'h, 'a> {
-    pub fn new(history: &'h History<'a>) -> Contended<'h, 'a> {
-        Contended {
+impl<'h, 'a> ContenderTracker<'h, 'a> {
+    pub fn new(history: &'h History<'a>) -> ContenderTracker<'h, 'a> {
+        ContenderTracker {
             history,
             alive: Lookup::default(),
             all: Vec::new(),
         }
     }
 
-    pub fn note(&mut self, model: &Model, txn: &CommittedTxn) {
+    pub fn record_txn(&mut self, model: &Model, txn: &CommittedTxn) {
         if self.history.objects.is_empty() {
             return;
         }
@@ -60,17 +60,17 @@ impl<'h, 'a> Contended<'h, 'a> {
                             path: path.clone(),
                             object,
                             owner,
-                            made: txn.zxid,
-                            gone: None,
-                            with_session: false,
+                            created: txn.zxid,
+                            deleted: None,
+                            deleted_by_session_end: false,
                         });
                     }
                 }
                 WatchKind::NodeDeleted => {
                     if let Some(at) = self.alive.remove(path) {
                         let contender = &mut self.all[at as usize];
-                        contender.gone = Some(txn.zxid);
-                        contender.with_session = txn.what == TxnKind::CloseSession;
+                        contender.deleted = Some(txn.zxid);
+                        contender.deleted_by_session_end = txn.what == TxnKind::CloseSession;
                     }
                 }
                 _ => {}

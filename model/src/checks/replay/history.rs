@@ -1,6 +1,6 @@
 //! An index of a history: each request with its outcome, and each session's calls in order.
 
-pub(crate) use super::call::{At, Call, NEVER, Outcome, Shown};
+pub(crate) use super::call::{At, Call, NEVER, Outcome, StatSummary};
 use super::index::{ById, Clients};
 use crate::reference::digest;
 use std::collections::BTreeMap;
@@ -66,7 +66,7 @@ pub(crate) struct History<'a> {
     /// The indexes of the definite calls that carry a state's zxid, in response order.
     pub answered: Vec<u32>,
     /// The `Stat` summaries of those responses that have one, in the same order.
-    pub shown: Vec<Shown>,
+    pub shown: Vec<StatSummary>,
     /// Indices of the syncs, in order of invocation.
     pub syncs: Vec<u32>,
     /// In order of first appearance.
@@ -78,35 +78,36 @@ pub(crate) struct History<'a> {
     /// The replacement for `common` of each client that has its own address, by client index.
     addressed: Lookup<u32, Vec<Id>>,
     /// The changes in each client's identities over time, by client index.
-    identities: Vec<Vec<Proven>>,
+    identities: Vec<Vec<IdentitySet>>,
     /// For each client, `common` and all identities that it ever tried to add. Empty if it tried
     /// none.
-    ever_proven: Vec<Vec<Id>>,
+    ever_attempted: Vec<Vec<Id>>,
+    /// The index in `sessions` of each session ID.
     slots: Lookup<i64, u32>,
     by_id: ById,
     clients: Clients,
     /// The zxid and position of each response that set a new highest zxid.
-    news: OnceLock<Vec<(Zxid, At)>>,
+    zxid_advances: OnceLock<Vec<(Zxid, At)>>,
 }
 
-/// A step in four bytes: the index of a completed call, or `TOLD`. It lets the checks scan steps
-/// without loading events.
+/// A step in four bytes: the index of a completed call, or `NOTIFICATION`. It lets the checks scan
+/// steps without loading events.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Mark(u32);
 
 impl Mark {
-    const TOLD: Mark = Mark(u32::MAX);
+    const NOTIFICATION: Mark = Mark(u32::MAX);
 }
 
 /// A client's identities from a given position on.
 #[derive(Clone, Debug)]
-struct Proven {
+struct IdentitySet {
     /// The position at which this set took effect.
     begun: At,
     /// The identities that a server confirmed.
     answered: Vec<Id>,
     /// The confirmed identities, and those whose `addAuth` got no reply.
-    asked: Vec<Id>,
+    attempted: Vec<Id>,
 }
 
 impl<'a> History<'a> {
@@ -135,15 +136,15 @@ impl<'a> History<'a> {
             given: common.to_vec(),
             addressed: Lookup::default(),
             identities: Vec::new(),
-            ever_proven: Vec::new(),
+            ever_attempted: Vec::new(),
             slots: Lookup::default(),
             by_id: ById::for_history(events.len()),
             clients: Clients::default(),
-            news: OnceLock::new(),
+            zxid_advances: OnceLock::new(),
         };
         for (at, event) in events.iter().enumerate() {
             history.times.push(event.time);
-            history.take(at as At, event).map_err(|what| {
+            history.index_event(at as At, event).map_err(|what| {
                 (
                     event.time,
                     what.map_message(|what| format!("event {}: {what}", at + 1)),
@@ -197,7 +198,7 @@ impl<'a> History<'a> {
     pub fn steps(&self) -> impl Iterator<Item = (At, Step<'a>)> {
         self.marks.iter().map(|(at, mark)| {
             let step = match *mark {
-                Mark::TOLD => Step::Event(&self.events[*at as usize]),
+                Mark::NOTIFICATION => Step::Event(&self.events[*at as usize]),
                 Mark(call) => Step::Done(call),
             };
             (*at, step)
@@ -221,7 +222,7 @@ impl<'a> History<'a> {
 
     /// The index of a client in `clients`.
     pub fn client(&self, process: ProcessId) -> usize {
-        self.clients.place(process)
+        self.clients.index_of(process)
     }
 
     /// The index of a session in `sessions`, or `None` if it made no calls.
@@ -238,18 +239,21 @@ impl<'a> History<'a> {
     /// The time of the first response at or after `zxid`, or the end of the history if there is
     /// none.
     pub fn seen(&self, zxid: Zxid) -> Time {
-        let news = self.news.get_or_init(|| {
-            let mut news: Vec<(Zxid, At)> = Vec::new();
+        let zxid_advances = self.zxid_advances.get_or_init(|| {
+            let mut zxid_advances: Vec<(Zxid, At)> = Vec::new();
             for at in &self.answered {
                 let call = &self.calls[*at as usize];
-                if news.last().is_none_or(|(newest, _)| *newest < call.zxid) {
-                    news.push((call.zxid, call.done));
+                if zxid_advances
+                    .last()
+                    .is_none_or(|(newest, _)| *newest < call.zxid)
+                {
+                    zxid_advances.push((call.zxid, call.done));
                 }
             }
-            news
+            zxid_advances
         });
-        let first = news.partition_point(|(newest, _)| *newest < zxid);
-        self.time(news.get(first).map_or(NEVER, |(_, at)| *at))
+        let first = zxid_advances.partition_point(|(newest, _)| *newest < zxid);
+        self.time(zxid_advances.get(first).map_or(NEVER, |(_, at)| *at))
     }
 
     /// The time of each event.
@@ -257,11 +261,11 @@ impl<'a> History<'a> {
         &self.times
     }
 
-    fn take(&mut self, at: At, event: &'a HistoryEvent) -> Result<(), Diagnosis> {
+    fn index_event(&mut self, at: At, event: &'a HistoryEvent) -> Result<(), Diagnosis> {
         let client = match event.kind {
             // A claim's holder need not be a client.
             HistoryKind::Claim(_) => 0,
-            _ => self.clients.place_or_new(event.process),
+            _ => self.clients.index_or_insert(event.process),
         };
         match &event.kind {
             HistoryKind::Invoke { id, request } => {
@@ -273,7 +277,7 @@ impl<'a> History<'a> {
                         id.0
                     ));
                 }
-                let call = Call::made(event, request, at, client);
+                let call = Call::new(event, request, at, client);
                 if call.is_sync() {
                     self.syncs.push(index);
                 }
@@ -309,7 +313,7 @@ impl<'a> History<'a> {
                 self.complete((at, event, client), *id, outcome, header)?;
             }
             HistoryKind::Watch { .. } | HistoryKind::Session { .. } => {
-                self.marks.push((at, Mark::TOLD));
+                self.marks.push((at, Mark::NOTIFICATION));
                 self.notified.push(at);
             }
             HistoryKind::Recipe(recipe) => {
@@ -362,10 +366,10 @@ impl<'a> History<'a> {
             ));
         }
         call.end(at, event.session, outcome, header);
-        if call.names_state() {
+        if call.has_state_zxid() {
             self.answered.push(index);
             if let Some(stat) = call.stat() {
-                self.shown.push(Shown {
+                self.shown.push(StatSummary {
                     call: index,
                     newest: stat.czxid.max(stat.mzxid).max(stat.pzxid),
                     owner: stat.ephemeral_owner,
@@ -375,33 +379,40 @@ impl<'a> History<'a> {
         Ok(())
     }
 
-    /// The fewest and most identities with which a call may have executed: those confirmed for
-    /// `addAuth` calls before its invocation, and all those attempted before its response.
+    /// Returns the smallest and the largest set of identities with which a call may have executed.
+    /// The smallest has the confirmed `addAuth` calls that precede the call's invocation. The
+    /// largest has all those attempted before its response.
     ///
     /// An `addAuth` may overtake earlier requests, and one without a reply may or may not count.
     /// Clients authenticate again on each connection.
     pub fn identities(&self, call: &Call<'_>) -> (&[Id], &[Id]) {
-        let early = self.proven_at(call, call.invoked);
-        let late = self.proven_at(call, call.done);
+        let early = self.identities_at(call, call.invoked);
+        let late = self.identities_at(call, call.done);
         (
-            early.map_or(self.unproven(call.client), |proven| &proven.answered),
-            late.map_or(self.unproven(call.client), |proven| &proven.asked),
+            early.map_or(self.base_identities(call.client), |auth_state| {
+                &auth_state.answered
+            }),
+            late.map_or(self.base_identities(call.client), |auth_state| {
+                &auth_state.attempted
+            }),
         )
     }
 
-    /// The identities of a call that got no reply: all that its client tried to add before it.
-    /// Servers execute a connection's requests in order, and the client authenticates again on the
-    /// next connection.
+    /// The identities of a call that got no reply. They include every earlier `addAuth` of its
+    /// client, because servers execute a connection's requests in order and the client
+    /// authenticates again on the next connection.
     pub fn identities_of_unanswered(&self, call: &Call<'_>) -> &[Id] {
-        let proven = self.proven_at(call, call.invoked);
-        proven.map_or(self.unproven(call.client), |proven| &proven.asked)
+        let auth_state = self.identities_at(call, call.invoked);
+        auth_state.map_or(self.base_identities(call.client), |auth_state| {
+            &auth_state.attempted
+        })
     }
 
     /// The identities of the call's client at position `at`, or `None` if it has added none.
-    fn proven_at(&self, call: &Call<'_>, at: At) -> Option<&Proven> {
-        let proven = &self.identities[call.client as usize];
-        let count = proven.partition_point(|proven| proven.begun < at);
-        proven[..count].last()
+    fn identities_at(&self, call: &Call<'_>, at: At) -> Option<&IdentitySet> {
+        let auth_state = &self.identities[call.client as usize];
+        let count = auth_state.partition_point(|auth_state| auth_state.begun < at);
+        auth_state[..count].last()
     }
 
     /// The identities of every connection.
@@ -415,11 +426,11 @@ impl<'a> History<'a> {
     }
 
     /// The identities that a client has without authenticating.
-    pub fn identities_without_proof(&self, process: ProcessId) -> &[Id] {
-        self.unproven(self.client(process) as u32)
+    pub fn identities_without_auth(&self, process: ProcessId) -> &[Id] {
+        self.base_identities(self.client(process) as u32)
     }
 
-    fn unproven(&self, client: u32) -> &[Id] {
+    fn base_identities(&self, client: u32) -> &[Id] {
         self.addressed.get(&client).unwrap_or(&self.common)
     }
 
@@ -443,15 +454,15 @@ impl<'a> History<'a> {
 
     /// The common identities, and all that a client ever tried to add.
     pub fn all_identities(&self, process: ProcessId) -> &[Id] {
-        match &self.ever_proven[self.client(process)] {
-            proven if proven.is_empty() => self.identities_without_proof(process),
-            proven => proven,
+        match &self.ever_attempted[self.client(process)] {
+            auth_state if auth_state.is_empty() => self.identities_without_auth(process),
+            auth_state => auth_state,
         }
     }
 
     /// The client index and position of each new connection of an external client. Earlier
     /// identities do not carry over to it.
-    fn beginnings(&self) -> Vec<(u32, At)> {
+    fn external_connects(&self) -> Vec<(u32, At)> {
         let mut is_new = vec![false; self.clients().len()];
         let notified = self
             .notifications()
@@ -459,36 +470,38 @@ impl<'a> History<'a> {
                 HistoryKind::Session { change } => Some((at as At, event.process, change)),
                 _ => None,
             });
-        let mut beginnings = Vec::new();
+        let mut external_connects = Vec::new();
         for (at, process, change) in notified {
             let client = self.client(process);
             match change {
                 SessionChange::Connected { .. } => is_new[client] = true,
                 SessionChange::WatchesNamed(_) if std::mem::take(&mut is_new[client]) => {
-                    beginnings.push((client as u32, at));
+                    external_connects.push((client as u32, at));
                 }
                 _ => {}
             }
         }
-        beginnings
+        external_connects
     }
 
     fn fill_identities(&mut self, super_digest: Option<&str>) {
         self.identities.resize_with(self.clients().len(), Vec::new);
-        self.ever_proven.resize_with(self.clients().len(), Vec::new);
-        let mut beginnings = self.beginnings().into_iter().peekable();
-        let unproven = |client: u32| self.addressed.get(&client).unwrap_or(&self.common).clone();
-        let forget = |all: &mut [Vec<Proven>], client: u32, begun| {
+        self.ever_attempted
+            .resize_with(self.clients().len(), Vec::new);
+        let mut external_connects = self.external_connects().into_iter().peekable();
+        let base_identities =
+            |client: u32| self.addressed.get(&client).unwrap_or(&self.common).clone();
+        let forget = |all: &mut [Vec<IdentitySet>], client: u32, begun| {
             let identities = &mut all[client as usize];
             if !identities.is_empty() {
-                identities.push(Proven {
+                identities.push(IdentitySet {
                     begun,
-                    answered: unproven(client),
-                    asked: unproven(client),
+                    answered: base_identities(client),
+                    attempted: base_identities(client),
                 });
             }
         };
-        for call in self.calls.iter().filter(|call| call.is_proof()) {
+        for call in self.calls.iter().filter(|call| call.is_add_auth()) {
             let Op::AddAuth { scheme, auth } = call.op() else {
                 continue;
             };
@@ -496,16 +509,18 @@ impl<'a> History<'a> {
             if &**scheme != "digest" || !is_answered && !call.is_unknown() {
                 continue;
             }
-            while let Some((client, begun)) = beginnings.next_if(|(_, at)| *at < call.invoked) {
+            while let Some((client, begun)) =
+                external_connects.next_if(|(_, at)| *at < call.invoked)
+            {
                 forget(&mut self.identities, client, begun);
             }
-            let proven = &mut self.identities[call.client as usize];
-            let mut next = match proven.last() {
+            let auth_state = &mut self.identities[call.client as usize];
+            let mut next = match auth_state.last() {
                 Some(last) => last.clone(),
-                None => Proven {
+                None => IdentitySet {
                     begun: 0,
-                    answered: unproven(call.client),
-                    asked: unproven(call.client),
+                    answered: base_identities(call.client),
+                    attempted: base_identities(call.client),
                 },
             };
             next.begun = call.invoked;
@@ -518,19 +533,19 @@ impl<'a> History<'a> {
                     ids.push(id.clone());
                 }
             };
-            add(&mut next.asked);
+            add(&mut next.attempted);
             if is_answered {
                 add(&mut next.answered);
             }
-            let ever = &mut self.ever_proven[call.client as usize];
-            for id in &next.asked {
+            let ever = &mut self.ever_attempted[call.client as usize];
+            for id in &next.attempted {
                 if !ever.contains(id) {
                     ever.push(id.clone());
                 }
             }
-            proven.push(next);
+            auth_state.push(next);
         }
-        for (client, begun) in beginnings {
+        for (client, begun) in external_connects {
             forget(&mut self.identities, client, begun);
         }
     }
@@ -542,7 +557,7 @@ impl<'a> History<'a> {
             let (client, session) = (self.calls[at].client as usize, self.calls[at].session);
             let slot = match last[client] {
                 (before, Some(slot)) if before == session => slot,
-                _ => self.slot_or_new(session),
+                _ => self.slot_or_insert(session),
             };
             last[client] = (session, Some(slot));
             self.calls[at].slot = slot as u32;
@@ -554,17 +569,17 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Marks each successful close of a session that is not in the log as not being a transaction.
+    /// Marks the successful closes of unlogged sessions, because those closes have no transaction.
     pub fn mark_closes(&mut self, is_logged: impl Fn(SessionId) -> bool) {
         for at in &self.answered {
             let call = &mut self.calls[*at as usize];
             if call.is_close() && call.is_ok() && !is_logged(call.session) {
-                call.closes_unlogged();
+                call.mark_as_unlogged_close();
             }
         }
     }
 
-    fn slot_or_new(&mut self, session: SessionId) -> usize {
+    fn slot_or_insert(&mut self, session: SessionId) -> usize {
         let next = self.sessions.len() as u32;
         let slot = *self.slots.entry(session.0).or_insert(next);
         if slot == next {

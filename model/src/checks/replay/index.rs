@@ -8,25 +8,26 @@ use zabsim_types::{CallId, ProcessId};
 pub(crate) struct Clients {
     /// The clients, in index order.
     pub processes: Vec<ProcessId>,
-    /// Index plus one, or 0 if absent, for the common case of process IDs below `FEW`.
-    few: Vec<u32>,
+    /// For each process ID below `DENSE_ID_LIMIT`, the client's index plus one, or 0 if it is
+    /// absent.
+    dense: Vec<u32>,
     others: Lookup<u32, u32>,
 }
 
 impl Clients {
-    const FEW: usize = 4_096;
+    const DENSE_ID_LIMIT: usize = 4_096;
 
-    pub fn place_or_new(&mut self, process: ProcessId) -> u32 {
+    pub fn index_or_insert(&mut self, process: ProcessId) -> u32 {
         let number = process.0 as usize;
         let next = self.processes.len() as u32;
-        let place = if number < Clients::FEW {
-            if self.few.len() <= number {
-                self.few.resize(number + 1, 0);
+        let place = if number < Clients::DENSE_ID_LIMIT {
+            if self.dense.len() <= number {
+                self.dense.resize(number + 1, 0);
             }
-            if self.few[number] == 0 {
-                self.few[number] = next + 1;
+            if self.dense[number] == 0 {
+                self.dense[number] = next + 1;
             }
-            self.few[number] - 1
+            self.dense[number] - 1
         } else {
             *self.others.entry(process.0).or_insert(next)
         };
@@ -36,47 +37,47 @@ impl Clients {
         place
     }
 
-    pub fn place(&self, process: ProcessId) -> usize {
-        match self.few.get(process.0 as usize) {
+    pub fn index_of(&self, process: ProcessId) -> usize {
+        match self.dense.get(process.0 as usize) {
             Some(place) if *place > 0 => *place as usize - 1,
             _ => self.others[&process.0] as usize,
         }
     }
 }
 
-/// Maps call IDs to indexes. An ID holds a per-client counter in its low [`ById::COUNTED`] bits and
-/// the client's number above them. Most IDs thus index dense lists, and sparse ones fall back to a
-/// map.
+/// Maps call IDs to indexes. An ID holds a per-client counter in its low [`ById::COUNTER_BITS`]
+/// bits and the client's number above them. Most IDs thus index dense lists, and sparse ones fall
+/// back to a map.
 #[derive(Debug)]
 pub(crate) struct ById {
     /// Index plus one, or 0 if absent, by client and counter.
     dense: Vec<Vec<u32>>,
     others: Lookup<u64, u32>,
-    /// The maximum total size of the dense lists. `taken` is their current size.
-    room: usize,
-    taken: usize,
+    /// The maximum total size of the dense lists. `entries` is their current size.
+    max_entries: usize,
+    entries: usize,
 }
 
 impl ById {
     /// The number of bits in a call ID's counter.
-    const COUNTED: u32 = 40;
+    const COUNTER_BITS: u32 = 40;
 
     pub fn for_history(events: usize) -> ById {
         ById {
             dense: Vec::new(),
             others: Lookup::default(),
-            room: 4 * events + 4_096,
-            taken: 0,
+            max_entries: 4 * events + 4_096,
+            entries: 0,
         }
     }
 
-    fn places(id: CallId) -> (usize, usize) {
-        let count = id.0 & ((1 << ById::COUNTED) - 1);
-        ((id.0 >> ById::COUNTED) as usize, count as usize)
+    fn split_id(id: CallId) -> (usize, usize) {
+        let count = id.0 & ((1 << ById::COUNTER_BITS) - 1);
+        ((id.0 >> ById::COUNTER_BITS) as usize, count as usize)
     }
 
     pub fn get(&self, id: CallId) -> Option<u32> {
-        let (high, low) = ById::places(id);
+        let (high, low) = ById::split_id(id);
         match self.dense.get(high).and_then(|list| list.get(low)) {
             Some(next) if *next > 0 => Some(next - 1),
             _ if self.others.is_empty() => None,
@@ -89,15 +90,15 @@ impl ById {
         if self.get(id).is_some() {
             return false;
         }
-        let (high, low) = ById::places(id);
+        let (high, low) = ById::split_id(id);
         let lists = (high + 1).saturating_sub(self.dense.len());
         let length = self.dense.get(high).map_or(0, Vec::len);
         let more = lists + (low + 1).saturating_sub(length);
-        if self.taken + more > self.room {
+        if self.entries + more > self.max_entries {
             self.others.insert(id.0, index);
             return true;
         }
-        self.taken += more;
+        self.entries += more;
         if lists > 0 {
             self.dense.resize_with(high + 1, Vec::new);
         }

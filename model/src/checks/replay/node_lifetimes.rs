@@ -9,11 +9,11 @@ use zabsim_types::{Data, SessionId, Zxid};
 pub(crate) type Change<'a> = (Zxid, Option<&'a Data>);
 
 /// The changes of a node, in order.
-pub(crate) type Life<'a> = Vec<Change<'a>>;
+pub(crate) type NodeChanges<'a> = Vec<Change<'a>>;
 
 /// The changes to every node, by path.
-pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, Life<'a>> {
-    let mut lives: BTreeMap<&str, Life<'_>> = BTreeMap::new();
+pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, NodeChanges<'a>> {
+    let mut changes_by_path: BTreeMap<&str, NodeChanges<'_>> = BTreeMap::new();
     let mut ephemerals: BTreeMap<&str, SessionId> = BTreeMap::new();
     for txn in &replay.witness.txns {
         txn.what.each_part(&mut |part| {
@@ -38,7 +38,10 @@ pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, Life<'a
                     ephemerals.retain(|path, owner| {
                         let stays = *owner != txn.session;
                         if !stays {
-                            lives.entry(path).or_default().push((txn.zxid, None));
+                            changes_by_path
+                                .entry(path)
+                                .or_default()
+                                .push((txn.zxid, None));
                         }
                         stays
                     });
@@ -46,8 +49,11 @@ pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, Life<'a
                 }
                 _ => return,
             };
-            lives.entry(path).or_default().push((txn.zxid, holds));
+            changes_by_path
+                .entry(path)
+                .or_default()
+                .push((txn.zxid, holds));
         });
     }
-    lives
+    changes_by_path
 }

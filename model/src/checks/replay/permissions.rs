@@ -95,22 +95,10 @@ pub(crate) fn write_with_permissions(
     match model.write_if(call.op(), stamp, now, &fits) {
         Ok(done) => done,
         Err(_) => {
-            let rights = judge(model, history, call, stamp, fits);
+            let rights = choose_rights(model, history, call, stamp, fits);
             model.write_as(call.op(), stamp, rights)
         }
     }
-}
-
-/// Like `write_with_permissions`, but leaves the model unchanged.
-pub(crate) fn probe_with_permissions(
-    model: &mut Model,
-    history: &History<'_>,
-    call: &Call<'_>,
-    stamp: Stamp,
-    fits: impl Fn(&OpResult) -> bool,
-) -> OpResult {
-    let rights = judge(model, history, call, stamp, fits);
-    model.probe_as(call.op(), stamp, rights)
 }
 
 /// Whether a server in the model's state could have returned `observed` for this read.
@@ -128,7 +116,9 @@ pub(crate) fn could_return(
     would(early) || (early != late && would(late))
 }
 
-fn judge<'h>(
+/// Returns the permissions under which the write's result satisfies `fits`, without changing the
+/// tree. If none do, returns the confirmed identities with the current ACLs.
+pub(crate) fn choose_rights<'h>(
     model: &mut Model,
     history: &'h History<'_>,
     call: &Call<'_>,
@@ -176,14 +166,14 @@ mod tests {
         Acl, AddWatchMode, CreateMode, ErrorCode, HistoryKind, Op, Perms, Reply, WatcherType,
     };
 
-    fn prove(who: &str) -> Op {
+    fn add_auth(who: &str) -> Op {
         Op::AddAuth {
             scheme: "digest".into(),
             auth: who.into(),
         }
     }
 
-    fn with(path: &str, mode: CreateMode, acl: Acl) -> Op {
+    fn create_with(path: &str, mode: CreateMode, acl: Acl) -> Op {
         Op::Create {
             path: path.into(),
             data: None,
@@ -205,38 +195,41 @@ mod tests {
         Op::GetAcl { path: path.into() }
     }
 
-    fn mine() -> Acl {
+    fn creator_only_acl() -> Acl {
         Acl::one(Perms::ALL, "auth", "")
     }
 
     #[track_caller]
-    fn accepted(run: &Run) {
+    fn assert_accepted(run: &Run) {
         for report in run.reports() {
             assert!(report.ok(), "{}: {}", report.name, report.detail);
         }
     }
 
-    fn is_refused(run: &Run) -> bool {
+    fn has_violation(run: &Run) -> bool {
         run.reports().iter().any(|report| !report.ok())
     }
 
     /// Client 1 is authenticated, and client 2 is not.
-    fn guarded() -> TestEnsemble {
+    fn ensemble_with_private_node() -> TestEnsemble {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, prove("me:secret"));
-        ensemble.now(1, with("/m", CreateMode::Persistent, mine()));
-        ensemble.now(1, set("/m", "1"));
-        ensemble.now(2, set("/m", "2"));
-        ensemble.now(2, get("/m"));
-        ensemble.now(2, get_acl("/m"));
-        ensemble.now(1, get_acl("/m"));
+        ensemble.execute(1, add_auth("me:secret"));
+        ensemble.execute(
+            1,
+            create_with("/m", CreateMode::Persistent, creator_only_acl()),
+        );
+        ensemble.execute(1, set("/m", "1"));
+        ensemble.execute(2, set("/m", "2"));
+        ensemble.execute(2, get("/m"));
+        ensemble.execute(2, get_acl("/m"));
+        ensemble.execute(1, get_acl("/m"));
         ensemble
     }
 
     #[test]
     fn permissions_follow_each_clients_identities() {
-        accepted(&guarded().finish());
-        let mut run = guarded().finish();
+        assert_accepted(&ensemble_with_private_node().finish());
+        let mut run = ensemble_with_private_node().finish();
         // Remove the authentication from the history.
         let proof = |kind: &HistoryKind| match kind {
             HistoryKind::Invoke { request, .. } => matches!(request, Op::AddAuth { .. }),
@@ -244,12 +237,12 @@ mod tests {
             _ => false,
         };
         run.history.retain(|event| !proof(&event.kind));
-        assert!(is_refused(&run));
+        assert!(has_violation(&run));
     }
 
     #[test]
     fn a_response_without_permission_is_found() {
-        let mut run = guarded().finish();
+        let mut run = ensemble_with_private_node().finish();
         let shown = run
             .history
             .iter_mut()
@@ -261,15 +254,15 @@ mod tests {
                 } => Some(acl),
                 _ => None,
             });
-        *shown.expect("the last call reads it") = Acl::OPEN;
+        *shown.expect("the last call is a getACL") = Acl::OPEN;
         assert!(!report(&run, "snapshot-reads").ok());
-        let mut run = guarded().finish();
+        let mut run = ensemble_with_private_node().finish();
         for event in &mut run.history {
             if let HistoryKind::Fail { error, .. } = &mut event.kind {
                 *error = ErrorCode::NoNode;
             }
         }
-        assert!(is_refused(&run));
+        assert!(has_violation(&run));
     }
 
     /// The leader has proposed the new ACL but not applied it yet.
@@ -277,59 +270,59 @@ mod tests {
     fn an_in_flight_acl_may_not_apply_yet() {
         let closed = || Acl::one(Perms::READ, "world", "anyone");
         let mut ensemble = TestEnsemble::new(2, 1);
-        let before = ensemble.now(1, create("/a"));
-        ensemble.now(1, set_acl("/a", closed()));
-        ensemble.behind = Some(before);
-        ensemble.now(2, set("/a", "late"));
-        accepted(&ensemble.finish());
+        let before = ensemble.execute(1, create("/a"));
+        ensemble.execute(1, set_acl("/a", closed()));
+        ensemble.acls_as_of = Some(before);
+        ensemble.execute(2, set("/a", "late"));
+        assert_accepted(&ensemble.finish());
         // The node never had another ACL.
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, with("/a", CreateMode::Persistent, closed()));
-        ensemble.prove_unseen(2, "super");
-        ensemble.now(2, set("/a", "never"));
-        assert!(is_refused(&ensemble.finish()));
+        ensemble.execute(1, create_with("/a", CreateMode::Persistent, closed()));
+        ensemble.grant_identity(2, "super");
+        ensemble.execute(2, set("/a", "never"));
+        assert!(has_violation(&ensemble.finish()));
     }
 
     #[test]
     fn the_servers_remove_containers_and_nothing_else() {
         let mut ensemble = TestEnsemble::new(1, 1);
         let ttl = CreateMode::PersistentWithTtl { ttl_ms: 10 };
-        ensemble.now(1, with("/c", CreateMode::Container, Acl::OPEN));
-        ensemble.now(1, with("/t", ttl, Acl::OPEN));
-        ensemble.now(1, create("/c/x"));
+        ensemble.execute(1, create_with("/c", CreateMode::Container, Acl::OPEN));
+        ensemble.execute(1, create_with("/t", ttl, Acl::OPEN));
+        ensemble.execute(1, create("/c/x"));
         ensemble.sweep("/t");
         // The container has a child, so the sweep fails but takes a zxid.
         ensemble.sweep("/c");
-        ensemble.now(1, delete("/c/x"));
+        ensemble.execute(1, delete("/c/x"));
         ensemble.sweep("/c");
-        ensemble.now(1, get("/c"));
-        accepted(&ensemble.finish());
+        ensemble.execute(1, get("/c"));
+        assert_accepted(&ensemble.finish());
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/plain"));
+        ensemble.execute(1, create("/plain"));
         ensemble.sweep("/plain");
-        ensemble.now(1, get("/plain"));
-        assert!(is_refused(&ensemble.finish()));
+        ensemble.execute(1, get("/plain"));
+        assert!(has_violation(&ensemble.finish()));
         // A container that never had a child must stay.
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, with("/c", CreateMode::Container, Acl::OPEN));
+        ensemble.execute(1, create_with("/c", CreateMode::Container, Acl::OPEN));
         ensemble.sweep("/c");
-        ensemble.now(1, get("/c"));
-        assert!(is_refused(&ensemble.finish()));
+        ensemble.execute(1, get("/c"));
+        assert!(has_violation(&ensemble.finish()));
     }
 
     #[test]
-    fn the_newer_reads_are_compared_with_the_state_too() {
-        let tour = || {
+    fn ephemeral_lists_child_counts_and_multi_reads_are_checked() {
+        let sample_run = || {
             let mut ensemble = TestEnsemble::new(1, 1);
-            ensemble.now(1, with("/e", CreateMode::Ephemeral, Acl::OPEN));
-            ensemble.now(1, Op::GetEphemerals { prefix: "/".into() });
-            ensemble.now(1, Op::GetAllChildrenNumber { path: "/".into() });
+            ensemble.execute(1, create_with("/e", CreateMode::Ephemeral, Acl::OPEN));
+            ensemble.execute(1, Op::GetEphemerals { prefix: "/".into() });
+            ensemble.execute(1, Op::GetAllChildrenNumber { path: "/".into() });
             let ops = vec![get("/e"), get("/none")];
-            ensemble.now(1, Op::MultiRead { ops });
+            ensemble.execute(1, Op::MultiRead { ops });
             ensemble.finish()
         };
-        accepted(&tour());
-        let spoil: [fn(&mut Reply); 3] = [
+        assert_accepted(&sample_run());
+        let corrupt: [fn(&mut Reply); 3] = [
             |reply| {
                 if let Reply::Ephemerals { paths } = reply {
                     paths.clear();
@@ -346,11 +339,11 @@ mod tests {
                 }
             },
         ];
-        for spoil in spoil {
-            let mut run = tour();
+        for corrupt in corrupt {
+            let mut run = sample_run();
             for event in &mut run.history {
                 if let HistoryKind::Ok { result, .. } = &mut event.kind {
-                    spoil(result);
+                    corrupt(result);
                 }
             }
             assert!(!report(&run, "snapshot-reads").ok());
@@ -361,12 +354,12 @@ mod tests {
     fn persistent_watches_fire_again_and_removed_ones_never() {
         let watched = |removed: bool| {
             let mut ensemble = TestEnsemble::new(2, 1);
-            ensemble.now(1, create("/a"));
+            ensemble.execute(1, create("/a"));
             let (path, mode) = ("/a".into(), AddWatchMode::PersistentRecursive);
-            ensemble.now(1, Op::AddWatch { path, mode });
-            ensemble.now(2, set("/a", "1"));
-            ensemble.now(2, create("/a/b"));
-            ensemble.now(1, get("/a"));
+            ensemble.execute(1, Op::AddWatch { path, mode });
+            ensemble.execute(2, set("/a", "1"));
+            ensemble.execute(2, create("/a/b"));
+            ensemble.execute(1, get("/a"));
             let mut run = ensemble.finish();
             if removed {
                 for event in &mut run.history {
@@ -382,7 +375,7 @@ mod tests {
             }
             run
         };
-        accepted(&watched(false));
+        assert_accepted(&watched(false));
         assert!(!report(&watched(true), "watches").ok());
     }
 
@@ -390,12 +383,12 @@ mod tests {
     #[test]
     fn no_event_is_due_without_read_permission() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, watch("/a"));
-        ensemble.now(2, prove("me:secret"));
-        ensemble.now(2, set_acl("/a", mine()));
-        ensemble.now(2, set("/a", "secret"));
-        ensemble.now(1, get("/a"));
-        accepted(&ensemble.finish());
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, watch("/a"));
+        ensemble.execute(2, add_auth("me:secret"));
+        ensemble.execute(2, set_acl("/a", creator_only_acl()));
+        ensemble.execute(2, set("/a", "secret"));
+        ensemble.execute(1, get("/a"));
+        assert_accepted(&ensemble.finish());
     }
 }

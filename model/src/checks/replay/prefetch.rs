@@ -11,7 +11,7 @@ use std::mem::discriminant;
 use zabsim_types::{Data, Op, Reply};
 
 /// The batch size, small enough that the data is still cached when it is used.
-pub(crate) const AT_ONCE: usize = 96;
+pub(crate) const BATCH_SIZE: usize = 96;
 
 /// Prefetches the calls' requests and replies.
 pub(crate) fn calls<'h>(calls: impl Iterator<Item = &'h Call<'h>> + Clone) {
@@ -25,24 +25,24 @@ pub(crate) fn calls<'h>(calls: impl Iterator<Item = &'h Call<'h>> + Clone) {
     }
     let sum = calls.fold(0, |sum, call| {
         let answered = match call.outcome() {
-            Outcome::Ok(reply) => of_reply(reply),
+            Outcome::Ok(reply) => touch_reply(reply),
             _ => 0,
         };
-        sum ^ of_op(call.op()) ^ answered
+        sum ^ touch_op(call.op()) ^ answered
     });
     black_box(sum);
 }
 
 /// Prefetches the calls' requests.
 pub(crate) fn requests<'h, 'a: 'h>(calls: impl Iterator<Item = &'h Call<'a>>) {
-    black_box(calls.fold(0, |sum, call| sum ^ of_op(call.op())));
+    black_box(calls.fold(0, |sum, call| sum ^ touch_op(call.op())));
 }
 
 /// Prefetches the paths that transactions create.
 pub(crate) fn txns<'h>(txns: impl Iterator<Item = &'h TxnKind>) {
     let sum = txns.fold(0, |sum, what| {
         let path = match what {
-            TxnKind::Create { path, .. } => first(path),
+            TxnKind::Create { path, .. } => first_byte(path),
             _ => 0,
         };
         sum ^ path
@@ -50,33 +50,33 @@ pub(crate) fn txns<'h>(txns: impl Iterator<Item = &'h TxnKind>) {
     black_box(sum);
 }
 
-fn of_op(op: &Op) -> u8 {
+fn touch_op(op: &Op) -> u8 {
     match op {
         Op::Create { path, data, .. } | Op::SetData { path, data, .. } => {
-            first(path) ^ of_data(data)
+            first_byte(path) ^ touch_data(data)
         }
         Op::Delete { path, .. }
         | Op::GetData { path, .. }
         | Op::Exists { path, .. }
-        | Op::GetChildren { path, .. } => first(path),
+        | Op::GetChildren { path, .. } => first_byte(path),
         _ => 0,
     }
 }
 
-fn of_reply(reply: &Reply) -> u8 {
+fn touch_reply(reply: &Reply) -> u8 {
     match reply {
-        Reply::Created { path, .. } => first(path),
-        Reply::Data { data, .. } => of_data(data),
-        Reply::Children { names, .. } => names.iter().fold(0, |sum, name| sum ^ first(name)),
+        Reply::Created { path, .. } => first_byte(path),
+        Reply::Data { data, .. } => touch_data(data),
+        Reply::Children { names, .. } => names.iter().fold(0, |sum, name| sum ^ first_byte(name)),
         _ => 0,
     }
 }
 
-fn of_data(data: &Data) -> u8 {
+fn touch_data(data: &Data) -> u8 {
     let first = data.as_deref().and_then(<[u8]>::first);
     first.copied().unwrap_or_default()
 }
 
-fn first(text: &str) -> u8 {
+fn first_byte(text: &str) -> u8 {
     text.as_bytes().first().copied().unwrap_or_default()
 }

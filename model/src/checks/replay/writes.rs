@@ -2,15 +2,16 @@
 
 use super::effects::{as_request, as_requested, has_effect, is_failure, is_rejected, same_error};
 use super::history::{Call, History, Outcome};
-use super::permissions::{Mismatch, probe_with_permissions, sweep, write_with_permissions};
-use super::{Blame, Claim, Cursor, Replay, Unanswered, permissions};
+use super::permissions::{Mismatch, choose_rights, sweep, write_with_permissions};
+use super::{Blame, Cursor, Replay, TxnOrigin, Unanswered, permissions};
 use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{Model, Rights, Stamp};
 use zabsim_types::text::{self, contrast, differences};
 use zabsim_types::{Id, OpResult, SessionId, Xid, Zxid};
 
 impl<'a> Replay<'a> {
-    pub(super) fn write(
+    /// Applies the transaction at `position` in the log. Fails if it contradicts the model.
+    pub(super) fn replay_txn(
         &mut self,
         history: &History<'a>,
         model: &mut Model,
@@ -27,8 +28,8 @@ impl<'a> Replay<'a> {
             // A local session has no createSession unless it is upgraded.
             model.meet_local(txn.session);
         }
-        match (&txn.what, self.claims[position]) {
-            (_, Claim::Call(at)) => self.write_answered(history, model, at, txn, stamp),
+        match (&txn.what, self.origins[position]) {
+            (_, TxnOrigin::Call(at)) => self.write_answered(history, model, at, txn, stamp),
             (TxnKind::CreateSession { .. }, _) => {
                 model.create_session(stamp);
                 Ok(())
@@ -112,7 +113,7 @@ impl<'a> Replay<'a> {
     ) -> Result<(), Mismatch> {
         let txn = &self.witness.txns[position];
         let refused = is_rejected(&txn.what);
-        let mut unlike = None;
+        let mut mismatched = None;
         if let Some(slot) = history.slot(txn.session) {
             let cursor = &mut cursors[slot];
             let end = gap_around(history, slot, &mut cursor.base, txn.zxid);
@@ -122,19 +123,20 @@ impl<'a> Replay<'a> {
             for place in gap {
                 let at = history.sessions[slot].made[place];
                 let call = &history.calls[at as usize];
-                if !could_be(call, txn) {
+                if !could_cause(call, txn) {
                     continue;
                 }
-                let result = probe_with_permissions(model, history, call, stamp, |result| {
+                let rights = choose_rights(model, history, call, stamp, |result| {
                     has_effect(result, &txn.what) && same_error(result, &txn.what)
                 });
+                let result = model.probe_as(call.op(), stamp, rights);
                 if refused || has_effect(&result, &txn.what) && same_error(&result, &txn.what) {
                     fits.push(at);
                     if place >= cursor.taken {
                         first = first.or(Some((place, at)));
                     }
                 } else if !is_failure(&result) && !matches!(txn.what, TxnKind::Error { .. }) {
-                    unlike = unlike.or(Some((at, result)));
+                    mismatched = mismatched.or(Some((at, result)));
                 }
             }
             self.unanswered.push(Unanswered {
@@ -145,7 +147,7 @@ impl<'a> Replay<'a> {
             });
             if let Some((place, at)) = first.filter(|_| !refused) {
                 cursor.taken = place + 1;
-                self.claims[position] = Claim::Call(at);
+                self.origins[position] = TxnOrigin::Call(at);
                 self.txn_of[at as usize] = Some(position as u32);
                 self.writes += 1;
                 execute_request(model, &txn.what, history, at, stamp);
@@ -165,11 +167,11 @@ impl<'a> Replay<'a> {
                 permissions::VALUE,
             ),
         };
-        if let Some((at, result)) = unlike {
+        if let Some((at, result)) = mismatched {
             return Err(wrong(Some(at), &result));
         }
         if !refused {
-            self.claims[position] = Claim::Missing(blame(history, txn));
+            self.origins[position] = TxnOrigin::Missing(explain_unmatched_txn(history, txn));
         }
         if let TxnKind::Error { .. } = txn.what {
             model.skip(stamp);
@@ -225,7 +227,7 @@ fn execute_request(
 
 /// Forces the model to apply a transaction that it would not have produced. `call` is the request,
 /// if known.
-pub(super) fn follow(
+pub(super) fn force_apply(
     model: &mut Model,
     txn: &CommittedTxn,
     history: &History<'_>,
@@ -264,19 +266,19 @@ pub(super) fn follow(
 
 /// Whether `txn` could result from `call`, which got no reply. If the xid is known it must match,
 /// because it is all that distinguishes a retry from the original request.
-fn could_be(call: &Call<'_>, txn: &CommittedTxn) -> bool {
+fn could_cause(call: &Call<'_>, txn: &CommittedTxn) -> bool {
     call.is_unknown()
         && (call.xid == Xid(0) || call.xid == txn.cxid)
         && txn.what.is_effect_of(call.op())
 }
 
-fn blame(history: &History<'_>, txn: &CommittedTxn) -> Blame {
+fn explain_unmatched_txn(history: &History<'_>, txn: &CommittedTxn) -> Blame {
     let Some(slot) = history.slot(txn.session) else {
-        return Blame::Nobody;
+        return Blame::NoSimilarCall;
     };
     // Almost any request can fail, so an error suggests no particular call.
     if let TxnKind::Error { .. } = txn.what {
-        return Blame::Nobody;
+        return Blame::NoSimilarCall;
     }
     let made = &history.sessions[slot].made;
     let find = |fits: &dyn Fn(&Call<'_>) -> bool| {
@@ -284,7 +286,7 @@ fn blame(history: &History<'_>, txn: &CommittedTxn) -> Blame {
             .copied()
             .find(|at| fits(&history.calls[*at as usize]))
     };
-    if let Some(call) = find(&|call| could_be(call, txn)) {
+    if let Some(call) = find(&|call| could_cause(call, txn)) {
         Blame::OutOfOrder(call)
     } else if let Some(call) =
         find(&|call| call.outcome() == Outcome::Unsent && txn.what.is_effect_of(call.op()))
@@ -294,6 +296,6 @@ fn blame(history: &History<'_>, txn: &CommittedTxn) -> Blame {
     {
         Blame::Twice(call)
     } else {
-        Blame::Nobody
+        Blame::NoSimilarCall
     }
 }

@@ -9,7 +9,7 @@
 
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::At;
-use crate::checks::{Check, Evidence, Finding, NO_WITNESS};
+use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use zabsim_types::diagnosis;
 use zabsim_types::{HistoryKind, SessionChange, Zxid};
 
@@ -21,7 +21,7 @@ pub(crate) const CHECK: Check = Check {
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let Some(replay) = &evidence.replay else {
-        return Finding::nothing(NO_WITNESS);
+        return Finding::skipped(NO_COMMITTED_LOG);
     };
     let history = &evidence.history;
     let mut near = 0;
@@ -48,7 +48,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             last = Some(zxid);
             continue;
         }
-        finding.fail_about(history.time(call.done), &[call.done], || {
+        finding.fail_with_events(history.time(call.done), &[call.done], || {
             diagnosis!(
                 "reply-not-in-log",
                 "{} returned at zxid {zxid}, which is not in the committed log",
@@ -68,7 +68,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         finding.examined += 1;
         if !committed(zxid) {
-            finding.fail_about(event.time, &[at as At], || {
+            finding.fail_with_events(event.time, &[at as At], || {
                 let client = event.process.0;
                 diagnosis!(
                     "notification-not-in-log",
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn a_transaction_that_was_seen_must_not_vanish() {
-        let mut run = TestEnsemble::tour();
+        let mut run = TestEnsemble::sample_run();
         let whole = report(&run, "durability");
         assert!(whole.ok() && whole.examined > 15, "{}", whole.detail);
         run.witness.txns.pop();

@@ -34,11 +34,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             if let Some((_, before)) = last.iter_mut().find(|(client, _)| *client == call.client) {
                 let other = &history.calls[*before as usize];
                 *before = *at;
-                let numbers = (other.conn, other.xid) >= (call.conn, call.xid)
-                    && !(other.conn == call.conn && runs_over(other.xid, call.xid));
-                if numbers || other.invoked > call.invoked {
+                let xids_out_of_order = (other.conn, other.xid) >= (call.conn, call.xid)
+                    && !(other.conn == call.conn && xid_wrapped(other.xid, call.xid));
+                if xids_out_of_order || other.invoked > call.invoked {
                     let about = [other.done, call.done];
-                    finding.fail_about(history.time(call.done), &about, || {
+                    finding.fail_with_events(history.time(call.done), &about, || {
                         diagnosis!(
                             "replies-out-of-order",
                             "{} (xid {} on connection {}) returned after {} (xid {} on connection \
@@ -57,7 +57,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
             let floor = if call.is_update() { seen } else { written };
             if (call.is_update() && call.zxid <= floor) || call.zxid < floor {
-                finding.fail_about(history.time(call.done), &[call.done], || {
+                finding.fail_with_events(history.time(call.done), &[call.done], || {
                     diagnosis!(
                         "applied-out-of-order",
                         "{} took effect at {}, but its session had already observed {floor}",
@@ -79,7 +79,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 }
 
 /// Whether the xid wrapped around between two requests (ZOOKEEPER-3253).
-fn runs_over(before: Xid, after: Xid) -> bool {
+fn xid_wrapped(before: Xid, after: Xid) -> bool {
     after.0 > 0 && before.0.saturating_sub(after.0) > i32::MAX / 2
 }
 
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn replies_come_in_the_order_of_the_requests() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         ensemble.invoke(1, set("/a", "x"));
         ensemble.invoke(1, get("/a"));
         ensemble.settle();
@@ -105,10 +105,10 @@ mod tests {
     }
 
     #[test]
-    fn one_reads_ones_own_write() {
+    fn a_read_older_than_the_sessions_write_is_found() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, get("/a"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, get("/a"));
         let mut run = ensemble.finish();
         let Some(HistoryKind::Ok { zxid, .. }) =
             run.history.last_mut().map(|event| &mut event.kind)

@@ -18,8 +18,8 @@
 
 use crate::checks::replay::history::Call;
 use crate::checks::replay::permissions::Mismatch;
-use crate::checks::replay::{Blame, Claim};
-use crate::checks::{Check, Evidence, Finding, NO_WITNESS};
+use crate::checks::replay::{Blame, TxnOrigin};
+use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use crate::committed_log::TxnKind;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
@@ -35,14 +35,14 @@ pub(crate) const CHECK: Check = Check {
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let Some(replay) = &evidence.replay else {
-        return Finding::nothing(NO_WITNESS);
+        return Finding::skipped(NO_COMMITTED_LOG);
     };
     let mut finding = evidence.finding();
-    one_transaction_each(evidence, &mut finding);
+    check_one_txn_per_update(evidence, &mut finding);
     if let Some(wrong) = &replay.wrong_write {
-        wrong_response(evidence, wrong, &mut finding);
+        report_wrong_response(evidence, wrong, &mut finding);
     }
-    real_time(evidence, &mut finding);
+    check_real_time_order(evidence, &mut finding);
     finding.examined = replay.writes;
     finding.with_detail(format!(
         "updates replayed from a log of {} transactions",
@@ -50,7 +50,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
-fn one_transaction_each(evidence: &Evidence<'_>, finding: &mut Finding) {
+fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
     let history = &evidence.history;
     let replay = evidence.replay.as_ref().expect("checked by the caller");
     for at in &history.answered {
@@ -58,9 +58,9 @@ fn one_transaction_each(evidence: &Evidence<'_>, finding: &mut Finding) {
         let Some(position) = replay.txn_of[*at as usize] else {
             continue;
         };
-        match replay.claims[position as usize] {
-            Claim::Call(other) if other != *at => {
-                finding.fail_about(history.time(call.done), &[call.done], || {
+        match replay.origins[position as usize] {
+            TxnOrigin::Call(other) if other != *at => {
+                finding.fail_with_events(history.time(call.done), &[call.done], || {
                     let other = &history.calls[other as usize];
                     diagnosis!(
                         "zxid-shared",
@@ -74,12 +74,12 @@ fn one_transaction_each(evidence: &Evidence<'_>, finding: &mut Finding) {
             _ => {}
         }
     }
-    for (claim, txn) in replay.claims.iter().zip(&replay.witness.txns) {
-        match claim {
-            Claim::Missing(Blame::Twice(call)) => {
+    for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
+        match origin {
+            TxnOrigin::Missing(Blame::Twice(call)) => {
                 let call = &history.calls[*call as usize];
                 let (shown, at) = (evidence.seen(txn.zxid), history.time(call.done));
-                finding.fail_shown(shown, at, &[call.done], || {
+                finding.fail_detected_at(shown, at, &[call.done], || {
                     diagnosis!(
                         "applied-twice",
                         "{} was applied twice, as transactions {} and {}",
@@ -89,22 +89,24 @@ fn one_transaction_each(evidence: &Evidence<'_>, finding: &mut Finding) {
                     )
                 });
             }
-            Claim::Missing(Blame::Nobody) => finding.fail(evidence.seen(txn.zxid), || {
-                let found = diagnosis!(
-                    "transaction-without-request",
-                    "transaction {} of session {} matches no client request: {}",
-                    txn.zxid,
-                    txn.session,
-                    txn.what
-                );
-                with_transaction(found, &txn.what)
-            }),
+            TxnOrigin::Missing(Blame::NoSimilarCall) => {
+                finding.fail(evidence.seen(txn.zxid), || {
+                    let found = diagnosis!(
+                        "transaction-without-request",
+                        "transaction {} of session {} matches no client request: {}",
+                        txn.zxid,
+                        txn.session,
+                        txn.what
+                    );
+                    with_transaction(found, &txn.what)
+                })
+            }
             _ => {}
         }
     }
 }
 
-fn wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mut Finding) {
+fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mut Finding) {
     let history = &evidence.history;
     let (at, who) = match wrong.call {
         Some(call) => {
@@ -127,7 +129,7 @@ fn wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mut Findi
         .with("expected", wrong.kinds.0)
         .with("observed", wrong.kinds.1);
         let call = wrong.call.map(|call| &history.calls[call as usize]);
-        match call.and_then(|call| stale_write(call, wrong)) {
+        match call.and_then(|call| describe_stale_write(call, wrong)) {
             Some(summary) => found
                 .map_message(|_| format!("{summary} (transaction {})", wrong.zxid))
                 .with_presentation(|shown| shown.summary = Some(summary)),
@@ -138,7 +140,7 @@ fn wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mut Findi
 
 /// Describes a conditional write that succeeded despite a version mismatch. The node's previous
 /// version is inferred from the result.
-fn stale_write(call: &Call<'_>, wrong: &Mismatch) -> Option<String> {
+fn describe_stale_write(call: &Call<'_>, wrong: &Mismatch) -> Option<String> {
     let (Op::SetData { path, version, .. }, Ok(Reply::Set { stat })) =
         (call.op(), call.observed()?)
     else {
@@ -155,17 +157,19 @@ fn stale_write(call: &Call<'_>, wrong: &Mismatch) -> Option<String> {
 }
 
 /// Checks that no update completed before the invocation of one with a lower zxid.
-fn real_time(evidence: &Evidence<'_>, finding: &mut Finding) {
+fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
     let history = &evidence.history;
     let replay = evidence.replay.as_ref().expect("checked by the caller");
     let mut latest: Option<(&Call<'_>, Zxid)> = None;
-    for (claim, txn) in replay.claims.iter().zip(&replay.witness.txns) {
-        let Claim::Call(at) = claim else { continue };
+    for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
+        let TxnOrigin::Call(at) = origin else {
+            continue;
+        };
         let call = &history.calls[*at as usize];
         match latest {
             Some((before, zxid)) if call.answered() < before.invoked => {
                 let about = [call.invoked, before.invoked];
-                finding.fail_about(history.time(before.invoked), &about, || {
+                finding.fail_with_events(history.time(before.invoked), &about, || {
                     diagnosis!(
                         "real-time-order",
                         "{} returned before {} was invoked, but its transaction {} is ordered \
@@ -230,7 +234,7 @@ mod tests {
 
     #[test]
     fn a_legal_run_is_accepted_and_counted() {
-        let run = TestEnsemble::tour();
+        let run = TestEnsemble::sample_run();
         let report = report(&run, NAME);
         assert!(report.ok(), "{}", report.detail);
         assert!(report.examined >= 9);
@@ -238,7 +242,7 @@ mod tests {
 
     #[test]
     fn a_response_must_match_the_model() {
-        let mut run = TestEnsemble::tour();
+        let mut run = TestEnsemble::sample_run();
         for event in &mut run.history {
             if let HistoryKind::Ok {
                 result: Reply::Set { stat },
@@ -254,7 +258,7 @@ mod tests {
 
     #[test]
     fn an_error_must_match_the_model() {
-        let mut run = TestEnsemble::tour();
+        let mut run = TestEnsemble::sample_run();
         for event in &mut run.history {
             if let HistoryKind::Fail { error, .. } = &mut event.kind {
                 *error = ErrorCode::NotEmpty;
@@ -269,14 +273,16 @@ mod tests {
     #[test]
     fn real_time_order_is_the_order_of_zxids() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(2, create("/b"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(2, create("/b"));
         let mut run = ensemble.finish();
         let log = &mut run.witness.txns;
         let at = |path: &str, log: &[crate::CommittedTxn]| {
             let made =
                 |what: &TxnKind| matches!(what, TxnKind::Create { path: p, .. } if &**p == path);
-            log.iter().position(|txn| made(&txn.what)).expect("made")
+            log.iter()
+                .position(|txn| made(&txn.what))
+                .expect("the create is in the log")
         };
         let (a, b) = (at("/a", log), at("/b", log));
         let (za, zb) = (log[a].zxid, log[b].zxid);
@@ -299,10 +305,10 @@ mod tests {
     #[test]
     fn a_write_without_a_response_is_ordered_by_its_invocation() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         let lost = ensemble.invoke(2, set("/a", "x"));
         ensemble.propose(2);
-        ensemble.lose(2);
+        ensemble.disconnect(2);
         assert!(report(&ensemble.clone().finish(), NAME).ok());
         let mut run = ensemble.finish();
         // Move the invocation to the end of the history.
@@ -314,14 +320,14 @@ mod tests {
     /// A request queued while disconnected belongs to the session in which it is sent, not the one
     /// in which it was invoked.
     #[test]
-    fn an_unanswered_write_is_of_the_session_that_it_was_sent_in() {
+    fn an_unanswered_write_belongs_to_the_session_that_sent_it() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         let lost = ensemble.invoke(2, set("/a", "x"));
         ensemble.propose(2);
-        ensemble.lose(2);
+        ensemble.disconnect(2);
         let mut run = ensemble.finish();
-        let number = run.witness.txns.last().expect("a log").cxid;
+        let number = run.witness.txns.last().expect("the log is not empty").cxid;
         for event in &mut run.history {
             match &mut event.kind {
                 HistoryKind::Invoke { id, .. } if *id == lost => event.session = SessionId(99),
@@ -335,10 +341,15 @@ mod tests {
     #[test]
     fn nothing_is_applied_twice() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, set("/a", "x"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, set("/a", "x"));
         let mut run = ensemble.finish();
-        let mut again = run.witness.txns.last().expect("a log").clone();
+        let mut again = run
+            .witness
+            .txns
+            .last()
+            .expect("the log is not empty")
+            .clone();
         again.zxid = Zxid(again.zxid.0 + 1);
         run.witness.txns.push(again);
         assert!(violation(&run).contains("applied twice"));
@@ -347,10 +358,15 @@ mod tests {
     #[test]
     fn a_transaction_without_a_request_is_found() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, get("/a"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, get("/a"));
         let mut run = ensemble.finish();
-        let mut other = run.witness.txns.last().expect("a log").clone();
+        let mut other = run
+            .witness
+            .txns
+            .last()
+            .expect("the log is not empty")
+            .clone();
         other.zxid = Zxid(other.zxid.0 + 1);
         other.what = TxnKind::Delete { path: "/a".into() };
         run.witness.txns.push(other);
@@ -360,8 +376,8 @@ mod tests {
     #[test]
     fn two_updates_cannot_share_a_transaction() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(2, create("/b"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(2, create("/b"));
         let mut run = ensemble.finish();
         let mut zxids = run
             .history
@@ -370,8 +386,8 @@ mod tests {
                 HistoryKind::Ok { zxid, .. } => Some(zxid),
                 _ => None,
             });
-        let first = *zxids.next().expect("two");
-        *zxids.next().expect("two") = first;
+        let first = *zxids.next().expect("both creates succeeded");
+        *zxids.next().expect("both creates succeeded") = first;
         assert!(violation(&run).contains("both returned"));
     }
 }

@@ -34,7 +34,7 @@ struct Seen {
 }
 
 impl Seen {
-    fn reply(&mut self, zxid: Zxid) {
+    fn record_reply(&mut self, zxid: Zxid) {
         self.replied = Some(zxid).max(self.replied);
         self.newest = self.replied.max(self.newest);
     }
@@ -50,8 +50,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             Step::Done(call) => {
                 let call = &history.calls[call as usize];
                 // Skip responses that reflect no state, such as that to `addAuth`.
-                let stateless = call.zxid == Zxid::ZERO && !call.names_state();
-                if !call.is_definite() || call.is_proof() || stateless {
+                let stateless = call.zxid == Zxid::ZERO && !call.has_state_zxid();
+                if !call.is_definite() || call.is_add_auth() || stateless {
                     continue;
                 }
                 (
@@ -81,7 +81,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     let former = provisional.remove(&event.process);
                     if let Some(zxid) = former.and_then(|session| seen.of(history, session).newest)
                     {
-                        seen.of(history, event.session).reply(zxid);
+                        seen.of(history, event.session).record_reply(zxid);
                     }
                     if *read_only {
                         provisional.insert(event.process, event.session);
@@ -115,7 +115,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         finding.examined += 1;
         if let Some(before) = seen.newest.filter(|before| zxid < *before) {
-            finding.fail_about(history.time(at), &[at], || {
+            finding.fail_with_events(history.time(at), &[at], || {
                 let client = history.events[at as usize].process.0;
                 diagnosis!(
                     "state-went-back",
@@ -126,7 +126,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             // Restart from this response, to avoid follow-on violations.
             *seen = Seen::default();
         }
-        seen.reply(zxid);
+        seen.record_reply(zxid);
     }
     finding.with_detail(format!(
         "responses in {} sessions",
@@ -146,17 +146,17 @@ mod tests {
     #[test]
     fn moving_to_a_lagging_server_is_found() {
         let mut ensemble = TestEnsemble::new(1, 2);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, set("/a", "x"));
-        ensemble.lose(1);
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, set("/a", "x"));
+        ensemble.disconnect(1);
         let mut legal = ensemble.clone();
         legal.catch_up(1);
         legal.reconnect(1, 1);
-        legal.now(1, get("/a"));
+        legal.execute(1, get("/a"));
         assert!(report(&legal.finish(), NAME).ok());
         // The same, but the lagging server does not refuse the client.
         ensemble.reconnect_unchecked(1, 1);
-        ensemble.read_where_it_is(1, get("/a"));
+        ensemble.read_without_catch_up(1, get("/a"));
         let report = report(&ensemble.finish(), NAME);
         assert!(
             report.detail.contains("after it had observed"),
@@ -168,10 +168,10 @@ mod tests {
     #[test]
     fn the_zxid_of_an_auth_reply_is_ignored() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         let (scheme, auth) = ("digest".into(), "me:secret".into());
-        ensemble.now(1, Op::AddAuth { scheme, auth });
-        ensemble.now(1, get("/a"));
+        ensemble.execute(1, Op::AddAuth { scheme, auth });
+        ensemble.execute(1, get("/a"));
         let answered = |run: &mut Run, nth: usize| {
             let mut zxids = run
                 .history
@@ -194,17 +194,17 @@ mod tests {
     #[test]
     fn an_event_counts_on_the_next_connection() {
         let mut ensemble = TestEnsemble::new(2, 2);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, watch("/a"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, watch("/a"));
         ensemble.catch_up(1);
         ensemble.invoke(2, set("/a", "x"));
         ensemble.propose(2);
         ensemble.catch_up(0);
         ensemble.deliver_all(1);
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         assert!(!ensemble.clone().reconnect(1, 1), "the server is lagging");
         ensemble.reconnect_unchecked(1, 1);
-        ensemble.read_where_it_is(1, get("/a"));
+        ensemble.read_without_catch_up(1, get("/a"));
         let report = report(&ensemble.finish(), NAME);
         assert!(
             report.detail.contains("received a response"),

@@ -10,7 +10,7 @@
 //! Source: ZooKeeper's guarantee of atomicity; `MultiOperationRecord`, `DataTree.processTxn`.
 
 use super::linearizable_writes::{describe_call, with_transaction};
-use crate::checks::replay::history::{Outcome, Shown};
+use crate::checks::replay::history::{Outcome, StatSummary};
 use crate::checks::{Check, Evidence, Finding, stat_of};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{CompactSort, Lookup};
@@ -37,8 +37,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         };
         finding.examined += 1;
-        if let Some(why) = misshapen(ops, reply).or_else(|| mislogged(evidence, *at, ops, reply)) {
-            finding.fail_about(history.time(call.done), &[call.done], || {
+        if let Some(why) = find_malformed_reply(ops, reply)
+            .or_else(|| find_log_mismatch(evidence, *at, ops, reply))
+        {
+            finding.fail_with_events(history.time(call.done), &[call.done], || {
                 why.map_message(|why| format!("{}: {why}", describe_call(call)))
             });
             // The multi's effect is unknown, so do not check later responses against it.
@@ -59,7 +61,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     for shown in &history.shown {
-        visible(evidence, shown, &touched, &mut finding);
+        check_visibility(evidence, shown, &touched, &mut finding);
     }
     finding.with_detail(format!(
         "{multis} multis and the responses that could observe them"
@@ -69,21 +71,21 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// For each path, the zxids of the multis that created, set or deleted it.
 type Touched<'a> = Lookup<&'a str, Vec<Zxid>>;
 
-fn misshapen(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
+fn find_malformed_reply(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
     let fits = match reply {
         Reply::Multi { results } => {
             results.len() == ops.len()
                 && ops
                     .iter()
                     .zip(results)
-                    .all(|(op, reply)| answers(op, reply))
+                    .all(|(op, reply)| reply_matches_op(op, reply))
         }
         Reply::MultiFailed { errors } => {
-            let culprit = errors.iter().position(|error| *error != ErrorCode::Ok);
+            let failing_op = errors.iter().position(|error| *error != ErrorCode::Ok);
             errors.len() == ops.len()
-                && culprit.is_some_and(|culprit| {
-                    errors[culprit] != ErrorCode::RuntimeInconsistency
-                        && errors[culprit + 1..]
+                && failing_op.is_some_and(|failing_op| {
+                    errors[failing_op] != ErrorCode::RuntimeInconsistency
+                        && errors[failing_op + 1..]
                             .iter()
                             .all(|error| *error == ErrorCode::RuntimeInconsistency)
                 })
@@ -107,7 +109,7 @@ fn misshapen(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
     })
 }
 
-fn answers(op: &Op, reply: &Reply) -> bool {
+fn reply_matches_op(op: &Op, reply: &Reply) -> bool {
     matches!(
         (op, reply),
         (Op::Create { .. }, Reply::Created { .. })
@@ -117,7 +119,12 @@ fn answers(op: &Op, reply: &Reply) -> bool {
     )
 }
 
-fn mislogged(evidence: &Evidence<'_>, at: u32, ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
+fn find_log_mismatch(
+    evidence: &Evidence<'_>,
+    at: u32,
+    ops: &[Op],
+    reply: &Reply,
+) -> Option<Diagnosis> {
     let replay = evidence.replay.as_ref()?;
     let position = replay.txn_of[at as usize]?;
     let txn = &replay.witness.txns[position as usize];
@@ -145,7 +152,12 @@ fn path_changed<'a>(op: &'a Op, reply: &'a Reply) -> Option<&'a str> {
     }
 }
 
-fn visible(evidence: &Evidence<'_>, shown: &Shown, touched: &Touched<'_>, finding: &mut Finding) {
+fn check_visibility(
+    evidence: &Evidence<'_>,
+    shown: &StatSummary,
+    touched: &Touched<'_>,
+    finding: &mut Finding,
+) {
     let newest = shown.newest;
     if newest == Zxid::ZERO {
         return;
@@ -153,7 +165,7 @@ fn visible(evidence: &Evidence<'_>, shown: &Shown, touched: &Touched<'_>, findin
     let call = &evidence.history.calls[shown.call as usize];
     finding.examined += 1;
     if newest > call.zxid {
-        finding.fail_about(evidence.history.time(call.done), &[call.done], || {
+        finding.fail_with_events(evidence.history.time(call.done), &[call.done], || {
             diagnosis!(
                 "partly-visible",
                 "{} returned at zxid {}, but observed part of the later multi {newest}",
@@ -182,7 +194,7 @@ fn visible(evidence: &Evidence<'_>, shown: &Shown, touched: &Touched<'_>, findin
     };
     finding.examined += 1;
     if is_older(stat, last) {
-        finding.fail_about(evidence.history.time(call.done), &[call.done], || {
+        finding.fail_with_events(evidence.history.time(call.done), &[call.done], || {
             diagnosis!(
                 "part-missing",
                 "{} returned at zxid {}, but missed a write of the multi {last}: the node has \
@@ -210,11 +222,11 @@ mod tests {
 
     fn run() -> Run {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, create("/b"));
-        ensemble.now(1, multi([set("/a", "1"), set("/b", "1"), create("/c")]));
-        ensemble.now(2, exists("/b"));
-        ensemble.now(1, multi([set("/a", "2"), delete("/none"), create("/d")]));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, create("/b"));
+        ensemble.execute(1, multi([set("/a", "1"), set("/b", "1"), create("/c")]));
+        ensemble.execute(2, exists("/b"));
+        ensemble.execute(1, multi([set("/a", "2"), delete("/none"), create("/d")]));
         ensemble.finish()
     }
 
@@ -264,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_has_one_culprit() {
+    fn a_multi_with_two_failing_operations_is_found() {
         let mut run = run();
         change(&mut run, |_, reply| match reply {
             Reply::MultiFailed { errors } => {
@@ -277,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_result_is_missing() {
+    fn a_missing_result_is_found() {
         let mut run = run();
         change(&mut run, |_, reply| match reply {
             Reply::Multi { results } => results.pop().is_some(),

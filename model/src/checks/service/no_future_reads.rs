@@ -8,7 +8,7 @@
 //! Source: Herlihy and Wing's real-time order, applied to reads.
 
 use super::linearizable_writes::describe_call;
-use crate::checks::replay::Claim;
+use crate::checks::replay::TxnOrigin;
 use crate::checks::replay::history::{At, Call};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
@@ -51,7 +51,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         {
             let about = [call.done, invoked];
             let shown = history.time(invoked);
-            finding.fail_shown(shown, history.time(call.done), &about, || {
+            finding.fail_detected_at(shown, history.time(call.done), &about, || {
                 diagnosis!(
                     "reply-from-future",
                     "{} returned at zxid {}, which includes {}, but that was not invoked until {}",
@@ -78,7 +78,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             && invoked as usize > at
         {
             let shown = history.time(invoked);
-            finding.fail_shown(shown, event.time, &[at as At, invoked], || {
+            finding.fail_detected_at(shown, event.time, &[at as At, invoked], || {
                 diagnosis!(
                     "notification-from-future",
                     "client {} {what} at zxid {zxid}, which includes {}, but that was not invoked \
@@ -99,10 +99,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 fn updates_in_order(evidence: &Evidence<'_>) -> Vec<(Zxid, u32)> {
     let history = &evidence.history;
     if let Some(replay) = &evidence.replay {
-        let claims = replay.claims.iter().zip(&replay.witness.txns);
-        return claims
-            .filter_map(|(claim, txn)| match claim {
-                Claim::Call(at) => Some((txn.zxid, *at)),
+        let origins = replay.origins.iter().zip(&replay.witness.txns);
+        return origins
+            .filter_map(|(origin, txn)| match origin {
+                TxnOrigin::Call(at) => Some((txn.zxid, *at)),
                 _ => None,
             })
             .collect();
@@ -128,12 +128,12 @@ mod tests {
     #[test]
     fn a_read_of_a_later_write_is_found_with_and_without_a_log() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, get("/a"));
-        ensemble.now(2, set("/a", "x"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, get("/a"));
+        ensemble.execute(2, set("/a", "x"));
         let mut run = ensemble.finish();
         assert!(report(&run, NAME).ok());
-        let written = run.witness.txns.last().expect("a log").zxid;
+        let written = run.witness.txns.last().expect("the log is not empty").zxid;
         let reads = run
             .history
             .iter_mut()
@@ -143,17 +143,17 @@ mod tests {
             });
         *reads.into_iter().nth(1).expect("the read") = written;
         assert!(report(&run, NAME).detail.contains("not invoked until"));
-        let blind = check_all(&run.history, None, &Options::default());
-        let blind = blind.iter().find(|report| report.name == NAME);
-        assert!(!blind.expect("the check ran").ok());
+        let without_log = check_all(&run.history, None, &Options::default());
+        let without_log = without_log.iter().find(|report| report.name == NAME);
+        assert!(!without_log.expect("the check ran").ok());
     }
 
     #[test]
-    fn an_event_of_a_change_that_is_still_to_come_is_found() {
+    fn an_event_before_its_update_is_invoked_is_found() {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, watch("/a"));
-        ensemble.now(2, set("/a", "x"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, watch("/a"));
+        ensemble.execute(2, set("/a", "x"));
         ensemble.deliver_all(1);
         let mut run = ensemble.finish();
         assert!(report(&run, NAME).ok());

@@ -5,8 +5,9 @@
 //! write's transaction. A client that reads after reconnecting thus learns the write's final
 //! outcome.
 //!
-//! Responses from an earlier epoch than the write's are exempt, because a deposed leader cannot
-//! know of it. So are responses from read-only servers, which consult no leader.
+//! Two kinds of responses are exempt: those from an earlier epoch than the write's, because a
+//! deposed leader cannot know of the write, and those from read-only servers, which consult no
+//! leader.
 //!
 //! Differs from ZooKeeper: there, the write precedes only the session's next *write*, so a read in
 //! between may miss it. The built-in servers delay a reattach until they have applied the leader's
@@ -32,17 +33,17 @@ pub(crate) const CHECK: Check = Check {
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     if !evidence.options.own_writes_first {
-        return Finding::nothing(
+        return Finding::skipped(
             "these servers do not guarantee this for writes whose response was lost",
         );
     }
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    let reading = history.read_only_connections();
+    let read_only = history.read_only_connections();
     let mut lost: Vec<(At, Zxid, u32)> = Vec::new();
     for session in &history.sessions {
         lost.clear();
@@ -71,14 +72,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             let Some((_, &(written, write))) = before else {
                 continue;
             };
-            if !call.names_state() || reading.contains(&(call.process(), call.conn)) {
+            if !call.has_state_zxid() || read_only.contains(&(call.process(), call.conn)) {
                 continue;
             }
             finding.examined += 1;
             if call.zxid < written {
                 let write = &history.calls[write as usize];
                 let about = [write.invoked, call.done];
-                finding.fail_about(history.time(call.done), &about, || {
+                finding.fail_with_events(history.time(call.done), &about, || {
                     diagnosis!(
                         "own-write-missing",
                         "{} returned at zxid {} and missed a write that its session sent before a \
@@ -102,18 +103,18 @@ mod tests {
     const NAME: &str = "read-your-writes";
 
     /// A session moves to the second replica, which has applied its lost write if `applied` is set.
-    fn moved(applied: bool) -> Run {
+    fn run_with_moved_session(applied: bool) -> Run {
         let mut ensemble = TestEnsemble::new(1, 2);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         ensemble.catch_up(1);
         ensemble.invoke(1, set("/a", "new"));
         ensemble.propose(1);
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         if applied {
             ensemble.catch_up(1);
         }
         assert!(ensemble.reconnect(1, 1));
-        ensemble.read_where_it_is(1, get("/a"));
+        ensemble.read_without_catch_up(1, get("/a"));
         let mut run = ensemble.finish();
         for event in &mut run.history {
             if let HistoryKind::Info { xid, .. } = &mut event.kind {
@@ -124,8 +125,8 @@ mod tests {
     }
 
     #[test]
-    fn a_read_before_ones_own_lost_write() {
-        let mut run = moved(false);
+    fn a_read_that_misses_an_unanswered_write_is_found() {
+        let mut run = run_with_moved_session(false);
         assert_eq!(
             report(&run, NAME).examined,
             0,
@@ -141,8 +142,8 @@ mod tests {
     }
 
     #[test]
-    fn a_read_after_ones_own_lost_write() {
-        let mut run = moved(true);
+    fn a_read_that_reflects_an_unanswered_write_is_legal() {
+        let mut run = run_with_moved_session(true);
         run.options.own_writes_first = true;
         let report = report(&run, NAME);
         assert!(report.ok(), "{}", report.detail);

@@ -4,8 +4,8 @@
 //! not use the model. `linearizable-writes` verifies the exact numbers.
 //!
 //! A recreated parent restarts at 0, so each incarnation is checked separately. Incarnations come
-//! from the log or, without one, from completed requests. In that case, a parent that a request
-//! with an unknown outcome may have created or deleted is skipped.
+//! from the log. Without a log they come from completed requests, and a parent is skipped if a
+//! request with an unknown outcome may have created or deleted it.
 //!
 //! Source: ZooKeeper's sequence nodes (`PrepRequestProcessor`, the parent's `cversion`);
 //! ZOOKEEPER-1046.
@@ -27,7 +27,7 @@ pub(crate) const CHECK: Check = Check {
 };
 
 /// A sequential node, as returned to its client.
-struct Named<'a> {
+struct SequentialNode<'a> {
     zxid: Zxid,
     /// The create's index within a multi, or 0.
     part: usize,
@@ -43,15 +43,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         .answered
         .iter()
         .map(|at| &history.calls[*at as usize]);
-    let makers: Vec<&Call<'_>> = answered
+    let create_calls: Vec<&Call<'_>> = answered
         .filter(|call| call.is_sequential() || call.is_multi())
         .collect();
-    let few = makers.chunks(prefetch::AT_ONCE);
+    let few = create_calls.chunks(prefetch::BATCH_SIZE);
     let fetched = few.inspect(|few| prefetch::calls(few.iter().copied()));
     for call in fetched.flatten().copied() {
         each_create(call, &mut |part, asked, path| {
             if let Some(number) = sequence_of(path, asked) {
-                named.push(Named {
+                named.push(SequentialNode {
                     zxid: call.zxid,
                     part,
                     call,
@@ -73,7 +73,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let made = incarnations(evidence, &parents);
     let mut finding = evidence.finding();
     // For each parent, its latest child and the incarnation in which that was created.
-    let mut last: Vec<Option<(usize, &Named<'_>)>> = vec![None; made.len()];
+    let mut last: Vec<Option<(usize, &SequentialNode<'_>)>> = vec![None; made.len()];
     let mut incarnations = 0;
     for (node, above) in named.iter().zip(above) {
         let Some(made) = &made[above] else { continue };
@@ -85,7 +85,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         };
         if node.number.wrapping_sub(before.number) <= 0 {
-            finding.fail_about(
+            finding.fail_with_events(
                 history.time(node.call.done),
                 &[before.call.done, node.call.done],
                 || {
@@ -184,7 +184,7 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
         }
         return made;
     }
-    let mut doubtful = LookupSet::new();
+    let mut uncertain = LookupSet::new();
     for call in &evidence.history.calls {
         let parts = match call.op() {
             Op::Multi { ops } => ops.as_slice(),
@@ -199,14 +199,14 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
             match call.outcome() {
                 Outcome::Ok(Reply::MultiFailed { .. }) | Outcome::Fail(_) => {}
                 Outcome::Ok(_) => note(path, call.zxid, part),
-                Outcome::Unknown => doubtful.extend(parents.place(path)),
+                Outcome::Unknown => uncertain.extend(parents.place(path)),
                 Outcome::Refused | Outcome::Unsent => {}
             }
         }
     }
     for (place, made) in made.iter_mut().enumerate() {
         match made {
-            Some(_) if doubtful.contains(&place) => *made = None,
+            Some(_) if uncertain.contains(&place) => *made = None,
             Some(made) => made.compact_sort(),
             None => {}
         }
@@ -224,9 +224,9 @@ mod tests {
 
     fn run() -> Run {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/q"));
-        ensemble.now(1, sequential("/q/n-"));
-        ensemble.now(1, sequential("/q/n-"));
+        ensemble.execute(1, create("/q"));
+        ensemble.execute(1, sequential("/q/n-"));
+        ensemble.execute(1, sequential("/q/n-"));
         ensemble.finish()
     }
 
@@ -246,9 +246,9 @@ mod tests {
             }
         }
         assert!(report(&run, NAME).detail.contains("after /q/n-0000000000"));
-        let blind = check_all(&run.history, None, &Options::default());
+        let without_log = check_all(&run.history, None, &Options::default());
         assert!(
-            blind
+            without_log
                 .iter()
                 .any(|report| report.name == NAME && !report.ok())
         );
@@ -258,10 +258,10 @@ mod tests {
     fn a_recreated_parent_restarts_its_sequence() {
         let mut ensemble = TestEnsemble::new(1, 1);
         for _ in 0..2 {
-            ensemble.now(1, create("/q"));
-            ensemble.now(1, sequential("/q/n-"));
-            ensemble.now(1, delete("/q/n-0000000000"));
-            ensemble.now(1, delete("/q"));
+            ensemble.execute(1, create("/q"));
+            ensemble.execute(1, sequential("/q/n-"));
+            ensemble.execute(1, delete("/q/n-0000000000"));
+            ensemble.execute(1, delete("/q"));
         }
         let run = ensemble.finish();
         let with_log = report(&run, NAME);
@@ -270,7 +270,7 @@ mod tests {
             "{}",
             with_log.detail
         );
-        let blind = check_all(&run.history, None, &Options::default());
-        assert!(blind.iter().all(|report| report.ok()));
+        let without_log = check_all(&run.history, None, &Options::default());
+        assert!(without_log.iter().all(|report| report.ok()));
     }
 }

@@ -25,7 +25,7 @@
 //! `DataTree.killSession`.
 
 use super::linearizable_writes::describe_call;
-use crate::checks::replay::history::{Shown, Step};
+use crate::checks::replay::history::{StatSummary, Step};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::{CommittedLog, TxnKind};
 use zabsim_collections::{Lookup, LookupSet};
@@ -42,28 +42,28 @@ pub(crate) const CHECK: Check = Check {
 };
 
 /// The lifetime of each session, by session ID.
-type Lifetimes = Lookup<i64, Life>;
+type Lifetimes = Lookup<i64, Lifetime>;
 
 /// The zxids that created a session and, if it has ended, closed it.
-struct Life {
-    made: Zxid,
+struct Lifetime {
+    created: Zxid,
     closed: Option<Zxid>,
 }
 
-impl Life {
-    fn over_at(&self, zxid: Zxid) -> bool {
+impl Lifetime {
+    fn is_closed_at(&self, zxid: Zxid) -> bool {
         self.closed.is_some_and(|closed| closed <= zxid)
     }
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let mut finding = evidence.finding();
     let handshakes = Handshakes::new(evidence);
-    let lifetimes = lifetimes(evidence, replay.witness, &handshakes, &mut finding);
+    let lifetimes = collect_lifetimes(evidence, replay.witness, &handshakes, &mut finding);
     check_responses(evidence, &lifetimes, &handshakes, &mut finding);
     check_notifications(evidence, &lifetimes, &handshakes, &mut finding);
     let closed = (lifetimes.in_any_order()).filter(|(_, life)| life.closed.is_some());
@@ -120,7 +120,8 @@ impl Handshakes {
     }
 }
 
-fn lifetimes(
+/// Collects the sessions' lifetimes from the log, and reports transactions that contradict them.
+fn collect_lifetimes(
     evidence: &Evidence<'_>,
     witness: &CommittedLog,
     handshakes: &Handshakes,
@@ -132,7 +133,7 @@ fn lifetimes(
         |what: &TxnKind| !matches!(what, TxnKind::Delete { .. } | TxnKind::Error { .. });
     let txns = witness.txns.iter();
     for txn in txns.filter(|txn| txn.session != SessionId::NONE || of_sessions(&txn.what)) {
-        let (made, closed) = (txn.zxid, None);
+        let (created, closed) = (txn.zxid, None);
         if handshakes.provisional.contains(&txn.session) {
             finding.fail(evidence.seen(txn.zxid), || {
                 diagnosis!(
@@ -160,11 +161,11 @@ fn lifetimes(
         match (&txn.what, lifetimes.get_mut(&txn.session.0)) {
             (TxnKind::CreateSession { .. }, None) => {
                 finding.examined += 1;
-                lifetimes.insert(txn.session.0, Life { made, closed });
+                lifetimes.insert(txn.session.0, Lifetime { created, closed });
             }
             (TxnKind::CreateSession { .. }, Some(life)) => {
                 finding.fail(evidence.seen(txn.zxid), || {
-                    let first = life.made;
+                    let first = life.created;
                     diagnosis!(
                         "session-created-twice",
                         "session {} was created at {first} and again at {}",
@@ -183,7 +184,7 @@ fn lifetimes(
                 },
                 _,
             ) => {}
-            (_, Some(life)) if !life.over_at(txn.zxid) => {}
+            (_, Some(life)) if !life.is_closed_at(txn.zxid) => {}
             // A local session may write. The replay verifies that it creates no ephemerals.
             (what, None) if handshakes.local_sessions && *what != TxnKind::CloseSession => {}
             (_, life) => {
@@ -236,19 +237,19 @@ fn check_responses(
         for at in &session.answered {
             let call = &history.calls[*at as usize];
             let over = match life {
-                Some(life) => life.over_at(call.zxid),
+                Some(life) => life.is_closed_at(call.zxid),
                 None => !handshakes.may_be_unlogged(call.session),
             };
             finding.examined += 1;
             let connection = (call.process(), call.conn);
-            let was_on_its_way =
+            let was_in_flight =
                 !call.op().is_update() && ended.is_some_and(|ended| call.invoked < ended);
             if over
-                && !was_on_its_way
+                && !was_in_flight
                 && *call.op() != Op::CloseSession
                 && !history.read_only_connections().contains(&connection)
             {
-                finding.fail_about(history.time(call.done), &[call.done], || {
+                finding.fail_with_events(history.time(call.done), &[call.done], || {
                     diagnosis!(
                         "reply-outside-session",
                         "{} returned at zxid {} for session {}, which was not alive at that zxid",
@@ -261,14 +262,14 @@ fn check_responses(
         }
     }
     let owned = history.shown.iter();
-    for Shown { call, owner, .. } in owned.filter(|shown| shown.owner != SessionId::NONE) {
+    for StatSummary { call, owner, .. } in owned.filter(|shown| shown.owner != SessionId::NONE) {
         let call = &history.calls[*call as usize];
         finding.examined += 1;
         if lifetimes
             .get(&owner.0)
-            .is_none_or(|life| life.over_at(call.zxid))
+            .is_none_or(|life| life.is_closed_at(call.zxid))
         {
-            finding.fail_about(history.time(call.done), &[call.done], || {
+            finding.fail_with_events(history.time(call.done), &[call.done], || {
                 diagnosis!(
                     "ephemeral-outside-session",
                     "{} at zxid {} observed a node of session {owner}, which was not alive at \
@@ -289,7 +290,7 @@ fn check_notifications(
     finding: &mut Finding,
 ) {
     let mut homes: Lookup<SessionId, ServerId> = Lookup::new();
-    let mut reading: LookupSet<ProcessId> = LookupSet::new();
+    let mut read_only_clients: LookupSet<ProcessId> = LookupSet::new();
     let history = &evidence.history;
     for (now, step) in history.steps() {
         let event = match step {
@@ -303,16 +304,16 @@ fn check_notifications(
             HistoryKind::Session {
                 change: SessionChange::Connected { read_only, .. },
             } => match read_only {
-                true => drop(reading.insert(event.process)),
-                false => drop(reading.remove(&event.process)),
+                true => drop(read_only_clients.insert(event.process)),
+                false => drop(read_only_clients.remove(&event.process)),
             },
             HistoryKind::Fail {
                 error: ErrorCode::NotReadOnly,
                 ..
             } => {
                 finding.examined += 1;
-                if !reading.contains(&event.process) {
-                    finding.fail_about(event.time, &[now], || {
+                if !read_only_clients.contains(&event.process) {
+                    finding.fail_with_events(event.time, &[now], || {
                         let client = event.process.0;
                         diagnosis!(
                             "read-only-not-announced",
@@ -333,7 +334,7 @@ fn check_notifications(
                 finding.examined += 1;
                 let end = life().and_then(|life| life.closed);
                 if let Some(end) = end.filter(|end| end < zxid) {
-                    finding.fail_about(event.time, &[now], || {
+                    finding.fail_with_events(event.time, &[now], || {
                         let (client, session) = (event.process.0, event.session);
                         diagnosis!(
                             "event-after-session-end",
@@ -360,7 +361,7 @@ fn check_notifications(
             finding.examined += 1;
             let home = *homes.entry(event.session).or_insert(*server);
             if home != *server || provisional && !read_only {
-                finding.fail_about(event.time, &[now], || {
+                finding.fail_with_events(event.time, &[now], || {
                     let (client, session) = (event.process.0, event.session);
                     diagnosis!(
                         "local-session-moved",
@@ -376,8 +377,8 @@ fn check_notifications(
             SessionChange::Expired if unlogged => None,
             SessionChange::Expired if event.session != SessionId::NONE => {
                 // A client declares its own session expired after 4/3 of the timeout without
-                // contact (ZOOKEEPER-4508). The leader is certain to have followed only after a
-                // quiet end.
+                // contact (ZOOKEEPER-4508). The leader may close the session later, so the close is
+                // required only after a quiet end.
                 let closed = life().is_some_and(|life| life.closed.is_some());
                 (!closed && evidence.options.quiet_end).then_some("expired")
             }
@@ -386,7 +387,7 @@ fn check_notifications(
         finding.examined += 1;
         if let Some(reported_state) = false_state {
             // These names of session states are field values, so they must not be reworded.
-            finding.fail_about(event.time, &[now], || {
+            finding.fail_with_events(event.time, &[now], || {
                 let (client, session) = (event.process.0, event.session);
                 diagnosis!(
                     "session-state-not-in-log",

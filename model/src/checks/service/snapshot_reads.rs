@@ -7,7 +7,7 @@
 //! (`FinalRequestProcessor`), and no write applies during a read (`CommitProcessor`).
 
 use super::linearizable_writes::describe_call;
-use crate::checks::{Check, Evidence, Finding, NO_WITNESS};
+use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use zabsim_types::diagnosis;
 
 pub(crate) const CHECK: Check = Check {
@@ -18,7 +18,7 @@ pub(crate) const CHECK: Check = Check {
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let Some(replay) = &evidence.replay else {
-        return Finding::nothing(NO_WITNESS);
+        return Finding::skipped(NO_COMMITTED_LOG);
     };
     let history = &evidence.history;
     let mut finding = Finding {
@@ -29,7 +29,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let Some(call) = wrong.call.map(|at| &history.calls[at as usize]) else {
             continue;
         };
-        finding.fail_about(history.time(call.done), &[call.done], || {
+        finding.fail_with_events(history.time(call.done), &[call.done], || {
             diagnosis!(
                 "wrong-result",
                 "{} at zxid {} returned {}; expected {}",
@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn a_stale_value_is_found() {
-        let mut run = TestEnsemble::tour();
+        let mut run = TestEnsemble::sample_run();
         let good = report(&run, NAME);
         assert!(good.ok() && good.examined > 5, "{}", good.detail);
         let reads = run.history.iter_mut().rev();
@@ -70,8 +70,8 @@ mod tests {
     }
 
     #[test]
-    fn a_child_too_few_is_found() {
-        let mut run = TestEnsemble::tour();
+    fn a_missing_child_is_found() {
+        let mut run = TestEnsemble::sample_run();
         let names = run
             .history
             .iter_mut()

@@ -30,11 +30,11 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // `newest` is the highest zxid in any response so far, and `found` is its value at each sync's
-    // invocation. Both include the index of the call that returned it. `floors` holds each
-    // session's minimum zxid.
+    // `newest` is the highest zxid in any response so far, and `newest_at_sync` is its value at
+    // each sync's invocation. Both include the index of the call that returned it. `floors` holds
+    // each session's minimum zxid.
     let mut newest = (Zxid::ZERO, 0);
-    let mut found: Lookup<u32, (Zxid, u32)> = Lookup::default();
+    let mut newest_at_sync: Lookup<u32, (Zxid, u32)> = Lookup::default();
     let mut syncs = history.syncs.iter().peekable();
     let mut floors = vec![(Zxid::ZERO, None); history.sessions.len()];
     let (mut deposed, mut lagging) = (0, 0);
@@ -47,7 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         while let Some(sync) =
             syncs.next_if(|sync| history.calls[**sync as usize].invoked < call.done)
         {
-            found.insert(*sync, newest);
+            newest_at_sync.insert(*sync, newest);
         }
         while let Some((_, event)) = notices.next_if(|(place, _)| *place < call.done as usize) {
             if let HistoryKind::Session {
@@ -64,7 +64,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if call.is_sync()
             && let Op::Sync { mode, .. } = call.op()
         {
-            let (promised, _) = found[at];
+            let (promised, _) = newest_at_sync[at];
             let excused = *mode == SyncMode::Leader
                 && call.zxid.epoch() < promised.epoch()
                 && call.zxid < promised;
@@ -88,10 +88,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             let is_own_response = sync == *at;
             // If the sync's own response is stale, the evidence is the earlier, newer response.
             let earlier = match is_own_response {
-                true => &history.calls[found[at].1 as usize],
+                true => &history.calls[newest_at_sync[at].1 as usize],
                 false => &history.calls[sync as usize],
             };
-            finding.fail_about(history.time(call.done), &[earlier.done, call.done], || {
+            finding.fail_with_events(history.time(call.done), &[earlier.done, call.done], || {
                 if is_own_response {
                     return diagnosis!(
                         "stale-after-sync",
@@ -131,30 +131,30 @@ mod tests {
     #[test]
     fn an_auth_reply_may_follow_a_sync() {
         let mut ensemble = TestEnsemble::new(2, 2);
-        ensemble.now(1, create("/a"));
-        ensemble.now(2, sync(SyncMode::Quorum));
-        ensemble.now(
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(2, sync(SyncMode::Quorum));
+        ensemble.execute(
             2,
             Op::AddAuth {
                 scheme: "digest".into(),
                 auth: "me:secret".into(),
             },
         );
-        ensemble.now(2, get("/a"));
+        ensemble.execute(2, get("/a"));
         let run = ensemble.finish();
         assert!(report(&run, NAME).ok(), "{}", report(&run, NAME).detail);
     }
 
     fn run(mode: SyncMode) -> Run {
         let mut ensemble = TestEnsemble::new(2, 2);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, set("/a", "x"));
-        ensemble.now(2, sync(mode));
-        ensemble.now(2, get("/a"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, set("/a", "x"));
+        ensemble.execute(2, sync(mode));
+        ensemble.execute(2, get("/a"));
         ensemble.finish()
     }
 
-    fn set_back(run: &mut Run, replies: usize, to: impl Fn(Zxid) -> Zxid) {
+    fn rewrite_last_zxids(run: &mut Run, replies: usize, to: impl Fn(Zxid) -> Zxid) {
         let zxids = run
             .history
             .iter_mut()
@@ -172,17 +172,17 @@ mod tests {
             let mut run = run(mode);
             let good = report(&run, NAME);
             assert!(good.ok() && good.examined == 2, "{}", good.detail);
-            set_back(&mut run, 1, |zxid| Zxid(zxid.0 - 1));
+            rewrite_last_zxids(&mut run, 1, |zxid| Zxid(zxid.0 - 1));
             assert!(report(&run, NAME).detail.contains("had guaranteed"));
         }
     }
 
     /// A real leader's own sync may lag, but only on one server per epoch.
     #[test]
-    fn a_lagging_leader_is_one_server() {
+    fn only_one_server_per_epoch_may_lag_as_leader() {
         let mut run = run(SyncMode::Leader);
         run.options.leader_may_lag = true;
-        set_back(&mut run, 2, |zxid| Zxid(zxid.0 - 1));
+        rewrite_last_zxids(&mut run, 2, |zxid| Zxid(zxid.0 - 1));
         let lagging = report(&run, NAME);
         assert!(
             lagging.ok() && lagging.detail.contains("1 by a leader lagging"),
@@ -190,20 +190,20 @@ mod tests {
             lagging.detail
         );
         let mut ensemble = TestEnsemble::new(2, 2);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, sync(SyncMode::Leader));
-        ensemble.now(2, sync(SyncMode::Leader));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, sync(SyncMode::Leader));
+        ensemble.execute(2, sync(SyncMode::Leader));
         let mut run = ensemble.finish();
         run.options.leader_may_lag = true;
         assert!(report(&run, NAME).ok());
-        set_back(&mut run, 2, |zxid| Zxid(zxid.0 - 1));
+        rewrite_last_zxids(&mut run, 2, |zxid| Zxid(zxid.0 - 1));
         assert!(report(&run, NAME).detail.contains("had already returned"));
     }
 
     #[test]
     fn a_stale_sync_is_cited_against_the_write_that_it_missed() {
         let mut run = run(SyncMode::Quorum);
-        set_back(&mut run, 2, |zxid| Zxid(zxid.0 - 1));
+        rewrite_last_zxids(&mut run, 2, |zxid| Zxid(zxid.0 - 1));
         let report = report(&run, NAME);
         let (stale, earlier) = report.detail.split_once(", but ").expect("two calls");
         assert!(
@@ -220,7 +220,7 @@ mod tests {
         for (mode, ok) in [(SyncMode::Leader, true), (SyncMode::Quorum, false)] {
             let mut run = run(mode);
             run.shift_epoch(4);
-            set_back(&mut run, 2, |_| Zxid::new(3, 1));
+            rewrite_last_zxids(&mut run, 2, |_| Zxid::new(3, 1));
             let report = report(&run, NAME);
             assert_eq!(report.ok(), ok, "{}", report.detail);
             assert_eq!(report.detail.contains("1 syncs"), ok);

@@ -23,7 +23,7 @@ pub(crate) const CHECK: Check = Check {
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let Some(staleness) = &evidence.options.staleness else {
-        return Finding::nothing("the run has no staleness bound");
+        return Finding::skipped("the run has no staleness bound");
     };
     let bound_ms = staleness.bound_ms;
     let history = &evidence.history;
@@ -38,7 +38,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut unrest = staleness.unrest.clone();
     unrest.compact_sort();
     let mut unrest = unrest.into_iter().peekable();
-    let mut calm_from = Time::ZERO;
+    let mut excused_until = Time::ZERO;
     for at in &history.answered {
         let call = &history.calls[*at as usize];
         let now = history.time(call.done);
@@ -47,9 +47,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             newest = newest.max(other.zxid);
         }
         while let Some((_, until)) = unrest.next_if(|(from, _)| *from <= now) {
-            calm_from = calm_from.max(until.plus(bound_ms * 1_000));
+            excused_until = excused_until.max(until.plus(bound_ms * 1_000));
         }
-        if now <= calm_from && calm_from > Time::ZERO {
+        if now <= excused_until && excused_until > Time::ZERO {
             continue;
         }
         if !read_only.is_empty() && read_only.contains(&(call.process(), call.conn)) {
@@ -57,7 +57,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
         finding.examined += 1;
         if call.zxid < newest {
-            finding.fail_about(now, &[call.done], || {
+            finding.fail_with_events(now, &[call.done], || {
                 diagnosis!(
                     "stale-reply",
                     "{} returned at zxid {}, but a client had observed {newest} at least \
@@ -86,12 +86,17 @@ mod tests {
     #[test]
     fn a_response_older_than_the_bound_is_found() {
         let mut ensemble = TestEnsemble::new(2, 2);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         ensemble.pause(20);
-        ensemble.read_where_it_is(2, get("/a"));
+        ensemble.read_without_catch_up(2, get("/a"));
         let mut run = ensemble.finish();
         assert_eq!(report(&run, "timeliness").examined, 0);
-        let end = run.history.last().expect("events").time.as_ms();
+        let end = run
+            .history
+            .last()
+            .expect("the history is not empty")
+            .time
+            .as_ms();
         let mut verify = |bound_ms, unrest: &[(u64, u64)]| {
             let span = |(from, until): &(u64, u64)| (Time::from_ms(*from), Time::from_ms(*until));
             run.options.staleness = Some(Staleness {

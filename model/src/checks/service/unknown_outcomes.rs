@@ -10,9 +10,9 @@
 //! - The lost requests of one connection that executed form a prefix. Each is a separate
 //!   transaction, even if it failed.
 //!
-//! The check decides exactly whether such an assignment exists. Between two completed updates of a
-//! session, it computes, one connection at a time, which prefixes of the transactions the
-//! connections' prefixes can produce.
+//! The check decides exactly whether requests can be assigned to transactions under these rules. It
+//! examines the transactions between two completed updates of a session. Adding one connection at a
+//! time, it computes how many of those transactions the lost requests can explain.
 //!
 //! Source: ZooKeeper's session order with `SessionMovedException`
 //! (`PrepRequestProcessor.checkSession`). The ordering of a lost write before later writes is
@@ -21,7 +21,7 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::effects::is_rejected;
 use crate::checks::replay::history::{At, Call, History, NEVER};
-use crate::checks::replay::{Blame, Claim, Replay, Unanswered};
+use crate::checks::replay::{Blame, Replay, TxnOrigin, Unanswered};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::diagnosis;
@@ -34,24 +34,24 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    for (claim, txn) in replay.claims.iter().zip(&replay.witness.txns) {
-        let (call, request, why) = match claim {
-            Claim::Missing(Blame::OutOfOrder(call)) => (
+    for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
+        let (call, request, why) = match origin {
+            TxnOrigin::Missing(Blame::OutOfOrder(call)) => (
                 call,
                 "overtaken",
                 "later requests of its session had already completed",
             ),
-            Claim::Missing(Blame::Unsent(call)) => (call, "unsent", "the client never sent it"),
+            TxnOrigin::Missing(Blame::Unsent(call)) => (call, "unsent", "the client never sent it"),
             _ => continue,
         };
         let call = &history.calls[*call as usize];
-        finding.fail_about(evidence.seen(txn.zxid), &[call.invoked], || {
+        finding.fail_with_events(evidence.seen(txn.zxid), &[call.invoked], || {
             diagnosis!(
                 "impossible-effect",
                 "{} took effect at {}, but {why}",
@@ -68,14 +68,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             happened += u64::from(replay.txn_of[at].is_some());
         }
     }
-    prefixes(evidence, replay, &mut finding);
+    check_prefixes(evidence, replay, &mut finding);
     finding.with_detail(format!(
         "updates without a response, {happened} of them took effect"
     ))
 }
 
 /// Checks that each connection's executed requests form a prefix of its lost requests.
-fn prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding) {
+fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding) {
     let history = &evidence.history;
     let mut gaps: Lookup<(u32, u32), Vec<&Unanswered>> = Lookup::new();
     for txn in &replay.unanswered {
@@ -86,19 +86,20 @@ fn prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding)
     }
     let conns = connections(history);
     for ((slot, base), txns) in gaps.into_order() {
-        let missing =
-            |txn: &&Unanswered| matches!(replay.claims[txn.position as usize], Claim::Missing(_));
+        let missing = |txn: &&Unanswered| {
+            matches!(replay.origins[txn.position as usize], TxnOrigin::Missing(_))
+        };
         if txns.iter().any(missing) {
             continue;
         }
-        let calls = open_updates(history, slot, base);
-        if can_be(&calls, &conns, &txns, replay) {
+        let calls = unanswered_updates(history, slot, base);
+        if prefixes_explain_txns(&calls, &conns, &txns, replay) {
             continue;
         }
         let zxid = |txn: &Unanswered| replay.witness.txns[txn.position as usize].zxid;
         let (first, last) = (zxid(txns[0]), zxid(txns[txns.len() - 1]));
         finding.fail(evidence.seen(first), || {
-            match skipped(history, replay, &calls, &conns) {
+            match find_skipped_call(history, replay, &calls, &conns) {
                 Some((before, after, zxid)) => diagnosis!(
                     "earlier-request-skipped",
                     "{} took effect at {zxid}, but the earlier {} on the same connection did not",
@@ -147,7 +148,7 @@ fn connections(history: &History<'_>) -> Lookup<u32, u32> {
 }
 
 /// The session's updates without a reply, from index `base` to its next completed update.
-fn open_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
+fn unanswered_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
     let made = &history.sessions[slot as usize].made[base as usize..];
     let call = |at: &u32| &history.calls[*at as usize];
     let until = made
@@ -161,13 +162,13 @@ fn open_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
 /// Whether `txns` can be a prefix of the first connection's calls, followed by a prefix of the
 /// second's, and so on. A call with an unknown connection forms its own group. A rejection needs no
 /// match, because its request may have received that error and is then not in `calls`.
-fn can_be(
+fn prefixes_explain_txns(
     calls: &[u32],
     conns: &Lookup<u32, u32>,
     txns: &[&Unanswered],
     replay: &Replay<'_>,
 ) -> bool {
-    let of_others = |reached: &mut Vec<bool>| {
+    let skip_rejections = |reached: &mut Vec<bool>| {
         for (at, txn) in txns.iter().enumerate() {
             let what = &replay.witness.txns[txn.position as usize].what;
             reached[at + 1] |= reached[at] && is_rejected(what);
@@ -176,19 +177,19 @@ fn can_be(
     // `reached[n]` means that the connections so far can explain the first n transactions.
     let mut reached = vec![false; txns.len() + 1];
     reached[0] = true;
-    of_others(&mut reached);
-    let together = |one: &u32, other: &u32| {
+    skip_rejections(&mut reached);
+    let same_connection = |one: &u32, other: &u32| {
         let conn = conns.get(one);
         conn.is_some() && conn == conns.get(other)
     };
-    for of_one in calls.chunk_by(together) {
+    for of_one in calls.chunk_by(same_connection) {
         let mut here = reached.clone();
         for call in of_one {
             let mut next = vec![false; txns.len() + 1];
             for (at, txn) in txns.iter().enumerate() {
                 next[at + 1] = here[at] && txn.fits.contains(call);
             }
-            of_others(&mut next);
+            skip_rejections(&mut next);
             here = next;
             for (reached, here) in reached.iter_mut().zip(&here) {
                 *reached |= here;
@@ -199,7 +200,7 @@ fn can_be(
 }
 
 /// For the message, finds an unmatched call that precedes a matched one on the same connection.
-fn skipped<'h, 'a>(
+fn find_skipped_call<'h, 'a>(
     history: &'h History<'a>,
     replay: &Replay<'_>,
     calls: &[u32],
@@ -226,12 +227,12 @@ mod tests {
     #[test]
     fn a_lost_write_may_take_effect_in_session_order() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         ensemble.invoke(1, set("/a", "x"));
         ensemble.propose(1);
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         ensemble.reconnect(1, 0);
-        ensemble.now(1, get("/a"));
+        ensemble.execute(1, get("/a"));
         let report = report(&ensemble.finish(), NAME);
         assert!(report.ok(), "{}", report.detail);
         assert_eq!(report.examined, 1);
@@ -242,11 +243,11 @@ mod tests {
     #[test]
     fn a_lost_write_cannot_take_effect_after_a_later_one() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         ensemble.invoke(1, set("/a", "late"));
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         ensemble.reconnect(1, 0);
-        ensemble.now(1, set("/a", "next"));
+        ensemble.execute(1, set("/a", "next"));
         let mut run = ensemble.finish();
         run.append(1, set("/a", "late"));
         let report = report(&run, NAME);
@@ -258,12 +259,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_never_sent_never_happens() {
+    fn an_unsent_request_must_not_take_effect() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         ensemble.invoke(1, set("/a", "x"));
         ensemble.propose(1);
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         let mut run = ensemble.finish();
         for event in &mut run.history {
             if let HistoryKind::Info { sent, .. } = &mut event.kind {
@@ -280,12 +281,12 @@ mod tests {
     #[test]
     fn a_connection_executes_a_prefix_of_its_lost_requests() {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         ensemble.invoke(1, set("/a", "first"));
         ensemble.invoke(1, set("/a", "second"));
         ensemble.propose(1);
         ensemble.propose(1);
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         let mut run = ensemble.finish();
         assert!(report(&run, NAME).ok());
         let first = run.witness.txns.len() - 2;
@@ -297,15 +298,15 @@ mod tests {
         );
     }
 
-    /// Sends `ops` on one connection, which breaks after the first `carried_out` have executed.
-    fn lost(ops: &[Op], carried_out: usize) -> TestEnsemble {
+    /// Sends `ops` on one connection, which breaks after the first `executed` have executed.
+    fn ensemble_with_lost_requests(ops: &[Op], executed: usize) -> TestEnsemble {
         let mut ensemble = TestEnsemble::new(1, 1);
-        ensemble.now(1, create("/a"));
+        ensemble.execute(1, create("/a"));
         for op in ops {
             ensemble.invoke(1, op.clone());
         }
-        (0..carried_out).for_each(|_| assert!(ensemble.propose(1)));
-        ensemble.lose(1);
+        (0..executed).for_each(|_| assert!(ensemble.propose(1)));
+        ensemble.disconnect(1);
         ensemble.reconnect(1, 0);
         ensemble
     }
@@ -315,7 +316,7 @@ mod tests {
     }
 
     /// Removes a transaction, counted from the end of the log, and renumbers the later ones.
-    fn unwritten(mut run: Run, from_end: usize) -> Run {
+    fn remove_txn(mut run: Run, from_end: usize) -> Run {
         let at = run.witness.txns.len() - from_end;
         run.witness.txns.remove(at);
         for txn in &mut run.witness.txns[at..] {
@@ -327,23 +328,23 @@ mod tests {
     #[test]
     fn a_failure_excuses_one_skip_only() {
         let ops = [delete("/x"), delete("/y"), set("/a", "1")];
-        let run = lost(&ops, 3).finish();
+        let run = ensemble_with_lost_requests(&ops, 3).finish();
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
         assert!(detail(&run).contains("3 of them took effect"));
-        let run = unwritten(run, 2);
+        let run = remove_txn(run, 2);
         assert!(!report(&run, NAME).ok(), "two deletes and one failure");
     }
 
     #[test]
     fn a_later_failure_does_not_excuse_a_skip() {
         let ops = [delete("/x"), set("/a", "1"), delete("/x")];
-        let run = unwritten(lost(&ops, 3).finish(), 3);
+        let run = remove_txn(ensemble_with_lost_requests(&ops, 3).finish(), 3);
         assert!(detail(&run).contains("did not"), "{}", detail(&run));
     }
 
     #[test]
-    fn a_failure_has_the_reason_that_its_request_would_have() {
-        let mut run = lost(&[delete("/x"), set("/a", "1")], 2).finish();
+    fn a_logged_error_must_match_its_requests_error() {
+        let mut run = ensemble_with_lost_requests(&[delete("/x"), set("/a", "1")], 2).finish();
         let at = run.witness.txns.len() - 2;
         run.witness.txns[at].what = TxnKind::Error {
             code: ErrorCode::BadVersion,
@@ -359,11 +360,11 @@ mod tests {
     /// An identical request is lost twice, and executes only the second time. Matching the first
     /// one, which follows an unexecuted request, would wrongly report a gap.
     #[test]
-    fn of_equal_requests_the_later_may_be_the_one() {
-        let mut ensemble = lost(&[set("/a", "0"), set("/a", "1")], 0);
+    fn a_transaction_may_match_the_later_of_two_equal_requests() {
+        let mut ensemble = ensemble_with_lost_requests(&[set("/a", "0"), set("/a", "1")], 0);
         ensemble.invoke(1, set("/a", "1"));
         ensemble.propose(1);
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         let run = ensemble.finish();
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
         assert!(detail(&run).contains("1 of them took effect"));
@@ -372,18 +373,18 @@ mod tests {
     /// An earlier equal request explains one transaction, not two.
     #[test]
     fn an_equal_request_excuses_one_skip_only() {
-        let mut ensemble = lost(&[set("/a", "1")], 1);
+        let mut ensemble = ensemble_with_lost_requests(&[set("/a", "1")], 1);
         for op in [set("/a", "1"), set("/a", "2"), set("/a", "1")] {
             ensemble.invoke(1, op);
         }
         (0..3).for_each(|_| assert!(ensemble.propose(1)));
-        ensemble.lose(1);
+        ensemble.disconnect(1);
         let run = ensemble.finish();
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
         // One of two identical transactions may be missing, but not both.
-        let one = unwritten(run, 4);
+        let one = remove_txn(run, 4);
         assert!(report(&one, NAME).ok(), "{}", detail(&one));
-        let both = unwritten(one, 3);
+        let both = remove_txn(one, 3);
         assert!(!report(&both, NAME).ok());
     }
 }

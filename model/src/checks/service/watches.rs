@@ -14,17 +14,17 @@
 //! # Reconnecting
 //!
 //! Watches belong to a connection. After reconnecting, the client re-registers them with `r`, the
-//! zxid of its last reply. The server, at zxid `zr`, sends these catch-up events without a zxid,
-//! and sets the other watches at `zr`:
+//! zxid of its last reply. The server, at zxid `s`, sends these catch-up events without a zxid,
+//! and sets the other watches at `s`:
 //!
-//! | Watch | State at `zr` | Event |
+//! | Watch | State at `s` | Event |
 //! | --- | --- | --- |
 //! | Data or child | The node is gone | Deleted |
 //! | Data | Set or recreated after `r` | DataChanged |
 //! | Data, on an absent node | The node exists | Created |
 //! | Child | A child was created or deleted after `r` | ChildrenChanged |
 //!
-//! Only the state at `zr` matters, so a watch on an absent node may miss its creation and deletion.
+//! Only the state at `s` matters, so a watch on an absent node may miss its creation and deletion.
 //! External clients list their watches in one or more `SetWatches` requests, and have only those on
 //! the new connection.
 //!
@@ -67,18 +67,18 @@ pub(crate) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Finding {
-    let replay = match evidence.whole_replay() {
+    let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::nothing(&why),
+        Err(why) => return Finding::skipped(&why),
     };
     let mut scan = Scan {
         history: &evidence.history,
         replay,
         survive: evidence.options.watches_survive_reconnect,
-        are_named: evidence.options.events_name_changes,
+        events_have_zxids: evidence.options.events_name_changes,
         finding: evidence.finding(),
         now: 0,
-        left: 0,
+        watch_count: 0,
         events: 0,
         since: evidence.since,
         wrong: LookupSet::new(),
@@ -94,27 +94,27 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             Step::Done(at) => {
                 let call = &history.calls[at as usize];
                 if call.is_definite() {
-                    scan.reply(&mut clients[call.client as usize], call, at as usize);
+                    scan.on_reply(&mut clients[call.client as usize], call, at as usize);
                 }
             }
             Step::Event(event) => {
-                scan.take(&mut clients[history.client(event.process)], event);
+                scan.on_notification(&mut clients[history.client(event.process)], event);
             }
         }
     }
     if evidence.options.quiet_end {
         let end = evidence.history.time(NEVER);
         for client in &clients {
-            scan.waiting(client, end);
+            scan.report_lost_events(client, end);
         }
     }
     let Scan {
         finding,
-        left,
+        watch_count,
         events,
         ..
     } = scan;
-    finding.with_detail(format!("{left} watches set, {events} events"))
+    finding.with_detail(format!("{watch_count} watches set, {events} events"))
 }
 
 /// Whether a client's permissions let it receive an event. `Perhaps` covers the uncertainty about
@@ -126,16 +126,19 @@ enum Visibility {
     No,
 }
 
+/// The state of the single pass over the history that checks all clients' watches.
 struct Scan<'r, 'a> {
     history: &'r History<'a>,
     replay: &'r Replay<'a>,
+    /// Whether clients re-register their watches on a new connection.
     survive: bool,
     /// Whether events carry the triggering zxid.
-    are_named: bool,
+    events_have_zxids: bool,
     finding: Finding,
     /// The position of the current event.
     now: At,
-    left: u64,
+    watch_count: u64,
+    /// The number of watch events that clients received.
     events: u64,
     /// Violations before this time are ignored, and the watches involved become uncertain.
     since: Time,
@@ -144,24 +147,26 @@ struct Scan<'r, 'a> {
 }
 
 impl<'a> Scan<'_, 'a> {
-    fn take(&mut self, client: &mut Client<'a>, event: &'a HistoryEvent) {
+    fn on_notification(&mut self, client: &mut Client<'a>, event: &'a HistoryEvent) {
         match &event.kind {
             HistoryKind::Watch { zxid, event: e, .. } => {
                 self.events += 1;
                 self.finding.examined += 1;
-                // If no watch is set again, or no event has a zxid, the server is older than 3.9.
+                // An event without a zxid is normally a catch-up event. If clients never restore
+                // watches or no event has a zxid, it may be a regular event from a server before
+                // 3.9.
                 let zxid = match zxid {
-                    None if !(self.survive && self.are_named) => self.due_for(client, e),
+                    None if !(self.survive && self.events_have_zxids) => self.due_for(client, e),
                     zxid => *zxid,
                 };
                 match zxid {
-                    Some(zxid) => self.event(client, zxid, e, event),
+                    Some(zxid) => self.check_event(client, zxid, e, event),
                     None => {
                         let client = match client.named.is_empty() {
                             true => client,
                             false => &mut client.named[0],
                         };
-                        self.catch_up(client, e, event);
+                        self.on_catch_up_event(client, e, event);
                     }
                 }
             }
@@ -172,14 +177,14 @@ impl<'a> Scan<'_, 'a> {
                     ..
                 } => {
                     let provisional = *read_only && !reattached;
-                    self.connected(client, event.session, provisional);
+                    self.on_connected(client, event.session, provisional);
                 }
-                SessionChange::WatchesNamed(watches) => self.named(client, watches),
+                SessionChange::WatchesNamed(watches) => self.on_watches_named(client, watches),
                 SessionChange::WatchesSet { relative, zxid, .. } => {
                     match client.named.pop_front() {
-                        None => self.watches_set(client, *relative, *zxid, event),
+                        None => self.check_restored_watches(client, *relative, *zxid, event),
                         Some(mut named) => {
-                            self.watches_set(&mut named, *relative, *zxid, event);
+                            self.check_restored_watches(&mut named, *relative, *zxid, event);
                             client.detached = false;
                             for (key, watch) in named.set {
                                 if !client.set.contains_key(&key) {
@@ -191,30 +196,30 @@ impl<'a> Scan<'_, 'a> {
                 }
                 SessionChange::Disconnected => client.detach(),
                 SessionChange::Expired | SessionChange::AuthFailed | SessionChange::Closed => {
-                    client.forget();
+                    client.clear_watches();
                 }
             },
             _ => {}
         }
     }
 
-    fn connected(&mut self, client: &mut Client<'a>, session: SessionId, provisional: bool) {
+    fn on_connected(&mut self, client: &mut Client<'a>, session: SessionId, provisional: bool) {
         client.detach();
         // Watches from a provisional session carry over to the next session.
-        let goes_on = session == client.session || client.provisional;
-        if !goes_on || !self.survive {
-            client.forget();
+        let keeps_watches = session == client.session || client.provisional;
+        if !keeps_watches || !self.survive {
+            client.clear_watches();
         }
         client.provisional = provisional;
         client.session = session;
-        client.begins = true;
+        client.is_new_connection = true;
     }
 
     /// Records the watches that an external client re-registers. The first such event on a
     /// connection only clears its old watches.
-    fn named(&mut self, client: &mut Client<'a>, watches: &NamedWatches) {
-        if std::mem::take(&mut client.begins) {
-            return client.forget();
+    fn on_watches_named(&mut self, client: &mut Client<'a>, watches: &NamedWatches) {
+        if std::mem::take(&mut client.is_new_connection) {
+            return client.clear_watches();
         }
         let mut named = Client {
             detached: true,
@@ -238,7 +243,7 @@ impl<'a> Scan<'_, 'a> {
                 named.set.entry(key).or_insert(Watch {
                     since: watches.relative,
                     present,
-                    left: self.now,
+                    set_at: self.now,
                     near: [0; 2],
                     due: Vec::new(),
                 });
@@ -247,29 +252,30 @@ impl<'a> Scan<'_, 'a> {
         client.named.push_back(named);
     }
 
-    fn reply(&mut self, client: &mut Client<'a>, call: &Call<'a>, index: usize) {
+    fn on_reply(&mut self, client: &mut Client<'a>, call: &Call<'a>, index: usize) {
         let at = self.history.time(self.now);
         if client.detached && !client.set.is_empty() {
             let (key, watch) = client
                 .set
                 .first_key_value()
                 .expect("the collection is not empty");
-            self.finding.fail_about(at, &[watch.left, self.now], || {
-                let (process, path) = (client.process.0, self.replay.path(key.1));
-                let others = match client.set.len() - 1 {
-                    0 => String::new(),
-                    others => format!(" (and {others} more)"),
-                };
-                diagnosis!(
-                    "reply-before-watches-set",
-                    "client {process} received a reply on a new connection before its watch on \
+            self.finding
+                .fail_with_events(at, &[watch.set_at, self.now], || {
+                    let (process, path) = (client.process.0, self.replay.path(key.1));
+                    let others = match client.set.len() - 1 {
+                        0 => String::new(),
+                        others => format!(" (and {others} more)"),
+                    };
+                    diagnosis!(
+                        "reply-before-watches-set",
+                        "client {process} received a reply on a new connection before its watch on \
                      {path}{others} was restored"
-                )
-            });
-            client.forget();
+                    )
+                });
+            client.clear_watches();
         }
         client.detached = false;
-        self.late(client, call.zxid, true, at);
+        self.report_late_events(client, call.zxid, true, at);
         if let Some(asked) = self.replay.asked[index] {
             let key = (Kind::Once(asked.list), asked.place);
             if at < self.since && self.wrong.contains(&(index as u32)) {
@@ -277,9 +283,9 @@ impl<'a> Scan<'_, 'a> {
                 return;
             }
             match call.observed() {
-                Some(Ok(_)) => self.leave_one(client, key, true, call.zxid),
-                Some(Err(ErrorCode::NoNode)) if asked.of_absent => {
-                    self.leave_one(client, key, false, call.zxid);
+                Some(Ok(_)) => self.add_watch(client, key, true, call.zxid),
+                Some(Err(ErrorCode::NoNode)) if asked.applies_if_absent => {
+                    self.add_watch(client, key, false, call.zxid);
                 }
                 _ => {}
             }
@@ -287,12 +293,12 @@ impl<'a> Scan<'_, 'a> {
             if let Op::CheckWatches { path, kind } | Op::RemoveWatches { path, kind } = call.op() {
                 self.check_watch_query(client, (path, *kind), call);
             }
-            self.leave(client, call.op(), call.observed(), call.zxid);
+            self.apply_watch_request(client, call.op(), call.observed(), call.zxid);
         }
     }
 
     /// Adds or removes the watches that a request specifies, if its result allows that.
-    fn leave(
+    fn apply_watch_request(
         &mut self,
         client: &mut Client<'a>,
         op: &'a Op,
@@ -323,29 +329,29 @@ impl<'a> Scan<'_, 'a> {
         };
         let place = self.replay.place(path);
         let key = (kind, place.expect("the replay tracks every watched path"));
-        self.leave_one(client, key, present, zxid);
+        self.add_watch(client, key, present, zxid);
     }
 
-    fn leave_one(&mut self, client: &mut Client<'a>, key: Key, present: bool, zxid: Zxid) {
+    fn add_watch(&mut self, client: &mut Client<'a>, key: Key, present: bool, zxid: Zxid) {
         if client.set.contains_key(&key) {
             return;
         }
-        self.left += 1;
+        self.watch_count += 1;
         self.finding.examined += 1;
         let mut watch = Watch {
             since: zxid,
             present,
-            left: self.now,
+            set_at: self.now,
             near: [0; 2],
             due: Vec::new(),
         };
-        self.next_after(key, zxid, client.process, &mut watch);
+        self.update_due_changes(key, zxid, client.process, &mut watch);
         client.arm(key, watch);
     }
 
     /// Reports and removes the watches that were due before `zxid`, or also at it if `or_at` is
     /// set.
-    fn late(&mut self, client: &mut Client<'a>, zxid: Zxid, or_at: bool, at: Time) {
+    fn report_late_events(&mut self, client: &mut Client<'a>, zxid: Zxid, or_at: bool, at: Time) {
         let process = client.process;
         while let Some((at_place, key)) = client.due.first().copied() {
             let due = at_place.zxid;
@@ -367,8 +373,8 @@ impl<'a> Scan<'_, 'a> {
                 client.in_doubt.insert(key);
             }
             let what = if or_at { "a reply" } else { "an event" };
-            let about = self.about(watch.left, Some(due));
-            self.finding.fail_about(at, &about, || {
+            let about = self.evidence_positions(watch.set_at, Some(due));
+            self.finding.fail_with_events(at, &about, || {
                 diagnosis!(
                     "event-late",
                     "client {} received {what} at zxid {zxid} before the event for transaction \
@@ -384,16 +390,16 @@ impl<'a> Scan<'_, 'a> {
 
     /// The positions involved in a violation: the read that set the watch, the triggering request
     /// and the current event.
-    fn about(&self, left: At, change: Option<Zxid>) -> Vec<At> {
+    fn evidence_positions(&self, set_at: At, change: Option<Zxid>) -> Vec<At> {
         let made = change.and_then(|zxid| self.replay.author(self.history, zxid));
-        let mut about = vec![left];
+        let mut about = vec![set_at];
         about.extend(made.map(|call| call.invoked));
         about.push(self.now);
         about
     }
 
     /// Reports the events that are still due after a quiet end as lost.
-    fn waiting(&mut self, client: &Client<'a>, end: Time) {
+    fn report_lost_events(&mut self, client: &Client<'a>, end: Time) {
         let process = client.process;
         if client.detached {
             return;
@@ -402,9 +408,9 @@ impl<'a> Scan<'_, 'a> {
             if self.visibility(*due, process) != Visibility::Yes {
                 continue;
             }
-            let left = client.set.get(key).map_or(self.now, |watch| watch.left);
-            let about = self.about(left, Some(due.zxid));
-            self.finding.fail_about(end, &about, || {
+            let set_at = client.set.get(key).map_or(self.now, |watch| watch.set_at);
+            let about = self.evidence_positions(set_at, Some(due.zxid));
+            self.finding.fail_with_events(end, &about, || {
                 diagnosis!(
                     "event-lost",
                     "client {} never received the watch event for transaction {} on {}",
@@ -416,8 +422,14 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    fn event(&mut self, client: &mut Client<'a>, zxid: Zxid, e: &'a WatchEvent, at: &HistoryEvent) {
-        self.late(client, zxid, false, at.time);
+    fn check_event(
+        &mut self,
+        client: &mut Client<'a>,
+        zxid: Zxid,
+        e: &'a WatchEvent,
+        at: &HistoryEvent,
+    ) {
+        self.report_late_events(client, zxid, false, at.time);
         let fired = &self.replay.fired;
         let from = Due { zxid, place: 0 };
         let to = Due {
@@ -436,13 +448,13 @@ impl<'a> Scan<'_, 'a> {
         let Some(due) = first.filter(|_| !client.detached) else {
             let mut keys = keys_of(self.replay, e);
             if keys.any(|key| client.unnotified.get(&key) == Some(&true)) {
-                self.hear(client, e);
+                self.clear_unnotified(client, e);
                 return;
             }
-            if client.takes_doubtful(self.replay, e) {
+            if client.consume_uncertain_watches(self.replay, e) {
                 return;
             }
-            self.unexpected(client, Some(zxid), e, at);
+            self.report_unexpected_event(client, Some(zxid), e, at);
             // After an unexpected event, the state of the matching watches is unknown.
             for key in keys_of(self.replay, e) {
                 client.disarm(key);
@@ -453,7 +465,7 @@ impl<'a> Scan<'_, 'a> {
             .filter(|(other, _)| *other == due)
             .map(|(_, key)| *key)
             .collect();
-        self.hear(client, e);
+        self.clear_unnotified(client, e);
         for key in keys {
             match key.0 {
                 Kind::Once(_) => drop(client.disarm(key)),
@@ -473,7 +485,7 @@ impl<'a> Scan<'_, 'a> {
     }
 
     /// Clears the silently consumed watches that `event` matches.
-    fn hear(&self, client: &mut Client<'a>, event: &WatchEvent) {
+    fn clear_unnotified(&self, client: &mut Client<'a>, event: &WatchEvent) {
         if client.unnotified.is_empty() {
             return;
         }
@@ -488,7 +500,7 @@ impl<'a> Scan<'_, 'a> {
         let watch = client.set.get_mut(&key).expect("a due watch is registered");
         watch.due.retain(|other| *other != due);
         if watch.due.is_empty() {
-            self.next_after(key, due.zxid, client.process, watch);
+            self.update_due_changes(key, due.zxid, client.process, watch);
             let next = watch.due.iter().map(|due| (*due, key));
             client.due.extend(next);
         }
@@ -504,7 +516,7 @@ impl<'a> Scan<'_, 'a> {
                 if grants(
                     acl,
                     Perms::READ,
-                    self.history.identities_without_proof(process),
+                    self.history.identities_without_auth(process),
                 ) =>
             {
                 Visibility::Yes
@@ -513,16 +525,16 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    fn unexpected(
+    fn report_unexpected_event(
         &mut self,
         client: &Client<'a>,
         zxid: Option<Zxid>,
         e: &WatchEvent,
         at: &HistoryEvent,
     ) {
-        let left = keys_of(self.replay, e).find_map(|key| client.set.get(&key));
-        let about = self.about(left.map_or(self.now, |watch| watch.left), zxid);
-        self.finding.fail_about(at.time, &about, || {
+        let watch = keys_of(self.replay, e).find_map(|key| client.set.get(&key));
+        let about = self.evidence_positions(watch.map_or(self.now, |watch| watch.set_at), zxid);
+        self.finding.fail_with_events(at.time, &about, || {
             let waits = keys_of(self.replay, e).find_map(|key| client.set.get(&key));
             let (watch, why) = match (waits, client.detached) {
                 (None, _) => (
@@ -561,17 +573,17 @@ impl<'a> Scan<'_, 'a> {
     }
 
     /// Sets the watch's due changes to the first ones after `zxid`.
-    fn next_after(&self, key: Key, zxid: Zxid, process: ProcessId, watch: &mut Watch) {
+    fn update_due_changes(&self, key: Key, zxid: Zxid, process: ProcessId, watch: &mut Watch) {
         let Watch { due, near, .. } = watch;
         due.clear();
-        due.extend(self.first_after(key, Due::behind(zxid), process, near));
-        let stays = !matches!(key.0, Kind::Once(_));
+        due.extend(self.first_trigger_after(key, Due::after_txn(zxid), process, near));
+        let is_persistent = !matches!(key.0, Kind::Once(_));
         while let Some(last) = due.last().copied().filter(|last| {
             let next = self.replay.fired.get(last.place as usize + 1);
-            stays && next.is_some_and(|next| next.zxid == last.zxid)
+            is_persistent && next.is_some_and(|next| next.zxid == last.zxid)
         }) {
             match self
-                .first_after(key, last, process, near)
+                .first_trigger_after(key, last, process, near)
                 .filter(|next| next.zxid == last.zxid)
             {
                 Some(next) => due.push(next),
@@ -582,7 +594,7 @@ impl<'a> Scan<'_, 'a> {
 
     /// The first change after `after` that triggers the watch, if any. A persistent watch skips
     /// changes that the client may not read. `near` caches the last search position.
-    fn first_after(
+    fn first_trigger_after(
         &self,
         (kind, place): Key,
         after: Due,
@@ -590,9 +602,9 @@ impl<'a> Scan<'_, 'a> {
         near: &mut [usize; 2],
     ) -> Option<Due> {
         let (_, triggers) = &self.replay.triggers[place as usize];
-        let is_behind = |zxid: Zxid, place: u32| Due { zxid, place } > after;
+        let is_after = |zxid: Zxid, place: u32| Due { zxid, place } > after;
         let first = |triggers: &[(Zxid, WatchKind, u32)], near: &mut usize| {
-            let is_before = |(zxid, _, place): &(Zxid, WatchKind, u32)| !is_behind(*zxid, *place);
+            let is_before = |(zxid, _, place): &(Zxid, WatchKind, u32)| !is_after(*zxid, *place);
             let at = partition_near(triggers, *near, is_before);
             *near = at;
             let shown = |(zxid, _, place): &&(Zxid, WatchKind, u32)| {

@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn time_does_not_go_back() {
-        let mut run = TestEnsemble::tour();
+        let mut run = TestEnsemble::sample_run();
         assert!(report(&run, "well-formed").ok());
         let last = run.history.len() - 1;
         run.history[last].time = Time::ZERO;
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_completion_without_its_invocation_is_all_that_is_reported() {
-        let mut run = TestEnsemble::tour();
+        let mut run = TestEnsemble::sample_run();
         let invoke = |kind: &HistoryKind| matches!(kind, HistoryKind::Invoke { .. });
         let at = run.history.iter().position(|event| invoke(&event.kind));
         run.history.remove(at.expect("an invocation"));
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_frame_on_a_closed_connection_is_found() {
-        let mut run = TestEnsemble::tour();
+        let mut run = TestEnsemble::sample_run();
         let lost = run.history.iter().position(|event| {
             matches!(
                 event.kind,

@@ -3,7 +3,7 @@
 use crate::committed_log::{TxnKind, life_of};
 use zabsim_types::{Acl, CreateMode, ErrorCode, Op, OpResult, Reply, SyncMode};
 
-fn make(path: &str, mode: CreateMode) -> Op {
+fn create_with_mode(path: &str, mode: CreateMode) -> Op {
     Op::Create {
         path: path.into(),
         data: Some(b"x".as_slice().into()),
@@ -14,19 +14,19 @@ fn make(path: &str, mode: CreateMode) -> Op {
 }
 
 pub(in crate::checks) fn create(path: &str) -> Op {
-    make(path, CreateMode::Persistent)
+    create_with_mode(path, CreateMode::Persistent)
 }
 
 pub(in crate::checks) fn ephemeral(path: &str) -> Op {
-    make(path, CreateMode::Ephemeral)
+    create_with_mode(path, CreateMode::Ephemeral)
 }
 
 pub(in crate::checks) fn sequential(path: &str) -> Op {
-    make(path, CreateMode::PersistentSequential)
+    create_with_mode(path, CreateMode::PersistentSequential)
 }
 
 pub(in crate::checks) fn ephemeral_sequential(path: &str) -> Op {
-    make(path, CreateMode::EphemeralSequential)
+    create_with_mode(path, CreateMode::EphemeralSequential)
 }
 
 pub(in crate::checks) fn delete(path: &str) -> Op {

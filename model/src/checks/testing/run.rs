@@ -33,7 +33,12 @@ impl Run {
 
     /// Appends the effect of `op` to the log, in the client's session.
     pub fn append(&mut self, client: u32, op: Op) {
-        let last = self.witness.txns.last().expect("a log").clone();
+        let last = self
+            .witness
+            .txns
+            .last()
+            .expect("the log is not empty")
+            .clone();
         self.witness.txns.push(CommittedTxn {
             zxid: Zxid(last.zxid.0 + 1),
             session: self.session_of(client),

@@ -3,14 +3,14 @@
 use super::*;
 
 #[test]
-fn a_character_beyond_the_first_plane_is_two_on_the_wire() {
-    assert_eq!(on_the_wire("/aüd7"), "/aüd7".as_bytes());
+fn a_supplementary_character_is_encoded_as_two_surrogates() {
+    assert_eq!(encode_wire_text("/aüd7"), "/aüd7".as_bytes());
     let emoji = json!({"hex": "2feda0bdedb880"});
-    assert!(text_fits(&emoji, "/😀") && !text_fits(&emoji, "/😁"));
+    assert!(text_matches(&emoji, "/😀") && !text_matches(&emoji, "/😁"));
 }
 
 #[test]
-fn by_rank_equal_zxids_stay_equal_and_smaller_ones_smaller() {
+fn rank_comparison_preserves_zxid_order() {
     let op = Op::Delete {
         path: "/a".into(),
         version: -1,
@@ -85,7 +85,7 @@ fn a_stat_is_compared_field_by_field() {
 }
 
 #[test]
-fn a_reply_that_lacks_something_is_no_match() {
+fn a_missing_reply_field_is_a_mismatch() {
     let op = Op::Exists {
         path: "/a".into(),
         watch: false,

@@ -21,44 +21,44 @@ impl Model {
         parent.children.insert(name.into());
         parent.creates = parent.creates.wrapping_add(1);
         parent.pzxid = zxid;
-        let parents = parent.acl.clone();
+        let parent_acl = parent.acl.clone();
         let own = node.acl.clone();
-        self.keep(path.clone(), node);
+        self.insert_indexed(path.clone(), node);
         self.trigger(WatchList::Data, WatchKind::NodeCreated, path, own);
         self.trigger(
             WatchList::Child,
             WatchKind::NodeChildrenChanged,
             parent_path,
-            parents,
+            parent_acl,
         );
     }
 
     /// Inserts a node and indexes it by owner and lifetime.
-    fn keep(&mut self, path: ZPath, node: Node) {
+    fn insert_indexed(&mut self, path: ZPath, node: Node) {
         if node.owner != SessionId::NONE {
             let ephemerals = self.sessions.entry(node.owner).or_default();
             ephemerals.insert(path.clone());
         }
         if node.life != Life::Unbound {
-            self.swept.insert(path.clone(), node.life);
+            self.sweep_candidates.insert(path.clone(), node.life);
         }
         self.nodes.insert(path, node);
     }
 
     /// Removes a node and its index entries.
-    fn lose(&mut self, path: &ZPath) -> Node {
+    fn remove_indexed(&mut self, path: &ZPath) -> Node {
         let node = self.nodes.remove(path).expect("the node was looked up");
         if let Some(ephemerals) = self.sessions.get_mut(&node.owner) {
             ephemerals.remove(path);
         }
         if node.life != Life::Unbound {
-            self.swept.remove(path);
+            self.sweep_candidates.remove(path);
         }
         node
     }
 
     pub(super) fn remove(&mut self, path: &ZPath, stamp: Stamp) {
-        let node = self.lose(path);
+        let node = self.remove_indexed(path);
         let (parent_path, name) = split(path);
         let (parent_path, parent) = self
             .nodes
@@ -67,17 +67,17 @@ impl Model {
         let parent_path = parent_path.clone();
         parent.children.remove(name);
         let pzxid = std::mem::replace(&mut parent.pzxid, stamp.zxid);
-        let bereft = parent.bereft;
-        let parents = parent.acl.clone();
+        let last_ephemeral_cleanup = parent.last_ephemeral_cleanup;
+        let parent_acl = parent.acl.clone();
         let own = node.acl.clone();
         let bytes = node.data.as_ref().map_or(0, |bytes| bytes.len() as i64);
         self.undo.push(Undo::Delete {
             path: path.clone(),
             node: Box::new(node),
             pzxid,
-            bereft,
+            last_ephemeral_cleanup,
         });
-        self.quota_of_removed(path, bytes);
+        self.update_quota_on_delete(path, bytes);
         for list in [WatchList::Data, WatchList::Child] {
             self.trigger(list, WatchKind::NodeDeleted, path.clone(), own.clone());
         }
@@ -85,7 +85,7 @@ impl Model {
             WatchList::Child,
             WatchKind::NodeChildrenChanged,
             parent_path,
-            parents,
+            parent_acl,
         );
     }
 
@@ -104,7 +104,7 @@ impl Model {
         while let Some(undo) = self.undo.pop() {
             match undo {
                 Undo::Create { path, pzxid } => {
-                    self.lose(&path);
+                    self.remove_indexed(&path);
                     let (parent_path, name) = split(&path);
                     let parent = self
                         .nodes
@@ -118,7 +118,7 @@ impl Model {
                     path,
                     node,
                     pzxid,
-                    bereft,
+                    last_ephemeral_cleanup,
                 } => {
                     let (parent_path, name) = split(&path);
                     let parent = self
@@ -126,8 +126,8 @@ impl Model {
                         .get_mut(parent_path)
                         .expect("the parent had a child");
                     parent.children.insert(name.into());
-                    (parent.pzxid, parent.bereft) = (pzxid, bereft);
-                    self.keep(path, *node);
+                    (parent.pzxid, parent.last_ephemeral_cleanup) = (pzxid, last_ephemeral_cleanup);
+                    self.insert_indexed(path, *node);
                 }
                 Undo::Set {
                     path,
@@ -148,7 +148,7 @@ impl Model {
                     node.acl = former;
                     node.aversion = aversion;
                 }
-                Undo::Rewind {
+                Undo::ResetCounters {
                     path,
                     version,
                     creates,
@@ -156,23 +156,23 @@ impl Model {
                     let node = self.nodes.get_mut(&path).expect("the rewound node exists");
                     (node.version, node.creates) = (version, creates);
                 }
-                Undo::Counts { path, data } => {
+                Undo::QuotaCounts { path, data } => {
                     let node = self.nodes.get_mut(&path).expect("the node was counted");
                     node.data = data;
                 }
-                Undo::Limit(path) => {
+                Undo::QuotaRemoved(path) => {
                     self.limited.insert(path);
                 }
-                Undo::Unlimit(path) => {
+                Undo::QuotaAdded(path) => {
                     self.limited.remove(&path);
                 }
-                Undo::Upgraded(session) => {
+                Undo::SessionUpgraded(session) => {
                     self.local.insert(session);
                 }
-                Undo::Opened(session) => {
+                Undo::SessionOpened(session) => {
                     self.sessions.remove(&session);
                 }
-                Undo::Closed(session) => {
+                Undo::SessionClosed(session) => {
                     self.sessions.entry(session).or_default();
                 }
             }

@@ -15,7 +15,7 @@ use zabsim_types::{Op, SessionId, Zxid};
 pub(crate) struct SessionLifetime {
     pub session: SessionId,
     /// An inclusive upper bound on the zxid that created the session.
-    pub made_by: Zxid,
+    pub created_by: Zxid,
     /// The highest zxid in a response to the session.
     pub last: Zxid,
     /// The highest zxid in its watch events. The session ends at that zxid or later.
@@ -30,11 +30,12 @@ pub(crate) struct SessionLifetime {
     pub timeout_ms: u32,
 }
 
-/// The deadline for each session's upgrade: the zxid before its first answered ephemeral create.
-/// `NO_STATE` if none was answered, so that it may never have been upgraded.
-fn upgrades(history: &History<'_>) -> BTreeMap<SessionId, Zxid> {
+/// The deadline for each session's upgrade: the zxid before its first ephemeral create that got a
+/// reply. It is `NO_STATE` if no such create got a reply, because the session may then still be
+/// local.
+fn upgrade_deadlines(history: &History<'_>) -> BTreeMap<SessionId, Zxid> {
     let mut upgrades = BTreeMap::new();
-    for call in history.calls.iter().filter(|call| wants_global(call)) {
+    for call in history.calls.iter().filter(|call| requires_upgrade(call)) {
         let by = match call.is_definite() {
             true => Zxid(call.zxid.0.saturating_sub(1)),
             false => Zxid::NO_STATE,
@@ -45,14 +46,14 @@ fn upgrades(history: &History<'_>) -> BTreeMap<SessionId, Zxid> {
     upgrades
 }
 
-fn wants_global(call: &Call<'_>) -> bool {
+fn requires_upgrade(call: &Call<'_>) -> bool {
     makes_ephemeral(call.op()) && call.session != SessionId::NONE
 }
 
 /// Marks the session closes that were transactions. If the upgrade is uncertain, a close counts as
 /// one if no other response shares its zxid.
 pub(crate) fn mark_closes(history: &mut History<'_>) {
-    let upgrades = upgrades(history);
+    let upgrades = upgrade_deadlines(history);
     let answered = history
         .answered
         .iter()
@@ -77,11 +78,11 @@ pub(crate) fn mark_closes(history: &mut History<'_>) {
 }
 
 /// Keeps the sessions that were or may have been upgraded.
-pub(crate) fn lives(history: &History<'_>, all: Vec<SessionLifetime>) -> Vec<SessionLifetime> {
-    let upgrades = upgrades(history);
+pub(crate) fn lifetimes(history: &History<'_>, all: Vec<SessionLifetime>) -> Vec<SessionLifetime> {
+    let upgrades = upgrade_deadlines(history);
     let upgraded = |life: SessionLifetime| {
-        let made_by = *upgrades.get(&life.session)?;
-        Some(SessionLifetime { made_by, ..life })
+        let created_by = *upgrades.get(&life.session)?;
+        Some(SessionLifetime { created_by, ..life })
     };
     all.into_iter().filter_map(upgraded).collect()
 }
@@ -110,7 +111,7 @@ mod tests {
 {"time_us":11,"type":"end","events":12}
 "#;
 
-    fn judged(local_sessions: bool) -> Judged {
+    fn check_history(local_sessions: bool) -> Judged {
         let configured = crate::reference::Settings {
             local_sessions,
             ..Default::default()
@@ -129,7 +130,7 @@ mod tests {
 
     #[test]
     fn a_local_session_is_in_the_log_from_its_first_ephemeral_on() {
-        let judged = judged(true);
+        let judged = check_history(true);
         assert_eq!(judged.conflict, None);
         assert_eq!(judged.filled.fill, SearchResult::Whole);
         let txns = judged.filled.witness.txns.iter();
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn without_local_sessions_the_same_is_not_legal() {
-        assert_eq!(judged(false).verdict(), Verdict::Fail);
+    fn the_history_is_illegal_if_local_sessions_are_disabled() {
+        assert_eq!(check_history(false).verdict(), Verdict::Fail);
     }
 }

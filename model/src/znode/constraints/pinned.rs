@@ -13,16 +13,19 @@ use zabsim_types::{Data, Op, Reply, WatchKind, ZPath, Zxid};
 type Contents<'a> = Lookup<(&'a ZPath, Zxid), &'a Data>;
 
 /// Narrows the bounds of each update that is the only possible cause of an observed change.
-pub(super) fn pin(known: &mut Constraints, history: &History<'_>) {
-    let contents = contents(history);
+pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
+    let contents = observed_contents(history);
     let is_made = |kind| matches!(kind, WatchKind::NodeCreated | WatchKind::NodeDataChanged);
-    let traces = known.traces.iter().filter(|trace| is_made(trace.kind));
-    let mut open: Vec<(Zxid, &ZPath, bool)> = traces
-        .map(|trace| {
+    let gap_changes = constraints
+        .gap_changes
+        .iter()
+        .filter(|change| is_made(change.kind));
+    let mut open: Vec<(Zxid, &ZPath, bool)> = gap_changes
+        .map(|change| {
             (
-                trace.zxid,
-                &trace.path,
-                trace.kind == WatchKind::NodeCreated,
+                change.zxid,
+                &change.path,
+                change.kind == WatchKind::NodeCreated,
             )
         })
         .collect();
@@ -32,14 +35,14 @@ pub(super) fn pin(known: &mut Constraints, history: &History<'_>) {
         let before = open.len();
         open.retain(|(zxid, path, creates)| {
             let data = contents.get(&(*path, *zxid)).copied();
-            let may_be = |loose: &&mut UnansweredUpdate| {
-                let op = history.calls[loose.call as usize].op();
-                !loose.refused
-                    && loose.above < *zxid
-                    && *zxid < loose.below
-                    && does(op, path, *creates, data)
+            let may_be = |unanswered: &&mut UnansweredUpdate| {
+                let op = history.calls[unanswered.call as usize].op();
+                !unanswered.refused
+                    && unanswered.above < *zxid
+                    && *zxid < unanswered.below
+                    && could_write(op, path, *creates, data)
             };
-            let mut all = known.loose.iter_mut().filter(may_be);
+            let mut all = constraints.unanswered.iter_mut().filter(may_be);
             let (Some(one), None) = (all.next(), all.next()) else {
                 return true;
             };
@@ -54,7 +57,7 @@ pub(super) fn pin(known: &mut Constraints, history: &History<'_>) {
     }
 }
 
-fn contents<'a>(history: &History<'a>) -> Contents<'a> {
+fn observed_contents<'a>(history: &History<'a>) -> Contents<'a> {
     let answered = history.answered.iter();
     let calls = answered.map(|at| &history.calls[*at as usize]);
     let reads = calls.filter_map(|call| match (call.op(), call.outcome()) {
@@ -66,12 +69,13 @@ fn contents<'a>(history: &History<'a>) -> Contents<'a> {
     reads.collect()
 }
 
-/// Whether `op` may have created or set `path` with the data `held`.
-fn does(op: &Op, path: &str, creates: bool, held: Option<&Data>) -> bool {
+/// Whether `op` may have created `path` (if `creates`) or set its data (otherwise). `held` is the
+/// resulting data, or `None` if no read returned it.
+fn could_write(op: &Op, path: &str, creates: bool, held: Option<&Data>) -> bool {
     let is_held = |data: &Data| held.is_none_or(|held| held == data);
     match op {
         // Ignore the data, because a later operation of the multi may have overwritten it.
-        Op::Multi { ops } => ops.iter().any(|op| does(op, path, creates, None)),
+        Op::Multi { ops } => ops.iter().any(|op| could_write(op, path, creates, None)),
         Op::Create {
             path: asked,
             mode,

@@ -37,7 +37,7 @@ impl<'a> Fields<'a> {
         self.map.get(name).is_some_and(Value::is_null)
     }
 
-    fn wanted<T>(&self, name: &str, allowed: &str) -> Result<T, Fault> {
+    fn type_error<T>(&self, name: &str, allowed: &str) -> Result<T, Fault> {
         let found = match self.map.get(name) {
             None => "is missing".to_owned(),
             Some(value) => format!("is {}", brief(value)),
@@ -48,35 +48,35 @@ impl<'a> Fields<'a> {
     pub fn text(&self, name: &str) -> Result<&'a str, Fault> {
         match self.map.get(name) {
             Some(Value::String(text)) => Ok(text),
-            _ => self.wanted(name, "a string"),
+            _ => self.type_error(name, "a string"),
         }
     }
 
     pub fn u64(&self, name: &str) -> Result<u64, Fault> {
         match self.map.get(name).and_then(Value::as_u64) {
             Some(number) => Ok(number),
-            None => self.wanted(name, "a non-negative integer"),
+            None => self.type_error(name, "a non-negative integer"),
         }
     }
 
     pub fn i64(&self, name: &str) -> Result<i64, Fault> {
         match self.map.get(name).and_then(Value::as_i64) {
             Some(number) => Ok(number),
-            None => self.wanted(name, "an integer"),
+            None => self.type_error(name, "an integer"),
         }
     }
 
     pub fn u32(&self, name: &str) -> Result<u32, Fault> {
         match u32::try_from(self.u64(name)?) {
             Ok(number) => Ok(number),
-            Err(_) => self.wanted(name, "a 32-bit integer"),
+            Err(_) => self.type_error(name, "a 32-bit integer"),
         }
     }
 
     pub fn i32(&self, name: &str) -> Result<i32, Fault> {
         match i32::try_from(self.i64(name)?) {
             Ok(number) => Ok(number),
-            Err(_) => self.wanted(name, "a 32-bit integer"),
+            Err(_) => self.type_error(name, "a 32-bit integer"),
         }
     }
 
@@ -85,14 +85,14 @@ impl<'a> Fields<'a> {
         match self.get(name) {
             None => Ok(false),
             Some(Value::Bool(flag)) => Ok(*flag),
-            Some(_) => self.wanted(name, "true or false"),
+            Some(_) => self.type_error(name, "true or false"),
         }
     }
 
     pub fn list(&self, name: &str) -> Result<&'a [Value], Fault> {
         match self.map.get(name) {
             Some(Value::Array(list)) => Ok(list),
-            _ => self.wanted(name, "a list […]"),
+            _ => self.type_error(name, "a list […]"),
         }
     }
 
@@ -102,7 +102,7 @@ impl<'a> Fields<'a> {
                 map,
                 line: self.line,
             }),
-            _ => self.wanted(name, "an object {…}"),
+            _ => self.type_error(name, "an object {…}"),
         }
     }
 
@@ -135,7 +135,7 @@ impl<'a> Fields<'a> {
             .map(|hex| u64::from_str_radix(hex, 16));
         match number {
             Some(Ok(number)) => Ok(SessionId(number as i64)),
-            _ => self.wanted("session", "a hexadecimal number such as \"0x1000a\""),
+            _ => self.type_error("session", "a hexadecimal number such as \"0x1000a\""),
         }
     }
 
@@ -147,12 +147,12 @@ impl<'a> Fields<'a> {
             (code.name() == text).then_some((code, number))
         });
         let Some((code, number)) = named else {
-            return self.wanted(name, "the name of a ZooKeeper error");
+            return self.type_error(name, "the name of a ZooKeeper error");
         };
         match self.get("code") {
             Some(other) if other.as_i64() != Some(number.into()) => {
                 let allowed = format!("{number}, the code of {text}");
-                self.wanted("code", &allowed)
+                self.type_error("code", &allowed)
             }
             _ => Ok(code),
         }

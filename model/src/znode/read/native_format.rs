@@ -1,5 +1,6 @@
-//! The lines of a zabsim history other than events: the settings first, then after the events the
-//! committed log if it is known, and finally an end marker that counts both.
+//! Reads and writes the lines of a zabsim history other than events. A file contains the settings,
+//! the events, the committed log if it is known, and an end marker. The marker counts the events
+//! and transactions.
 //!
 //! `zabsim record` uses the same format and says so in the settings line. Without that line,
 //! defaults apply. Without the end marker, the file is truncated.
@@ -121,7 +122,7 @@ impl Metadata {
                 "misplaced `settings` line\nhint: put the server settings on the first line".into(),
             );
         }
-        let line: SettingsLine = parsed(text, "invalid server settings")?;
+        let line: SettingsLine = parse_json(text, "invalid server settings")?;
         self.settings = Some(line.settings);
         self.recorded = line.recorded;
         self.end = End {
@@ -135,8 +136,8 @@ impl Metadata {
     }
 
     /// Parses a log line.
-    pub fn committed(&mut self, text: &str) -> Result<(), String> {
-        let line: TxnLine<'_> = parsed(text, "invalid log transaction")?;
+    pub fn read_txn(&mut self, text: &str) -> Result<(), String> {
+        let line: TxnLine<'_> = parse_json(text, "invalid log transaction")?;
         let txn = line.committed.into_owned();
         let log = self.log.get_or_insert_default();
         if let Some(before) = log.txns.last().filter(|before| before.zxid >= txn.zxid) {
@@ -150,8 +151,8 @@ impl Metadata {
     }
 
     /// Parses the end marker and verifies its counts.
-    pub fn ends(&mut self, text: &str, events: u64) -> Result<(), String> {
-        let line: EndLine = parsed(text, "invalid end marker")?;
+    pub fn read_end_marker(&mut self, text: &str, events: u64) -> Result<(), String> {
+        let line: EndLine = parse_json(text, "invalid end marker")?;
         let transactions = self.log.as_ref().map_or(0, |log| log.txns.len() as u64);
         let counted = line.transactions.unwrap_or(0);
         for (what, counted, found) in [
@@ -173,7 +174,7 @@ impl Metadata {
     }
 }
 
-fn parsed<'t, T: Deserialize<'t>>(text: &'t str, otherwise: &str) -> Result<T, String> {
+fn parse_json<'t, T: Deserialize<'t>>(text: &'t str, otherwise: &str) -> Result<T, String> {
     serde_json::from_str(text).map_err(|error| format!("{otherwise}: {}", said_of_json(&error)))
 }
 
@@ -183,12 +184,12 @@ fn parsed<'t, T: Deserialize<'t>>(text: &'t str, otherwise: &str) -> Result<T, S
 /// use zabsim_model::znode::{read, write};
 /// use zabsim_model::{Options, Settings, CommittedLog};
 ///
-/// let told = Settings { local_sessions: true, ..Settings::default() };
-/// let options = Options { settings: told.clone(), ..Options::default() };
+/// let settings = Settings { local_sessions: true, ..Settings::default() };
+/// let options = Options { settings: settings.clone(), ..Options::default() };
 /// let mut file = Vec::new();
-/// write(&mut file, &options, &[], Some(&CommittedLog::default())).expect("there is room");
+/// write(&mut file, &options, &[], Some(&CommittedLog::default())).expect("writing succeeds");
 /// let recording = read(&file[..], &mut |_| {}).expect("a history");
-/// assert_eq!(recording.settings, Some(told));
+/// assert_eq!(recording.settings, Some(settings));
 /// assert_eq!(recording.log, Some(CommittedLog::default()));
 /// ```
 pub fn write(
@@ -294,7 +295,7 @@ mod tests {
     use crate::znode::{options_for, read};
 
     #[test]
-    fn a_saved_run_excuses_a_leader_as_the_run_did() {
+    fn leader_may_lag_round_trips_through_a_saved_run() {
         for leader_may_lag in [false, true] {
             let options = Options {
                 leader_may_lag,

@@ -16,7 +16,7 @@ const OPERATIONS: &str = "create, create2, createContainer, createTTL, delete, d
      setACL, addWatch, removeWatches, checkWatches, auth, whoAmI, reconfig";
 
 /// Parses the start or end of a claim.
-pub(crate) fn claim(fields: &Fields<'_>, process: ProcessId) -> Result<ClaimEvent, Fault> {
+pub(crate) fn parse_claim(fields: &Fields<'_>, process: ProcessId) -> Result<ClaimEvent, Fault> {
     if fields.get("held").is_none() {
         return fields.fault("`held` is missing; expected true (acquired) or false (released)");
     }
@@ -36,24 +36,24 @@ pub(crate) fn claim(fields: &Fields<'_>, process: ProcessId) -> Result<ClaimEven
 }
 
 /// Parses the operation of an invocation.
-pub(crate) fn op(fields: &Fields<'_>) -> Result<Op, Fault> {
-    op_at(fields, false)
+pub(crate) fn parse_op(fields: &Fields<'_>) -> Result<Op, Fault> {
+    parse_op_or_part(fields, false)
 }
 
 /// Parses an operation, which is inside a multi if `is_part`.
-fn op_at(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
+fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
     let name = fields.text("op")?;
     let watch = || fields.flag("watch");
     Ok(match name {
         "create" | "create2" | "createContainer" | "createTTL" => {
-            let mode = mode(fields, name, is_part)?;
+            let mode = parse_create_mode(fields, name, is_part)?;
             Op::Create {
                 path: fields.path("path")?,
-                data: data(fields)?,
+                data: parse_data(fields)?,
                 mode,
                 // A plain create of a container inside a multi also returns a stat.
                 with_stat: name != "create" || mode.replies_with_stat(),
-                acl: acl(fields)?.unwrap_or(Acl::OPEN),
+                acl: parse_acl(fields)?.unwrap_or(Acl::OPEN),
             }
         }
         "delete" => Op::Delete {
@@ -65,7 +65,7 @@ fn op_at(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
         },
         "setData" => Op::SetData {
             path: fields.path("path")?,
-            data: data(fields)?,
+            data: parse_data(fields)?,
             version: fields.i32("version")?,
         },
         "getData" => Op::GetData {
@@ -95,15 +95,19 @@ fn op_at(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
             path: fields.path("path")?,
             version: fields.i32("version")?,
         },
-        "multi" => Op::Multi { ops: ops(fields)? },
-        "multiRead" => Op::MultiRead { ops: ops(fields)? },
+        "multi" => Op::Multi {
+            ops: parse_ops(fields)?,
+        },
+        "multiRead" => Op::MultiRead {
+            ops: parse_ops(fields)?,
+        },
         "closeSession" => Op::CloseSession,
         "getACL" => Op::GetAcl {
             path: fields.path("path")?,
         },
         "setACL" => Op::SetAcl {
             path: fields.path("path")?,
-            acl: match acl(fields)? {
+            acl: match parse_acl(fields)? {
                 Some(acl) => acl,
                 None if fields.is_null("acl") => Acl::new(Vec::new()),
                 None => return fields.fault("setACL has no `acl`"),
@@ -172,15 +176,15 @@ fn op_at(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
     })
 }
 
-fn ops(fields: &Fields<'_>) -> Result<Vec<Op>, Fault> {
+fn parse_ops(fields: &Fields<'_>) -> Result<Vec<Op>, Fault> {
     let parts = fields.list("ops")?.iter();
     parts
-        .map(|part| op_at(&fields.element(part)?, true))
+        .map(|part| parse_op_or_part(&fields.element(part)?, true))
         .collect()
 }
 
 /// Parses `data`: a string, `{"hex": …}` or null.
-fn data(fields: &Fields<'_>) -> Result<Data, Fault> {
+fn parse_data(fields: &Fields<'_>) -> Result<Data, Fault> {
     match fields.get("data") {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.as_bytes().into())),
@@ -204,7 +208,7 @@ fn bytes_of_hex(hex: &str) -> Option<Vec<u8>> {
 }
 
 /// Parses the create mode. The operation name takes precedence over `mode`.
-fn mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<CreateMode, Fault> {
+fn parse_create_mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<CreateMode, Fault> {
     let word = match fields.get("mode") {
         None => "persistent",
         Some(_) => fields.text("mode")?,
@@ -239,7 +243,7 @@ fn mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<CreateMode, Fa
     })
 }
 
-fn acl(fields: &Fields<'_>) -> Result<Option<Acl>, Fault> {
+fn parse_acl(fields: &Fields<'_>) -> Result<Option<Acl>, Fault> {
     if fields.get("acl").is_none() {
         return Ok(None);
     }
@@ -266,17 +270,17 @@ fn acl(fields: &Fields<'_>) -> Result<Option<Acl>, Fault> {
 }
 
 /// Whether an ACL in the request or its operations is null or contains null, which servers reject.
-pub(crate) fn has_null_list(fields: &Fields<'_>) -> bool {
+pub(crate) fn has_null_acl(fields: &Fields<'_>) -> bool {
     let list = |name| fields.get(name).and_then(Value::as_array).into_iter();
     let has_null = |entry: &Value| entry[1].is_null() || entry[2].is_null();
-    let is_part = |part: &Value| fields.element(part).is_ok_and(|part| has_null_list(&part));
+    let is_part = |part: &Value| fields.element(part).is_ok_and(|part| has_null_acl(&part));
     fields.is_null("acl")
         || list("acl").flatten().any(has_null)
         || list("ops").flatten().any(is_part)
 }
 
 /// Parses a successful reply, or the error list of a failed multi.
-pub(crate) fn reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> {
+pub(crate) fn parse_reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> {
     Ok(match op {
         Op::Create {
             with_stat, path, ..
@@ -286,25 +290,25 @@ pub(crate) fn reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> {
                 Some(_) => result.path("path")?,
                 None => path.clone(),
             },
-            stat: with_stat.then(|| stat(result)).transpose()?,
+            stat: with_stat.then(|| parse_stat(result)).transpose()?,
         },
         Op::Delete { .. } | Op::DeleteContainer { .. } => Reply::Deleted,
         Op::SetData { .. } => Reply::Set {
-            stat: stat(result)?,
+            stat: parse_stat(result)?,
         },
         Op::GetData { .. } => Reply::Data {
-            data: data(result)?,
-            stat: stat(result)?,
+            data: parse_data(result)?,
+            stat: parse_stat(result)?,
         },
         Op::Exists { .. } => Reply::Exists {
-            stat: stat(result)?,
+            stat: parse_stat(result)?,
         },
         Op::GetChildren { with_stat, .. } => Reply::Children {
-            names: sorted(result, "children")?,
-            stat: with_stat.then(|| stat(result)).transpose()?,
+            names: parse_sorted_strings(result, "children")?,
+            stat: with_stat.then(|| parse_stat(result)).transpose()?,
         },
         Op::GetEphemerals { .. } => Reply::Ephemerals {
-            paths: sorted(result, "ephemerals")?,
+            paths: parse_sorted_strings(result, "ephemerals")?,
         },
         Op::GetAllChildrenNumber { .. } => Reply::ChildrenNumber {
             number: result.i32("totalNumber")?,
@@ -319,36 +323,36 @@ pub(crate) fn reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> {
             Reply::Synced { path: synced }
         }
         Op::GetAcl { .. } => Reply::Acl {
-            acl: match acl(result)? {
+            acl: match parse_acl(result)? {
                 Some(acl) => acl,
                 None => return result.fault("the reply to getACL has no `acl`"),
             },
-            stat: stat(result)?,
+            stat: parse_stat(result)?,
         },
         Op::SetAcl { .. } => Reply::AclSet {
-            stat: stat(result)?,
+            stat: parse_stat(result)?,
         },
         Op::AddWatch { .. } => Reply::WatchAdded,
         Op::RemoveWatches { .. } => Reply::WatchesRemoved,
         Op::CheckWatches { .. } => Reply::WatchesChecked,
         Op::Check { .. } => Reply::Checked,
         Op::CloseSession => Reply::Closed,
-        Op::Multi { ops } => multi(ops, result)?,
+        Op::Multi { ops } => parse_multi_reply(ops, result)?,
         Op::AddAuth { .. } => Reply::AuthAdded,
         Op::WhoAmI => Reply::Identities {
-            ids: identities(result)?,
+            ids: parse_identities(result)?,
         },
         Op::MultiRead { ops } => Reply::MultiRead {
-            results: multi_read(ops, result)?,
+            results: parse_multi_read(ops, result)?,
         },
         Op::Reconfig { .. } => Reply::Reconfigured {
-            data: data(result)?,
-            stat: stat(result)?,
+            data: parse_data(result)?,
+            stat: parse_stat(result)?,
         },
     })
 }
 
-fn identities(result: &Fields<'_>) -> Result<Vec<Id>, Fault> {
+fn parse_identities(result: &Fields<'_>) -> Result<Vec<Id>, Fault> {
     let one = |value: &Value| match (value[0].as_str(), value[1].as_str()) {
         (Some(scheme), Some(id)) => Ok(Id::new(scheme, id)),
         _ => result.fault(format!(
@@ -361,23 +365,23 @@ fn identities(result: &Fields<'_>) -> Result<Vec<Id>, Fault> {
 
 /// Parses the result or error of each operation in a multiRead. A wrong number of results is left
 /// to the checks, because it is a server bug and not a syntax error.
-fn multi_read(ops: &[Op], result: &Fields<'_>) -> Result<Vec<OpResult>, Fault> {
+fn parse_multi_read(ops: &[Op], result: &Fields<'_>) -> Result<Vec<OpResult>, Fault> {
     let results = result.list("results")?;
     let part = |(at, part): (usize, &Value)| {
         let part = result.element(part)?;
-        agrees(ops.get(at), &part)?;
+        check_result_fields(ops.get(at), &part)?;
         Ok(match part.get("err").and_then(Value::as_i64) {
-            None | Some(0) => Ok(part_reply(ops.get(at), &part)?),
-            Some(_) => Err(error_of(&part)?),
+            None | Some(0) => Ok(parse_part_reply(ops.get(at), &part)?),
+            Some(_) => Err(parse_error_code(&part)?),
         })
     };
     results.iter().enumerate().map(part).collect()
 }
 
 /// Parses one result of a multi or multiRead. Without a matching operation, infers its type.
-fn part_reply(op: Option<&Op>, part: &Fields<'_>) -> Result<Reply, Fault> {
+fn parse_part_reply(op: Option<&Op>, part: &Fields<'_>) -> Result<Reply, Fault> {
     match op {
-        Some(op) => reply(op, part),
+        Some(op) => parse_reply(op, part),
         None if part.get("path").is_some() => Ok(Reply::Created {
             path: part.path("path")?,
             stat: None,
@@ -386,7 +390,7 @@ fn part_reply(op: Option<&Op>, part: &Fields<'_>) -> Result<Reply, Fault> {
     }
 }
 
-fn error_of(part: &Fields<'_>) -> Result<ErrorCode, Fault> {
+fn parse_error_code(part: &Fields<'_>) -> Result<ErrorCode, Fault> {
     let number = part.i32("err")?;
     match ErrorCode::from_code(number) {
         Some(code) => Ok(code),
@@ -396,10 +400,10 @@ fn error_of(part: &Fields<'_>) -> Result<ErrorCode, Fault> {
 
 /// Checks that a result's `err`, `hdr_err`, `name` and `type` fields agree, as far as they are
 /// present.
-fn agrees(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> {
+fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> {
     let has_error = part.get("err").is_some();
     let error = match has_error {
-        true => error_of(part)?,
+        true => parse_error_code(part)?,
         false => ErrorCode::Ok,
     };
     if part.get("hdr_err").is_some() && part.i32("hdr_err")? != error.code() {
@@ -456,7 +460,7 @@ fn agrees(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> {
 
 /// Before 3.9, servers reply to a create2 inside a multi as to a create, without a stat. Rewrites
 /// the request to match.
-pub(crate) fn take_as_answered(ops: &mut [Op], result: &Fields<'_>) {
+pub(crate) fn omit_stats_missing_in_json(ops: &mut [Op], result: &Fields<'_>) {
     let results = result.get("results").and_then(Value::as_array);
     for (op, part) in ops.iter_mut().zip(results.into_iter().flatten()) {
         if part["type"] == "create" && part.get("stat").is_none() {
@@ -465,8 +469,8 @@ pub(crate) fn take_as_answered(ops: &mut [Op], result: &Fields<'_>) {
     }
 }
 
-/// Like `take_as_answered`, for parsed replies.
-pub(crate) fn take_as_replied(ops: &mut [Op], results: &[Reply]) {
+/// Like `omit_stats_missing_in_json`, for parsed replies.
+pub(crate) fn omit_stats_missing_in_replies(ops: &mut [Op], results: &[Reply]) {
     for (op, part) in ops.iter_mut().zip(results) {
         if matches!(part, Reply::Created { stat: None, .. }) {
             omit_stat(op);
@@ -484,26 +488,28 @@ fn omit_stat(op: &mut Op) {
     }
 }
 
-/// Parses the reply to a multi. A malformed result list is read as the operations that it shows
-/// succeeded, so that the checks report a partial multi.
-fn multi(ops: &[Op], result: &Fields<'_>) -> Result<Reply, Fault> {
+/// Parses the reply to a multi. From a malformed result list, keeps only the successful results, so
+/// that the checks report a partial multi.
+fn parse_multi_reply(ops: &[Op], result: &Fields<'_>) -> Result<Reply, Fault> {
     let results = result.list("results")?.iter().enumerate();
     let shown = results.filter(|(_, part)| !part.is_null());
     let parts = shown.map(|(at, part)| {
         let part = result.element(part)?;
-        agrees(ops.get(at), &part)?;
+        check_result_fields(ops.get(at), &part)?;
         Ok((at, part))
     });
     let parts: Vec<(usize, Fields<'_>)> = parts.collect::<Result<_, _>>()?;
     let (reported, done): (Vec<_>, Vec<_>) = (parts.into_iter())
         .filter(|(at, part)| !is_bare(ops.get(*at), part))
         .partition(|(_, part)| part.get("err").is_some());
-    let errors = reported.iter().map(|(_, part)| error_of(part));
+    let errors = reported.iter().map(|(_, part)| parse_error_code(part));
     let errors: Vec<ErrorCode> = errors.collect::<Result<_, _>>()?;
     if done.is_empty() && !errors.is_empty() {
         return Ok(Reply::MultiFailed { errors });
     }
-    let done = done.iter().map(|(at, part)| part_reply(ops.get(*at), part));
+    let done = done
+        .iter()
+        .map(|(at, part)| parse_part_reply(ops.get(*at), part));
     Ok(Reply::Multi {
         results: done.collect::<Result<_, _>>()?,
     })
@@ -519,7 +525,10 @@ fn is_bare(op: Option<&Op>, part: &Fields<'_>) -> bool {
     }
 }
 
-fn sorted<T: From<ZPath> + Ord>(result: &Fields<'_>, name: &str) -> Result<Vec<T>, Fault> {
+fn parse_sorted_strings<T: From<ZPath> + Ord>(
+    result: &Fields<'_>,
+    name: &str,
+) -> Result<Vec<T>, Fault> {
     let texts = result.list(name)?.iter().map(|value| match value {
         Value::String(text) => Ok(T::from(Arc::from(text.as_str()))),
         other => result.fault(format!(
@@ -532,7 +541,7 @@ fn sorted<T: From<ZPath> + Ord>(result: &Fields<'_>, name: &str) -> Result<Vec<T
     Ok(all)
 }
 
-fn stat(result: &Fields<'_>) -> Result<Stat, Fault> {
+fn parse_stat(result: &Fields<'_>) -> Result<Stat, Fault> {
     let stat = result.object("stat")?;
     Ok(Stat {
         czxid: stat.zxid("czxid")?,
@@ -553,7 +562,7 @@ fn stat(result: &Fields<'_>) -> Result<Stat, Fault> {
 pub(crate) const WATCH_STATE: &str = "SyncConnected";
 
 /// Parses the type of a watch event.
-pub(crate) fn watch_kind(fields: &Fields<'_>) -> Result<WatchKind, Fault> {
+pub(crate) fn parse_watch_kind(fields: &Fields<'_>) -> Result<WatchKind, Fault> {
     Ok(match fields.text("event")? {
         "NodeCreated" => WatchKind::NodeCreated,
         "NodeDeleted" => WatchKind::NodeDeleted,

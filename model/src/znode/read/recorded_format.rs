@@ -10,7 +10,7 @@ use zabsim_types::{
 };
 
 impl Reader {
-    pub(super) fn recorded(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
+    pub(super) fn parse_recorded_line(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
         if self.ended {
             return self.fault("unexpected line after the end marker (`meta` with `event: end`)");
         }
@@ -24,7 +24,7 @@ impl Reader {
             }
             self.index = Some(index);
         }
-        let since = self.time(fields.u64("time_ns")?, 1_000_000, CLOCK_SLACK_MS)?;
+        let since = self.advance_clock(fields.u64("time_ns")?, 1_000_000, CLOCK_SLACK_MS)?;
         let time = Time(since / 1_000);
         let kind = fields.text("type")?;
         if self.lines == 1 && kind != "meta" {
@@ -34,7 +34,7 @@ impl Reader {
             ));
         }
         if kind == "meta" {
-            return self.meta(fields);
+            return self.parse_meta(fields);
         }
         let process = ProcessId(fields.u32("process")?);
         let number = match fields.get("rseq") {
@@ -44,15 +44,15 @@ impl Reader {
         let kind = match kind {
             "invoke" => {
                 let id = CallId(fields.u64("id")?);
-                let request = operations::op(fields)?;
-                let word = self.word(fields.text("op")?);
-                self.invoked(id, process, word, operations::has_null_list(fields))?;
+                let request = operations::parse_op(fields)?;
+                let op_name = self.intern_op_name(fields.text("op")?);
+                self.record_invocation(id, process, op_name, operations::has_null_acl(fields))?;
                 HistoryKind::Invoke { id, request }
             }
-            "ok" | "fail" | "info" => self.completion(kind, fields, process)?,
-            "watch" => self.notification(fields, process)?,
-            "claim" => HistoryKind::Claim(operations::claim(fields, process)?),
-            "session" => match self.session(fields, process)? {
+            "ok" | "fail" | "info" => self.parse_completion(kind, fields, process)?,
+            "watch" => self.parse_notification(fields, process)?,
+            "claim" => HistoryKind::Claim(operations::parse_claim(fields, process)?),
+            "session" => match self.parse_session_change(fields, process)? {
                 Some(change) => HistoryKind::Session { change },
                 None => return Ok(()),
             },
@@ -78,29 +78,33 @@ impl Reader {
     }
 
     /// Interns an operation name.
-    fn word(&mut self, word: &str) -> u32 {
-        let known = self.words.iter().position(|known| known == word);
+    fn intern_op_name(&mut self, op_name: &str) -> u32 {
+        let known = self.op_names.iter().position(|known| known == op_name);
         let place = known.unwrap_or_else(|| {
-            self.words.push(word.to_owned());
-            self.words.len() - 1
+            self.op_names.push(op_name.to_owned());
+            self.op_names.len() - 1
         });
         place as u32
     }
 
     /// Checks that a completion names the same operation as its invocation.
-    fn matches_invocation(&self, id: CallId, word: &str) -> Result<(), Fault> {
+    fn matches_invocation(&self, id: CallId, op_name: &str) -> Result<(), Fault> {
         let open = self.calls.get(&id.0).expect("the call was invoked");
-        let asked = &self.words[open.word as usize];
-        match asked == word {
+        let asked = &self.op_names[open.op_name as usize];
+        match asked == op_name {
             true => Ok(()),
             false => self.fault(format!(
-                "call {} completes as `{word}`, but line {} invokes it as `{asked}`",
+                "call {} completes as `{op_name}`, but line {} invokes it as `{asked}`",
                 id.0, open.line
             )),
         }
     }
 
-    fn notification(&self, fields: &Fields<'_>, process: ProcessId) -> Result<HistoryKind, Fault> {
+    fn parse_notification(
+        &self,
+        fields: &Fields<'_>,
+        process: ProcessId,
+    ) -> Result<HistoryKind, Fault> {
         if fields.get("session").is_some() {
             let session = fields.session()?;
             if !self.sessions.contains(&(process, session)) {
@@ -121,13 +125,13 @@ impl Reader {
             zxid: u64::try_from(fields.i64("zxid")?).ok().map(Zxid),
             conn: fields.u32("conn")?,
             event: WatchEvent {
-                kind: operations::watch_kind(fields)?,
+                kind: operations::parse_watch_kind(fields)?,
                 path: fields.path("path")?,
             },
         })
     }
 
-    fn meta(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
+    fn parse_meta(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
         if fields.get("event").and_then(Value::as_str) == Some("end") {
             self.ended = true;
             return Ok(());
@@ -150,14 +154,14 @@ impl Reader {
         Ok(())
     }
 
-    fn completion(
+    fn parse_completion(
         &mut self,
         kind: &str,
         fields: &Fields<'_>,
         process: ProcessId,
     ) -> Result<HistoryKind, Fault> {
         let id = CallId(fields.u64("id")?);
-        let at = self.ended_at(id, process)?;
+        let at = self.record_completion(id, process)?;
         if fields.get("op").is_some() {
             self.matches_invocation(id, fields.text("op")?)?;
         }
@@ -165,20 +169,20 @@ impl Reader {
             unreachable!("calls are indexed by their invocations");
         };
         if let (Op::Multi { ops }, "ok") = (&mut *request, kind) {
-            operations::take_as_answered(ops, &fields.object("result")?);
+            operations::omit_stats_missing_in_json(ops, &fields.object("result")?);
         }
         let refused = match kind {
             "fail" => fields.object("result")?.error("error").ok(),
             _ => None,
         };
         // A null ACL may have been sent or merely omitted by the recorder. The error shows which.
-        let has_null_list = self.calls.get(&id.0).is_some_and(|open| open.has_null_list);
+        let has_null_acl = self.calls.get(&id.0).is_some_and(|open| open.has_null_acl);
         match (refused, &mut *request) {
-            (Some(ErrorCode::InvalidACL), Op::Create { acl, .. }) if has_null_list => {
+            (Some(ErrorCode::InvalidACL), Op::Create { acl, .. }) if has_null_acl => {
                 *acl = Acl::new(Vec::new());
             }
             // The server could not parse the request, so it had no effect.
-            (Some(error @ ErrorCode::MarshallingError), _) if has_null_list => {
+            (Some(error @ ErrorCode::MarshallingError), _) if has_null_acl => {
                 return Ok(HistoryKind::Info {
                     id,
                     error,
@@ -231,7 +235,7 @@ impl Reader {
         let result = if *request == Op::CloseSession {
             zabsim_types::Reply::Closed
         } else {
-            operations::reply(request, &fields.object("result")?)?
+            operations::parse_reply(request, &fields.object("result")?)?
         };
         Ok(HistoryKind::Ok {
             id,
@@ -242,7 +246,7 @@ impl Reader {
         })
     }
 
-    fn session(
+    fn parse_session_change(
         &mut self,
         fields: &Fields<'_>,
         process: ProcessId,
@@ -260,7 +264,7 @@ impl Reader {
                     self.remote = true;
                 }
                 SessionChange::Connected {
-                    server: ServerId(number_of(server)),
+                    server: ServerId(server_number(server)),
                     conn,
                     timeout_ms: fields.get("timeout").and_then(Value::as_u64).unwrap_or(0) as u32,
                     reattached: before.is_some_and(|(other, _)| other == session),
@@ -290,7 +294,7 @@ impl Reader {
 
 /// Derives a server number from the last digit of its port, which distinguishes servers on one
 /// machine.
-fn number_of(address: &str) -> u8 {
+fn server_number(address: &str) -> u8 {
     address
         .bytes()
         .last()

@@ -12,7 +12,7 @@ use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, SessionChange};
 
 /// Reorders the events and their lines. `numbers` has each event's `rseq`, or 0, and must have no
 /// duplicates within a client.
-pub(crate) fn arrange(
+pub(crate) fn restore_receive_order(
     events: Vec<HistoryEvent>,
     lines: Vec<u64>,
     numbers: &[u64],
@@ -28,7 +28,8 @@ pub(crate) fn arrange(
             list.push(at as u32);
         }
     }
-    // Each event's sort key: a position, before or after it, and a tie-breaker.
+    // Each event's sort key: a position, a side (−1 before it, 0 at it, 1 after it) and a
+    // tie-breaker.
     let mut places: Vec<(u32, i8, u64)> = (0..events.len() as u32).map(|at| (at, 0, 0)).collect();
     let mut moved = false;
     for process in processes {
@@ -50,10 +51,10 @@ pub(crate) fn arrange(
             return Err(Fault::new(lines[second], what));
         }
         if moved_here {
-            place(&events, numbers, list, &mut places);
+            assign_sort_keys(&events, numbers, list, &mut places);
         }
     }
-    moved |= closes(&events, &mut places);
+    moved |= move_closed_events(&events, &mut places);
     if !moved {
         return Ok((events, lines));
     }
@@ -70,7 +71,12 @@ pub(crate) fn arrange(
 }
 
 /// Computes the sort keys of one client's events. `list` is sorted by `rseq`.
-fn place(events: &[HistoryEvent], numbers: &[u64], list: &[u32], places: &mut [(u32, i8, u64)]) {
+fn assign_sort_keys(
+    events: &[HistoryEvent],
+    numbers: &[u64],
+    list: &[u32],
+    places: &mut [(u32, i8, u64)],
+) {
     let is_watch = |at: u32| matches!(events[at as usize].kind, HistoryKind::Watch { .. });
     // A reply stays in place, or moves after its predecessors.
     let mut last = 0;
@@ -108,7 +114,7 @@ fn place(events: &[HistoryEvent], numbers: &[u64], list: &[u32], places: &mut [(
 }
 
 /// Moves a `closed` event after the reply to the close request. Returns whether any moved.
-fn closes(events: &[HistoryEvent], places: &mut [(u32, i8, u64)]) -> bool {
+fn move_closed_events(events: &[HistoryEvent], places: &mut [(u32, i8, u64)]) -> bool {
     let mut waiting: Vec<(ProcessId, usize)> = Vec::new();
     let mut moved = false;
     for (at, event) in events.iter().enumerate() {

@@ -16,17 +16,17 @@ pub(super) enum Candidate {
     UnansweredUpdate(u32),
     /// An update with unknown outcome that the leader rejected because its session had moved or
     /// expired.
-    TurnedAway(u32),
+    RejectedUpdate(u32),
     /// The creation of the next session.
-    Made,
+    SessionCreated,
     /// The expiry of a session.
-    Ended(u32),
+    SessionExpired(u32),
     /// The removal of an empty container or expired TTL node.
     Swept(ZPath),
     /// A failed attempt to remove a container.
-    NotSwept,
+    FailedSweep,
     /// The creation or end of a session that no client learned of.
-    Stray,
+    UnobservedSession,
     /// A transaction outside the subtree being checked.
     Elsewhere,
 }
@@ -35,14 +35,17 @@ pub(super) enum Candidate {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct Priority {
     /// Whether the same change is observed at a later gap, where the candidate more likely belongs.
-    is_kept: bool,
+    is_observed_later: bool,
     /// The deadline for the candidate.
     by: Zxid,
 }
 
 impl Priority {
     fn by(by: Zxid) -> Priority {
-        Priority { is_kept: false, by }
+        Priority {
+            is_observed_later: false,
+            by,
+        }
     }
 }
 
@@ -51,82 +54,93 @@ pub(super) const SWEEP_RACE: u64 = 64;
 
 impl<'h, 'a> Search<'h, 'a> {
     /// The candidates for the current zxid, most likely first. If the transaction is optional
-    /// (`idle`), returns only those that change the tree or unblock one that does.
-    pub(super) fn candidates(&mut self, state: &State, idle: bool) -> Vec<Candidate> {
-        let (known, at) = (self.known, state.at);
+    /// (`is_optional`), returns only those that change the tree or unblock one that does.
+    pub(super) fn candidates(&mut self, state: &State, is_optional: bool) -> Vec<Candidate> {
+        let (constraints, at) = (self.constraints, state.at);
         let mut all = Vec::new();
-        let mut away = Vec::new();
-        let mut of_the_dead = false;
-        if known.is_part && !idle {
+        let mut rejections = Vec::new();
+        let mut offered_for_ended_session = false;
+        if constraints.is_subtree && !is_optional {
             all.push(Candidate::Elsewhere);
         }
-        for (place, loose) in known.loose.iter().enumerate() {
-            if loose.above >= at || !self.is_next(place as u32) {
+        for (place, unanswered) in constraints.unanswered.iter().enumerate() {
+            if unanswered.above >= at || !self.is_next(place as u32) {
                 continue;
             }
-            let session = self.history.calls[loose.call as usize].session;
+            let session = self.history.calls[unanswered.call as usize].session;
             let local = self.model.settings().local_sessions;
-            let is_away = match known.is_part {
+            let may_be_rejected = match constraints.is_subtree {
                 // In a subtree, a rejected update matters only if it unblocks a later one.
                 true => self.has_next(place as u32),
-                false if loose.refused || loose.moved || local => true,
+                false if unanswered.refused || unanswered.moved || local => true,
                 // The updates of ended sessions are interchangeable, so offer only one.
                 false if self.model.has_session(session) => false,
-                false if (loose.life as usize) < state.made => {
-                    !std::mem::replace(&mut of_the_dead, true)
+                false if (unanswered.life as usize) < state.sessions_created => {
+                    !std::mem::replace(&mut offered_for_ended_session, true)
                 }
                 false => true,
             };
-            if is_away {
-                away.push(Candidate::TurnedAway(place as u32));
+            if may_be_rejected {
+                rejections.push(Candidate::RejectedUpdate(place as u32));
             }
-            if !loose.refused && at < loose.below {
+            if !unanswered.refused && at < unanswered.below {
                 all.push(Candidate::UnansweredUpdate(place as u32));
             }
         }
         // An unobserved end of an epoch may create sessions that are used in a later epoch.
         let is_shown_later = |life: &SessionLifetime| {
-            life.made_by != Zxid::NO_STATE && life.made_by.epoch() > at.epoch()
+            life.created_by != Zxid::NO_STATE && life.created_by.epoch() > at.epoch()
         };
-        let is_made_here = |life: &SessionLifetime| !idle || is_shown_later(life) && !known.is_part;
-        if known.lives.get(state.made).is_some_and(is_made_here) {
-            all.push(Candidate::Made);
+        let is_made_here = |life: &SessionLifetime| {
+            !is_optional || is_shown_later(life) && !constraints.is_subtree
+        };
+        if constraints
+            .lifetimes
+            .get(state.sessions_created)
+            .is_some_and(is_made_here)
+        {
+            all.push(Candidate::SessionCreated);
         }
         // The time is unknown, so any TTL may have expired.
         let sweepable = self.model.swept_at(i64::MAX);
         all.extend(sweepable.into_iter().map(Candidate::Swept));
-        for (place, life) in known.lives.iter().enumerate().take(state.made) {
+        for (place, life) in constraints
+            .lifetimes
+            .iter()
+            .enumerate()
+            .take(state.sessions_created)
+        {
             let over = life.closes
                 || life.last >= at
                 || life.notified > at
                 || self.ended.contains(&(place as u32))
                 || !self.model.has_session(life.session);
             if !over {
-                all.push(Candidate::Ended(place as u32));
+                all.push(Candidate::SessionExpired(place as u32));
             }
         }
-        if !idle {
-            if at.0 - state.sweepable.0 <= SWEEP_RACE && !known.is_part {
-                all.push(Candidate::NotSwept);
+        if !is_optional {
+            if at.0 - state.sweepable.0 <= SWEEP_RACE && !constraints.is_subtree {
+                all.push(Candidate::FailedSweep);
             }
-            if !known.is_part && self.may_be_stray(at) {
-                all.push(Candidate::Stray);
+            if !constraints.is_subtree && self.may_be_unobserved_session(at) {
+                all.push(Candidate::UnobservedSession);
             }
-            all.append(&mut away);
+            all.append(&mut rejections);
         }
         self.model.keep_journal();
         let mut fitting = Vec::with_capacity(all.len());
         for candidate in all {
-            if let Some(turn) = self.fits(state, &candidate, idle) {
-                fitting.push((turn, candidate));
+            if let Some(priority) = self.try_candidate(state, &candidate, is_optional) {
+                fitting.push((priority, candidate));
             }
         }
         if !self.has_choices() {
             self.model.stop_journal();
         }
-        if self.ahead.is_some() {
+        if self.lookahead.is_some() {
             // The sort is stable, so candidates without a deadline keep their order.
-            fitting.compact_sort_by_key(|(turn, _)| *turn);
+            fitting.compact_sort_by_key(|(priority, _)| *priority);
         }
         fitting
             .into_iter()
@@ -135,54 +149,68 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     /// Whether the pending session creations need all remaining gaps before their deadlines.
-    fn must_be_made(&self, state: &State) -> bool {
+    fn is_session_creation_urgent(&self, state: &State) -> bool {
         let upto = |zxid: Zxid| {
-            self.known
+            self.constraints
                 .updates
                 .partition_point(|(other, _)| *other <= zxid)
         };
-        let due = self.known.lives.iter().skip(state.made).zip(1u64..);
+        let due = self
+            .constraints
+            .lifetimes
+            .iter()
+            .skip(state.sessions_created)
+            .zip(1u64..);
         let mut near = due
             .take(64)
-            .take_while(|(life, _)| life.made_by.epoch() == state.at.epoch());
+            .take_while(|(life, _)| life.created_by.epoch() == state.at.epoch());
         near.any(|(life, count)| {
-            let slots = (life.made_by.0 + 1).saturating_sub(state.at.0);
-            let known = upto(life.made_by).saturating_sub(upto(state.at));
-            slots.saturating_sub(known as u64) <= count
+            let slots = (life.created_by.0 + 1).saturating_sub(state.at.0);
+            let constraints = upto(life.created_by).saturating_sub(upto(state.at));
+            slots.saturating_sub(constraints as u64) <= count
         })
     }
 
     /// Whether some client had no session when transaction `at` was committed.
-    fn may_be_stray(&self, at: Zxid) -> bool {
-        let (from, to) = self.known.span_of(at);
-        let mut spans = self.known.without_session.iter();
+    fn may_be_unobserved_session(&self, at: Zxid) -> bool {
+        let (from, to) = self.constraints.span_of(at);
+        let mut spans = self.constraints.without_session.iter();
         spans.any(|(start, end)| from <= *end && *start <= to)
     }
 
     /// Whether update `at` is next on its connection: its predecessor is in the log, and neither it
     /// nor a later one is.
     fn is_next(&self, at: u32) -> bool {
-        let loose = &self.known.loose[at as usize];
+        let unanswered = &self.constraints.unanswered[at as usize];
         let is_used = |other| self.used.contains(&other);
-        loose.previous.is_none_or(is_used)
+        unanswered.previous.is_none_or(is_used)
             && !is_used(at)
-            && self.used.range(at + 1..loose.session_end).next().is_none()
+            && self
+                .used
+                .range(at + 1..unanswered.session_end)
+                .next()
+                .is_none()
     }
 
     /// Whether a later update was sent on the same connection.
     fn has_next(&self, at: u32) -> bool {
-        let (loose, after) = match &self.known.loose[at as usize..] {
-            [loose, after @ ..] => (loose, after),
+        let (unanswered, after) = match &self.constraints.unanswered[at as usize..] {
+            [unanswered, after @ ..] => (unanswered, after),
             [] => return false,
         };
-        let mut own = after.iter().take_while(|next| next.slot == loose.slot);
-        own.any(|next| next.conn == loose.conn && !next.refused)
+        let mut own = after.iter().take_while(|next| next.slot == unanswered.slot);
+        own.any(|next| next.conn == unanswered.conn && !next.refused)
     }
 
     /// Tries a candidate and returns its priority. `None` if it cannot run here or contradicts an
     /// observation.
-    fn fits(&mut self, state: &State, candidate: &Candidate, idle: bool) -> Option<Priority> {
-        let (stamp, _, op) = self.means(state, candidate);
+    fn try_candidate(
+        &mut self,
+        state: &State,
+        candidate: &Candidate,
+        is_optional: bool,
+    ) -> Option<Priority> {
+        let (stamp, _, op) = self.candidate_request(state, candidate);
         let mark = self.model.mark();
         let deadline = match (candidate, op) {
             (_, Some(op)) => {
@@ -191,21 +219,25 @@ impl<'h, 'a> Search<'h, 'a> {
                 }
                 let rights = self.rights(candidate);
                 let result = self.model.write_as(&op, stamp, rights);
-                let idle = idle || self.known.is_part;
-                self.leaves(state.at, candidate, idle && !changes(&op, &result))
-            }
-            (Candidate::Ended(_), None) => {
-                self.model.close_session(stamp);
-                let idle = idle || self.known.is_part;
-                self.leaves(
+                let is_optional = is_optional || self.constraints.is_subtree;
+                self.priority_of_applied(
                     state.at,
                     candidate,
-                    idle && self.model.triggers().is_empty(),
+                    is_optional && !modifies_tree(&op, &result),
                 )
             }
-            (Candidate::Made, None) => {
-                let unseen = self.known.traces_at(state.at).is_empty();
-                let urgent = self.must_be_made(state);
+            (Candidate::SessionExpired(_), None) => {
+                self.model.close_session(stamp);
+                let is_optional = is_optional || self.constraints.is_subtree;
+                self.priority_of_applied(
+                    state.at,
+                    candidate,
+                    is_optional && self.model.triggers().is_empty(),
+                )
+            }
+            (Candidate::SessionCreated, None) => {
+                let unseen = self.constraints.gap_changes_at(state.at).is_empty();
+                let urgent = self.is_session_creation_urgent(state);
                 return unseen.then_some(Priority::by(if urgent {
                     state.at
                 } else {
@@ -213,44 +245,50 @@ impl<'h, 'a> Search<'h, 'a> {
                 }));
             }
             _ => {
-                let unseen = self.known.traces_at(state.at).is_empty();
+                let unseen = self.constraints.gap_changes_at(state.at).is_empty();
                 return unseen.then_some(Priority::by(Zxid::NO_STATE));
             }
         };
-        self.model.back_to(mark);
+        self.model.roll_back_to(mark);
         deadline
     }
 
     /// The priority of the candidate that was just applied. `None` if it contradicts an
-    /// observation. `in_vain` means that it was optional and changed nothing.
-    fn leaves(&self, at: Zxid, candidate: &Candidate, in_vain: bool) -> Option<Priority> {
-        if in_vain {
+    /// observation. `is_optional_no_op` means that it was optional and changed nothing.
+    fn priority_of_applied(
+        &self,
+        at: Zxid,
+        candidate: &Candidate,
+        is_optional_no_op: bool,
+    ) -> Option<Priority> {
+        if is_optional_no_op {
             // Such a transaction is useful only to unblock a later update on its connection.
-            let Candidate::UnansweredUpdate(loose) = candidate else {
+            let Candidate::UnansweredUpdate(unanswered) = candidate else {
                 return None;
             };
-            if !self.known.traces_at(at).is_empty() {
+            if !self.constraints.gap_changes_at(at).is_empty() {
                 return None;
             }
             return self
-                .has_next(*loose)
+                .has_next(*unanswered)
                 .then_some(Priority::by(Zxid::NO_STATE));
         }
         let triggers = self.model.triggers();
-        let seen = self.known.traces_at(at).iter().all(|trace| {
-            let same = |trigger: &Trigger| trigger.kind == trace.kind && trigger.path == trace.path;
+        let seen = self.constraints.gap_changes_at(at).iter().all(|change| {
+            let same =
+                |trigger: &Trigger| trigger.kind == change.kind && trigger.path == change.path;
             triggers.iter().any(same)
         });
         if !seen {
             return None;
         }
         let history = self.history;
-        if let Some(quiet) = self.quiet.as_ref().filter(|_| !self.lenient)
+        if let Some(unchanged) = self.unchanged.as_ref().filter(|_| !self.lenient)
             && let Some(trigger) = triggers
                 .iter()
-                .find(|trigger| quiet.forbids(at, trigger, history))
+                .find(|trigger| unchanged.forbids(at, trigger, history))
         {
-            self.hushed.set(true);
+            self.pruned_by_watches.set(true);
             self.unnotified.set(Some(ObservedChange {
                 zxid: at,
                 kind: trigger.kind,
@@ -258,34 +296,46 @@ impl<'h, 'a> Search<'h, 'a> {
             }));
             return None;
         }
-        let by = match &self.ahead {
-            Some(ahead) if !self.lenient => ahead.deadline(&self.model, at, triggers)?,
+        let by = match &self.lookahead {
+            Some(lookahead) if !self.lenient => lookahead.deadline(&self.model, at, triggers)?,
             _ => Zxid::NO_STATE,
         };
-        let is_kept = self.known.is_seen_later(at, by, |trace| {
-            let same = |trigger: &Trigger| trigger.kind == trace.kind && trigger.path == trace.path;
+        let is_observed_later = self.constraints.is_seen_later(at, by, |change| {
+            let same =
+                |trigger: &Trigger| trigger.kind == change.kind && trigger.path == change.path;
             triggers.iter().any(same)
         });
-        Some(Priority { is_kept, by })
+        Some(Priority {
+            is_observed_later,
+            by,
+        })
     }
 
     /// The stamp, xid and operation of a candidate.
-    fn means(&self, state: &State, candidate: &Candidate) -> (Stamp, Xid, Option<Cow<'a, Op>>) {
+    fn candidate_request(
+        &self,
+        state: &State,
+        candidate: &Candidate,
+    ) -> (Stamp, Xid, Option<Cow<'a, Op>>) {
         let zxid = state.at;
         match candidate {
-            Candidate::UnansweredUpdate(at) | Candidate::TurnedAway(at) => {
-                let call = &self.history.calls[self.known.loose[*at as usize].call as usize];
+            Candidate::UnansweredUpdate(at) | Candidate::RejectedUpdate(at) => {
+                let call =
+                    &self.history.calls[self.constraints.unanswered[*at as usize].call as usize];
                 let op = matches!(candidate, Candidate::UnansweredUpdate(_))
                     .then_some(Cow::Borrowed(call.op()));
                 (self.stamp(call.session, zxid), call.xid, op)
             }
-            Candidate::Made => (
-                self.stamp(self.known.lives[state.made].session, zxid),
+            Candidate::SessionCreated => (
+                self.stamp(
+                    self.constraints.lifetimes[state.sessions_created].session,
+                    zxid,
+                ),
                 Xid(0),
                 None,
             ),
-            Candidate::Ended(at) => (
-                self.stamp(self.known.lives[*at as usize].session, zxid),
+            Candidate::SessionExpired(at) => (
+                self.stamp(self.constraints.lifetimes[*at as usize].session, zxid),
                 Xid(0),
                 None,
             ),
@@ -297,16 +347,18 @@ impl<'h, 'a> Search<'h, 'a> {
                     Some(Cow::Owned(op)),
                 )
             }
-            Candidate::NotSwept | Candidate::Elsewhere => {
+            Candidate::FailedSweep | Candidate::Elsewhere => {
                 (self.stamp(SessionId::NONE, zxid), Xid(0), None)
             }
-            Candidate::Stray => (self.stamp(stray(zxid), zxid), Xid(0), None),
+            Candidate::UnobservedSession => {
+                (self.stamp(unobserved_session_id(zxid), zxid), Xid(0), None)
+            }
         }
     }
 
-    pub(super) fn put(&mut self, state: &mut State, candidate: &Candidate) {
+    pub(super) fn apply_candidate(&mut self, state: &mut State, candidate: &Candidate) {
         self.taken.push((self.txns.len(), candidate.clone()));
-        let (stamp, xid, op) = self.means(state, candidate);
+        let (stamp, xid, op) = self.candidate_request(state, candidate);
         let what = match candidate {
             Candidate::UnansweredUpdate(_) | Candidate::Swept(_) => {
                 if let Candidate::UnansweredUpdate(at) = candidate {
@@ -317,7 +369,7 @@ impl<'h, 'a> Search<'h, 'a> {
                 let result = self.model.write_as(&op, stamp, rights);
                 effect(&op, result.as_ref().map_err(|code| *code))
             }
-            Candidate::TurnedAway(at) => {
+            Candidate::RejectedUpdate(at) => {
                 self.used.insert(*at);
                 self.model.skip(stamp);
                 let code = match self.model.has_session(stamp.session) {
@@ -326,24 +378,24 @@ impl<'h, 'a> Search<'h, 'a> {
                 };
                 TxnKind::Error { code }
             }
-            Candidate::Made => {
-                let timeout_ms = self.known.lives[state.made].timeout_ms;
-                state.made += 1;
+            Candidate::SessionCreated => {
+                let timeout_ms = self.constraints.lifetimes[state.sessions_created].timeout_ms;
+                state.sessions_created += 1;
                 self.model.create_session(stamp);
                 TxnKind::CreateSession { timeout_ms }
             }
-            Candidate::Ended(at) => {
+            Candidate::SessionExpired(at) => {
                 self.ended.insert(*at);
                 self.model.close_session(stamp);
                 TxnKind::CloseSession
             }
-            Candidate::NotSwept | Candidate::Elsewhere => {
+            Candidate::FailedSweep | Candidate::Elsewhere => {
                 self.model.skip(stamp);
                 TxnKind::Error {
                     code: ErrorCode::NotEmpty,
                 }
             }
-            Candidate::Stray => {
+            Candidate::UnobservedSession => {
                 self.model.create_session(stamp);
                 TxnKind::CreateSession { timeout_ms: 0 }
             }
@@ -352,13 +404,13 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     /// Undoes the choices after the first `txns` transactions.
-    pub(super) fn untake(&mut self, txns: usize) {
+    pub(super) fn undo_choices(&mut self, txns: usize) {
         while let Some((_, candidate)) = self.taken.pop_if(|(at, _)| *at >= txns) {
             match candidate {
-                Candidate::UnansweredUpdate(at) | Candidate::TurnedAway(at) => {
+                Candidate::UnansweredUpdate(at) | Candidate::RejectedUpdate(at) => {
                     self.used.remove(&at);
                 }
-                Candidate::Ended(at) => {
+                Candidate::SessionExpired(at) => {
                     self.ended.remove(&at);
                 }
                 _ => {}
@@ -371,7 +423,7 @@ impl<'h, 'a> Search<'h, 'a> {
         let history = self.history;
         let ids = match candidate {
             Candidate::UnansweredUpdate(at) => {
-                let call = self.known.loose[*at as usize].call;
+                let call = self.constraints.unanswered[*at as usize].call;
                 history.identities_of_unanswered(&history.calls[call as usize])
             }
             _ => history.common(),
@@ -381,7 +433,7 @@ impl<'h, 'a> Search<'h, 'a> {
 }
 
 /// Whether an update with this result modified anything.
-fn changes(op: &Op, result: &OpResult) -> bool {
+fn modifies_tree(op: &Op, result: &OpResult) -> bool {
     match result {
         Err(_) | Ok(Reply::MultiFailed { .. } | Reply::Checked) => false,
         Ok(Reply::Multi { .. }) => match op {
@@ -393,7 +445,7 @@ fn changes(op: &Op, result: &OpResult) -> bool {
 }
 
 /// A synthetic session ID that no client has.
-fn stray(zxid: Zxid) -> SessionId {
+fn unobserved_session_id(zxid: Zxid) -> SessionId {
     SessionId(i64::MIN | zxid.0 as i64)
 }
 

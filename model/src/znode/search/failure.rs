@@ -18,29 +18,29 @@ pub(in crate::znode) struct Failure {
 pub(in crate::znode) enum Reason {
     /// The call's response differs from the model's. `expected` may be omitted unless this is the
     /// furthest failure.
-    Answer {
+    WrongResponse {
         call: u32,
         expected: Option<OpResult>,
     },
     /// No candidate produces the changes observed at a gap.
-    Nobodys,
+    NoCandidate,
     /// The session was used before any gap could have created it.
-    Unmade { session: SessionId },
+    SessionNotCreated { session: SessionId },
     /// A watch event reports a change that the transaction did not make.
-    Untrue(ObservedChange),
+    SpuriousEvent(ObservedChange),
     /// The transaction made a change, but a watching client saw later states without an event.
-    Untold(ObservedChange),
+    MissingEvent(ObservedChange),
     /// A check rejects the log.
     Refused,
     /// The same state has already failed.
-    AsBefore,
+    AlreadyVisited,
 }
 
 impl Failure {
     /// The call with the impossible response, if that is the reason.
     pub fn call(&self) -> Option<u32> {
         match self.why {
-            Reason::Answer { call, .. } => Some(call),
+            Reason::WrongResponse { call, .. } => Some(call),
             _ => None,
         }
     }
@@ -49,17 +49,17 @@ impl Failure {
 impl Search<'_, '_> {
     /// Pops the choice to resume from. With backjumping, skips choices unrelated to the failing
     /// node, which makes the search incomplete.
-    pub(super) fn way_back(&mut self, about: Option<&ZPath>) -> Option<Choice> {
+    pub(super) fn pop_choice(&mut self, about: Option<&ZPath>) -> Option<Choice> {
         let Some(path) = about.filter(|_| self.jumps) else {
             return self.choices.pop();
         };
         while let Some(choice) = self.choices.pop() {
             let at = self.taken.partition_point(|(at, _)| *at < choice.txns);
             let now = self.taken.get(at).filter(|(at, _)| *at == choice.txns);
-            let now = now.is_some_and(|(_, candidate)| self.concerns(candidate, path));
+            let now = now.is_some_and(|(_, candidate)| self.may_affect(candidate, path));
             let other = |other: &Move| match other {
-                Move::Put(candidate) => self.concerns(candidate, path),
-                Move::Beyond => true,
+                Move::FillGap(candidate) => self.may_affect(candidate, path),
+                Move::ExtendEpoch => true,
             };
             if now || choice.rest.iter().any(other) {
                 return Some(choice);
@@ -70,69 +70,73 @@ impl Search<'_, '_> {
     }
 
     /// Whether a candidate may affect `path`, its parent, its children or its siblings.
-    fn concerns(&self, candidate: &Candidate, path: &ZPath) -> bool {
+    fn may_affect(&self, candidate: &Candidate, path: &ZPath) -> bool {
         match candidate {
             Candidate::UnansweredUpdate(at) => {
-                let call = &self.history.calls[self.known.loose[*at as usize].call as usize];
+                let call =
+                    &self.history.calls[self.constraints.unanswered[*at as usize].call as usize];
                 is_near(call.op(), path)
             }
-            Candidate::Ended(at) => {
-                let session = self.known.lives[*at as usize].session;
-                let made = self.known.ephemerals.get(&session);
+            Candidate::SessionExpired(at) => {
+                let session = self.constraints.lifetimes[*at as usize].session;
+                let made = self.constraints.ephemerals.get(&session);
                 made.is_some_and(|made| made.iter().any(|other| are_near(other, path)))
             }
             Candidate::Swept(other) => are_near(other, path),
-            Candidate::TurnedAway(_)
-            | Candidate::Made
-            | Candidate::NotSwept
-            | Candidate::Stray
+            Candidate::RejectedUpdate(_)
+            | Candidate::SessionCreated
+            | Candidate::FailedSweep
+            | Candidate::UnobservedSession
             | Candidate::Elsewhere => false,
         }
     }
 
     /// Records a failure, and returns the node involved.
-    pub(super) fn failed(&mut self, zxid: Zxid, why: Reason) -> Option<ZPath> {
-        if why == Reason::AsBefore {
+    pub(super) fn record_failure(&mut self, zxid: Zxid, why: Reason) -> Option<ZPath> {
+        if why == Reason::AlreadyVisited {
             return None;
         }
         let failure = Failure { zxid, why };
-        let about = self.about(&failure);
+        let about = self.failing_node(&failure);
         if let Some(path) = &about {
             *self.failures.entry(path.clone()).or_default() += 1;
         }
-        if self.is_latest(zxid) {
-            self.worst = Some(self.here(failure));
+        if self.is_deepest(zxid) {
+            self.deepest = Some(self.snapshot_failure(failure));
         }
         about
     }
 
     /// Whether `zxid` is beyond all failures so far.
-    pub(super) fn is_latest(&self, zxid: Zxid) -> bool {
-        let latest = self.worst.as_ref().map(|worst| worst.failure.zxid);
+    pub(super) fn is_deepest(&self, zxid: Zxid) -> bool {
+        let latest = self.deepest.as_ref().map(|deepest| deepest.failure.zxid);
         latest.is_none_or(|latest| latest < zxid)
     }
 
     /// The node involved in a failure.
-    fn about(&self, failure: &Failure) -> Option<ZPath> {
+    fn failing_node(&self, failure: &Failure) -> Option<ZPath> {
         match &failure.why {
-            Reason::Answer { call, .. } => {
+            Reason::WrongResponse { call, .. } => {
                 first_path(self.history.calls[*call as usize].op()).cloned()
             }
-            Reason::Untrue(trace) | Reason::Untold(trace) => Some(trace.path.clone()),
-            Reason::Nobodys => {
-                let traces = self.known.traces_at(failure.zxid);
-                traces.first().map(|trace| trace.path.clone())
+            Reason::SpuriousEvent(change) | Reason::MissingEvent(change) => {
+                Some(change.path.clone())
             }
-            Reason::Unmade { .. } | Reason::Refused | Reason::AsBefore => None,
+            Reason::NoCandidate => {
+                let gap_changes = self.constraints.gap_changes_at(failure.zxid);
+                gap_changes.first().map(|change| change.path.clone())
+            }
+            Reason::SessionNotCreated { .. } | Reason::Refused | Reason::AlreadyVisited => None,
         }
     }
 
-    /// The nodes with failures: that of the furthest failure first, then the others by frequency.
+    /// The nodes at which attempts failed. The deepest failure's node is first, and the others
+    /// follow by descending failure count.
     pub fn suspects(&self) -> Vec<ZPath> {
         let mut all: Vec<(&ZPath, &u64)> = self.failures.in_order().collect();
         all.compact_sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-        let latest = self.worst.as_ref();
-        let latest = latest.and_then(|worst| self.about(&worst.failure));
+        let latest = self.deepest.as_ref();
+        let latest = latest.and_then(|deepest| self.failing_node(&deepest.failure));
         let others = all.into_iter().map(|(path, _)| path.clone());
         let others: Vec<ZPath> = others
             .filter(|path| Some(path) != latest.as_ref())
@@ -141,9 +145,9 @@ impl Search<'_, '_> {
     }
 
     /// The failure furthest into the log.
-    pub fn latest(&self) -> Option<&Failure> {
-        let worst = self.worst.as_ref().or(self.follow.as_ref());
-        worst.map(|worst| &worst.failure)
+    pub fn deepest_failure(&self) -> Option<&Failure> {
+        let deepest = self.deepest.as_ref().or(self.best_attempt.as_ref());
+        deepest.map(|deepest| &deepest.failure)
     }
 
     /// Whether any gap had more than one candidate.
@@ -152,8 +156,8 @@ impl Search<'_, '_> {
     }
 
     /// Whether every possible log is proven to lose a notification.
-    pub fn is_quiet_refuted(&self) -> bool {
-        self.quiet.is_none() && !self.cut_short
+    pub fn all_logs_lose_an_event(&self) -> bool {
+        self.unchanged.is_none() && !self.cut_short
     }
 }
 

@@ -20,19 +20,19 @@ use zabsim_types::{ErrorCode, Op, Reply, SessionId, Stat, WatchKind, ZPath, Zxid
 #[derive(Default)]
 struct PathObservations {
     /// The zxid of each child creation.
-    made: Vec<Zxid>,
+    child_creates: Vec<Zxid>,
     /// The zxid of each data update.
-    set: Vec<Zxid>,
+    data_updates: Vec<Zxid>,
     /// The observed totals of child creations.
     counts: Vec<Count>,
     /// The observed data versions.
     versions: Vec<Count>,
     /// Whether the node exists after each of these zxids.
-    there: Vec<(Zxid, bool)>,
+    existence: Vec<(Zxid, bool)>,
     /// Whether any update may delete the node.
-    may_go: bool,
+    may_be_deleted: bool,
     /// Whether an update with unknown outcome may create the node.
-    may_come: bool,
+    may_be_created: bool,
 }
 
 /// An observed counter value, up to and including `zxid`.
@@ -40,24 +40,28 @@ struct PathObservations {
 struct Count {
     zxid: Zxid,
     /// The node's `czxid`, if the response includes it.
-    made_by: Option<Zxid>,
+    created_by: Option<Zxid>,
     count: i32,
 }
 
 /// The look-ahead index.
-pub(crate) struct Ahead {
-    courses: Lookup<ZPath, PathObservations>,
+pub(crate) struct Lookahead {
+    by_path: Lookup<ZPath, PathObservations>,
     /// The number of a node's first sequential child.
     first_sequence: i32,
 }
 
-impl Ahead {
-    pub fn new(history: &History<'_>, loose: &[UnansweredUpdate], first_sequence: i32) -> Ahead {
-        let mut ahead = Ahead {
-            courses: Lookup::default(),
+impl Lookahead {
+    pub fn new(
+        history: &History<'_>,
+        unanswered: &[UnansweredUpdate],
+        first_sequence: i32,
+    ) -> Lookahead {
+        let mut ahead = Lookahead {
+            by_path: Lookup::default(),
             first_sequence,
         };
-        let passing: LookupSet<&ZPath> = history
+        let ephemerals: LookupSet<&ZPath> = history
             .calls
             .iter()
             .filter_map(|call| match (call.op(), call.outcome()) {
@@ -77,46 +81,46 @@ impl Ahead {
         for call in calls {
             match call.outcome() {
                 Outcome::Ok(reply) => {
-                    ahead.answer(call.op(), reply, call.zxid, true);
+                    ahead.index_response(call.op(), reply, call.zxid, true);
                     if let (Op::GetChildren { path, .. }, Reply::Children { names, .. }) =
                         (call.op(), reply)
                         && let Some((zxid, before)) = lists.insert(path, (call.zxid, names))
                     {
-                        ahead.compare(path, (zxid, before), (call.zxid, names), &passing);
+                        ahead.diff_listings(path, (zxid, before), (call.zxid, names), &ephemerals);
                     }
                 }
                 Outcome::Fail(ErrorCode::NoNode) => match call.op() {
                     Op::GetData { path, .. } | Op::Exists { path, .. } => {
-                        ahead.course(path).there.push((call.zxid, false));
+                        ahead.observations(path).existence.push((call.zxid, false));
                     }
                     _ => {}
                 },
                 _ => {}
             }
         }
-        for loose in loose.iter().filter(|loose| !loose.refused) {
-            ahead.loose(history.calls[loose.call as usize].op());
+        for unanswered in unanswered.iter().filter(|unanswered| !unanswered.refused) {
+            ahead.index_unanswered(history.calls[unanswered.call as usize].op());
         }
-        for course in ahead.courses.values_in_any_order() {
-            course.counts.compact_sort();
-            course.versions.compact_sort();
-            course.there.compact_sort();
+        for observations in ahead.by_path.values_in_any_order() {
+            observations.counts.compact_sort();
+            observations.versions.compact_sort();
+            observations.existence.compact_sort();
         }
         ahead
     }
 
-    fn course(&mut self, path: &ZPath) -> &mut PathObservations {
-        self.courses.entry(path.clone()).or_default()
+    fn observations(&mut self, path: &ZPath) -> &mut PathObservations {
+        self.by_path.entry(path.clone()).or_default()
     }
 
-    /// Indexes a response. `whole` is false inside a multi, whose intermediate states are not
-    /// observable.
-    fn answer(&mut self, op: &Op, reply: &Reply, zxid: Zxid, whole: bool) {
+    /// Indexes a response. `is_top_level` is false inside a multi, whose intermediate states are
+    /// not observable.
+    fn index_response(&mut self, op: &Op, reply: &Reply, zxid: Zxid, is_top_level: bool) {
         let before = Zxid(zxid.0.saturating_sub(1));
         match (op, reply) {
             (Op::Multi { ops }, Reply::Multi { results }) => {
                 for (op, reply) in ops.iter().zip(results) {
-                    self.answer(op, reply, zxid, false);
+                    self.index_response(op, reply, zxid, false);
                 }
                 return;
             }
@@ -129,66 +133,70 @@ impl Ahead {
                 if let Some(parent) = parent_of(path) {
                     let number = crate::committed_log::sequence_of(path, asked);
                     let older = number.map(|number| number.wrapping_sub(self.first_sequence));
-                    let course = self.course(&parent.into());
-                    course.made.push(zxid);
-                    if let Some(older) = older.filter(|_| whole && mode.is_sequential()) {
-                        course.counts.push(Count {
+                    let observations = self.observations(&parent.into());
+                    observations.child_creates.push(zxid);
+                    if let Some(older) = older.filter(|_| is_top_level && mode.is_sequential()) {
+                        observations.counts.push(Count {
                             zxid,
-                            made_by: None,
+                            created_by: None,
                             count: older.wrapping_add(1),
                         });
                     }
                 }
-                let course = self.course(path);
-                if whole {
-                    course.there.extend([(before, false), (zxid, true)]);
+                let observations = self.observations(path);
+                if is_top_level {
+                    observations
+                        .existence
+                        .extend([(before, false), (zxid, true)]);
                 }
             }
             (Op::Delete { path, .. } | Op::DeleteContainer { path }, Reply::Deleted) => {
-                let course = self.course(path);
-                course.may_go = true;
-                if whole {
-                    course.there.extend([(before, true), (zxid, false)]);
+                let observations = self.observations(path);
+                observations.may_be_deleted = true;
+                if is_top_level {
+                    observations
+                        .existence
+                        .extend([(before, true), (zxid, false)]);
                 }
             }
             (Op::SetData { path, .. }, Reply::Set { .. }) => {
-                let course = self.course(path);
-                course.set.push(zxid);
-                if whole {
-                    course.there.push((before, true));
+                let observations = self.observations(path);
+                observations.data_updates.push(zxid);
+                if is_top_level {
+                    observations.existence.push((before, true));
                 }
             }
             _ => {}
         }
-        if let (true, Some(stat), Some(path)) = (whole, stat_of(reply), stated(op)) {
-            self.stat(path, stat, zxid);
+        if let (true, Some(stat), Some(path)) = (is_top_level, stat_of(reply), stat_path(op)) {
+            self.index_stat(path, stat, zxid);
         }
     }
 
-    fn stat(&mut self, path: &ZPath, stat: &Stat, zxid: Zxid) {
-        let made_by = Some(stat.czxid);
-        let course = self.course(path);
-        course.there.push((zxid, true));
-        course.versions.push(Count {
+    fn index_stat(&mut self, path: &ZPath, stat: &Stat, zxid: Zxid) {
+        let created_by = Some(stat.czxid);
+        let observations = self.observations(path);
+        observations.existence.push((zxid, true));
+        observations.versions.push(Count {
             zxid,
-            made_by,
+            created_by,
             count: stat.version,
         });
         let doubled = stat.cversion.wrapping_add(stat.num_children);
-        course.counts.push(Count {
+        observations.counts.push(Count {
             zxid,
-            made_by,
+            created_by,
             count: doubled / 2,
         });
     }
 
     /// Records the ephemeral children that appeared or disappeared between two listings.
-    fn compare(
+    fn diff_listings(
         &mut self,
         parent: &str,
         (from, before): (Zxid, &[Arc<str>]),
         (to, after): (Zxid, &[Arc<str>]),
-        passing: &LookupSet<&ZPath>,
+        ephemerals: &LookupSet<&ZPath>,
     ) {
         let base = if parent == "/" { "" } else { parent };
         let (mut old, mut new) = (before.iter().peekable(), after.iter().peekable());
@@ -210,27 +218,30 @@ impl Ahead {
             };
             let name = name.expect("the call was examined");
             let path: ZPath = format!("{base}/{name}").into();
-            if passing.contains(&path) {
-                self.course(&path).there.extend([(from, was), (to, is)]);
+            if ephemerals.contains(&path) {
+                self.observations(&path)
+                    .existence
+                    .extend([(from, was), (to, is)]);
             }
         }
     }
 
-    fn loose(&mut self, op: &Op) {
+    fn index_unanswered(&mut self, op: &Op) {
         match op {
-            Op::Multi { ops } => ops.iter().for_each(|op| self.loose(op)),
+            Op::Multi { ops } => ops.iter().for_each(|op| self.index_unanswered(op)),
             Op::Create { path, mode, .. } if !mode.is_sequential() => {
-                self.course(path).may_come = true;
+                self.observations(path).may_be_created = true;
             }
             Op::Delete { path, .. } | Op::DeleteContainer { path } => {
-                self.course(path).may_go = true;
+                self.observations(path).may_be_deleted = true;
             }
             _ => {}
         }
     }
 
-    /// The deadline for the changes `fired`, or `None` if later responses rule them out. `model` is
-    /// the state after transaction `at`.
+    /// The latest zxid by which the changes `fired` must happen. Returns `NO_STATE` if there is no
+    /// deadline, and `None` if later responses rule the changes out. `model` is the state after
+    /// transaction `at`.
     pub fn deadline(&self, model: &Model, at: Zxid, fired: &[Trigger]) -> Option<Zxid> {
         let mut deadline = Zxid::NO_STATE;
         for trigger in fired {
@@ -238,15 +249,15 @@ impl Ahead {
                 (WatchList::Data, WatchKind::NodeCreated) => {
                     let parent = parent_of(&trigger.path);
                     let made = parent.map_or(Some(Zxid::NO_STATE), |parent| {
-                        self.by_count(model, parent, at)
+                        self.child_count_deadline(model, parent, at)
                     });
-                    made?.min(self.by_sight(model, &trigger.path, at, true)?)
+                    made?.min(self.existence_deadline(model, &trigger.path, at, true)?)
                 }
                 (WatchList::Data, WatchKind::NodeDeleted) => {
-                    self.by_sight(model, &trigger.path, at, false)?
+                    self.existence_deadline(model, &trigger.path, at, false)?
                 }
                 (WatchList::Data, WatchKind::NodeDataChanged) => {
-                    self.by_version(model, &trigger.path, at)?
+                    self.version_deadline(model, &trigger.path, at)?
                 }
                 _ => Zxid::NO_STATE,
             };
@@ -255,62 +266,83 @@ impl Ahead {
         Some(deadline)
     }
 
-    fn by_count(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
-        let (Some(course), Some((made_by, creates))) =
-            (self.courses.get(path), model.creates(path))
+    fn child_count_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
+        let (Some(observations), Some((created_by, creates))) =
+            (self.by_path.get(path), model.creates(path))
         else {
             return Some(Zxid::NO_STATE);
         };
-        let certain = !course.may_go && model.life_of_node(path) == Some(Life::Unbound);
-        let is_of_it = |count: &Count| match count.made_by {
-            Some(other) => other == made_by,
+        let certain =
+            !observations.may_be_deleted && model.life_of_node(path) == Some(Life::Unbound);
+        let is_same_incarnation = |count: &Count| match count.created_by {
+            Some(other) => other == created_by,
             None => certain,
         };
-        by(&course.counts, &course.made, is_of_it, creates, at)
+        next_count_deadline(
+            &observations.counts,
+            &observations.child_creates,
+            is_same_incarnation,
+            creates,
+            at,
+        )
     }
 
-    fn by_version(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
-        let (Some(course), Some((made_by, version))) =
-            (self.courses.get(path), model.version(path))
+    fn version_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
+        let (Some(observations), Some((created_by, version))) =
+            (self.by_path.get(path), model.version(path))
         else {
             return Some(Zxid::NO_STATE);
         };
-        let is_of_it = |count: &Count| count.made_by == Some(made_by);
-        by(&course.versions, &course.set, is_of_it, version, at)
+        let is_same_incarnation = |count: &Count| count.created_by == Some(created_by);
+        next_count_deadline(
+            &observations.versions,
+            &observations.data_updates,
+            is_same_incarnation,
+            version,
+            at,
+        )
     }
 
-    fn by_sight(&self, model: &Model, path: &str, at: Zxid, now: bool) -> Option<Zxid> {
-        let Some(course) = self.courses.get(path) else {
+    fn existence_deadline(
+        &self,
+        model: &Model,
+        path: &str,
+        at: Zxid,
+        exists_now: bool,
+    ) -> Option<Zxid> {
+        let Some(observations) = self.by_path.get(path) else {
             return Some(Zxid::NO_STATE);
         };
-        let next = course.there.partition_point(|(zxid, _)| *zxid < at);
-        let Some((zxid, there)) = course.there.get(next) else {
+        let next = observations
+            .existence
+            .partition_point(|(zxid, _)| *zxid < at);
+        let Some((zxid, existence)) = observations.existence.get(next) else {
             return Some(Zxid::NO_STATE);
         };
-        if *there == now {
+        if *existence == exists_now {
             return Some(*zxid);
         }
-        let may_change_back = if now {
-            course.may_go
+        let may_change_back = if exists_now {
+            observations.may_be_deleted
                 || model.owner_of(path) != Some(SessionId::NONE)
                 || model.life_of_node(path) != Some(Life::Unbound)
         } else {
-            course.may_come
+            observations.may_be_created
         };
         may_change_back.then_some(Zxid::NO_STATE)
     }
 }
 
 /// The zxid of the next observed count, or `None` if `so_far` already makes that count impossible.
-fn by(
+fn next_count_deadline(
     counts: &[Count],
     known: &[Zxid],
-    is_of_it: impl Fn(&Count) -> bool,
+    is_same_incarnation: impl Fn(&Count) -> bool,
     so_far: i32,
     at: Zxid,
 ) -> Option<Zxid> {
     let next = counts.partition_point(|count| count.zxid < at);
-    let Some(count) = counts.get(next).filter(|count| is_of_it(count)) else {
+    let Some(count) = counts.get(next).filter(|count| is_same_incarnation(count)) else {
         return Some(Zxid::NO_STATE);
     };
     let upto = |zxid: Zxid| known.partition_point(|known| *known <= zxid);
@@ -324,7 +356,7 @@ fn by(
 }
 
 /// The node that the `Stat` in a reply describes, except for creates.
-fn stated(op: &Op) -> Option<&ZPath> {
+fn stat_path(op: &Op) -> Option<&ZPath> {
     match op {
         Op::SetData { path, .. }
         | Op::GetData { path, .. }

@@ -41,24 +41,24 @@ struct Client<'a> {
     /// Whether no server has the watches, because the connection is new or closed.
     detached: bool,
     /// Whether a persistent watch fired without a zxid, which the next response will bound.
-    is_behind: bool,
+    awaits_zxid_bound: bool,
 }
 
 /// For each path and watch type, the intervals (exclusive start, inclusive end) without events.
 #[derive(Default)]
-pub(crate) struct Quiet {
+pub(crate) struct UnchangedSpans {
     spans: Lookup<ZPath, Vec<(Kind, Zxid, Zxid)>>,
     /// Paths and prefixes with restrictive ACLs. Their watches may be consumed without a
     /// notification, so they prove nothing.
-    guarded: LookupSet<ZPath>,
-    guarded_begin: Vec<ZPath>,
+    restricted_paths: LookupSet<ZPath>,
+    restricted_prefixes: Vec<ZPath>,
 }
 
-impl Quiet {
-    pub fn new(history: &History<'_>) -> Quiet {
-        let mut quiet = Quiet::default();
+impl UnchangedSpans {
+    pub fn new(history: &History<'_>) -> UnchangedSpans {
+        let mut quiet = UnchangedSpans::default();
         for call in &history.calls {
-            quiet.guard(call.op(), history);
+            quiet.record_restricted_paths(call.op(), history);
         }
         let mut clients: BTreeMap<ProcessId, Client<'_>> = BTreeMap::new();
         for (_, step) in history.steps() {
@@ -66,7 +66,7 @@ impl Quiet {
                 Step::Done(call) => {
                     let call = &history.calls[call as usize];
                     if call.is_definite() {
-                        quiet.reply(clients.entry(call.process()).or_default(), call);
+                        quiet.on_reply(clients.entry(call.process()).or_default(), call);
                     }
                     continue;
                 }
@@ -74,12 +74,14 @@ impl Quiet {
             };
             let client = clients.entry(event.process).or_default();
             match &event.kind {
-                HistoryKind::Watch { zxid, event, .. } => quiet.event(client, *zxid, event),
+                HistoryKind::Watch { zxid, event, .. } => {
+                    quiet.on_watch_event(client, *zxid, event)
+                }
                 HistoryKind::Session { change } => match change {
                     SessionChange::Connected { .. } | SessionChange::Disconnected => {
                         quiet.detach(client);
                     }
-                    SessionChange::WatchesSet { zxid, .. } => quiet.set_again(client, *zxid),
+                    SessionChange::WatchesSet { zxid, .. } => quiet.on_watches_set(client, *zxid),
                     // The client re-registers watches itself, so discard what is known about them.
                     SessionChange::WatchesNamed(_) => {
                         quiet.detach(client);
@@ -119,80 +121,82 @@ impl Quiet {
         };
         let path = &trigger.path;
         let mut forbidden =
-            self.is_quiet(path, list, at) || self.is_quiet(path, Kind::Persistent, at);
+            self.is_unchanged(path, list, at) || self.is_unchanged(path, Kind::Persistent, at);
         if trigger.list == WatchList::Data {
             let mut above = Some(&**path);
             while let (Some(path), false) = (above, forbidden) {
-                forbidden = self.is_quiet(path, Kind::Recursive, at);
+                forbidden = self.is_unchanged(path, Kind::Recursive, at);
                 above = parent_of(path);
             }
         }
         forbidden && grants(&trigger.acl, Perms::READ, history.common())
     }
 
-    fn is_quiet(&self, path: &str, kind: Kind, at: Zxid) -> bool {
+    fn is_unchanged(&self, path: &str, kind: Kind, at: Zxid) -> bool {
         let Some(spans) = self.spans.get(path) else {
             return false;
         };
-        let behind = spans.partition_point(|(other, from, _)| (*other, *from) < (kind, at));
-        let last = behind.checked_sub(1).map(|last| spans[last]);
+        let started = spans.partition_point(|(other, from, _)| (*other, *from) < (kind, at));
+        let last = started.checked_sub(1).map(|last| spans[last]);
         last.is_some_and(|(other, _, to)| other == kind && at <= to)
     }
 
-    fn guard(&mut self, op: &Op, history: &History<'_>) {
+    fn record_restricted_paths(&mut self, op: &Op, history: &History<'_>) {
         match op {
-            Op::Multi { ops } => ops.iter().for_each(|op| self.guard(op, history)),
+            Op::Multi { ops } => ops
+                .iter()
+                .for_each(|op| self.record_restricted_paths(op, history)),
             Op::Create {
                 path, acl, mode, ..
             } if !grants(acl, Perms::READ, history.common()) => {
                 if mode.is_sequential() {
-                    self.guarded_begin.push(path.clone());
+                    self.restricted_prefixes.push(path.clone());
                 } else {
-                    self.guarded.insert(path.clone());
+                    self.restricted_paths.insert(path.clone());
                 }
             }
             Op::SetAcl { path, acl, .. } if !grants(acl, Perms::READ, history.common()) => {
-                self.guarded.insert(path.clone());
+                self.restricted_paths.insert(path.clone());
             }
             _ => {}
         }
     }
 
-    fn may_be_used_up(&self, kind: Kind, path: &str) -> bool {
+    fn may_be_consumed_silently(&self, kind: Kind, path: &str) -> bool {
         matches!(kind, Kind::Data | Kind::Child)
-            && (self.guarded.contains(path)
+            && (self.restricted_paths.contains(path)
                 || self
-                    .guarded_begin
+                    .restricted_prefixes
                     .iter()
                     .any(|begin| path.starts_with(&**begin)))
     }
 
-    fn note(&mut self, (kind, path): (Kind, &str), from: Zxid, to: Zxid) {
-        if from < to && !self.may_be_used_up(kind, path) {
+    fn record_span(&mut self, (kind, path): (Kind, &str), from: Zxid, to: Zxid) {
+        if from < to && !self.may_be_consumed_silently(kind, path) {
             let spans = self.spans.entry(path.into()).or_default();
             spans.push((kind, from, to));
         }
     }
 
-    fn reply<'a>(&mut self, client: &mut Client<'a>, call: &Call<'a>) {
+    fn on_reply<'a>(&mut self, client: &mut Client<'a>, call: &Call<'a>) {
         if client.detached {
             // The watches were not re-registered, so the new connection has none.
             client.set.clear();
             client.detached = false;
         }
         client.shown = client.shown.max(call.zxid);
-        if std::mem::take(&mut client.is_behind) {
-            let behind = client.set.values_mut();
-            behind
+        if std::mem::take(&mut client.awaits_zxid_bound) {
+            let pending = client.set.values_mut();
+            pending
                 .filter(|watch| watch.since == Zxid::NO_STATE)
                 .for_each(|watch| watch.since = client.shown);
         }
         if let Some(observed) = call.observed() {
-            self.leave(client, call.op(), observed, call.zxid);
+            self.apply_watch_request(client, call.op(), observed, call.zxid);
         }
     }
 
-    fn leave<'a>(
+    fn apply_watch_request<'a>(
         &mut self,
         client: &mut Client<'a>,
         op: &'a Op,
@@ -210,8 +214,8 @@ impl Quiet {
                 AddWatchMode::PersistentRecursive => (Kind::Recursive, &**path),
             },
             (Op::RemoveWatches { path, kind }, Ok(_)) => {
-                for kind in removed(*kind) {
-                    self.end(client, (*kind, path), client.shown);
+                for kind in removed_kinds(*kind) {
+                    self.remove_watch(client, (*kind, path), client.shown);
                 }
                 return;
             }
@@ -226,25 +230,30 @@ impl Quiet {
     }
 
     /// Removes a watch that did not fire up to `upto`.
-    fn end<'a>(&mut self, client: &mut Client<'a>, key: (Kind, &'a str), upto: Zxid) {
+    fn remove_watch<'a>(&mut self, client: &mut Client<'a>, key: (Kind, &'a str), upto: Zxid) {
         if let Some(watch) = client.set.remove(&key).filter(|_| !client.detached) {
-            self.note(key, watch.since, upto);
+            self.record_span(key, watch.since, upto);
         }
     }
 
-    fn event<'a>(&mut self, client: &mut Client<'a>, zxid: Option<Zxid>, event: &'a WatchEvent) {
+    fn on_watch_event<'a>(
+        &mut self,
+        client: &mut Client<'a>,
+        zxid: Option<Zxid>,
+        event: &'a WatchEvent,
+    ) {
         let path: &'a str = &event.path;
         // An event that is replayed after a reconnect has no zxid.
         let before = zxid.map_or(Zxid::ZERO, |zxid| Zxid(zxid.0.saturating_sub(1)));
         client.shown = client.shown.max(before);
         if event.kind != WatchKind::NodeChildrenChanged {
-            self.end(client, (Kind::Data, path), before);
+            self.remove_watch(client, (Kind::Data, path), before);
         }
         if matches!(
             event.kind,
             WatchKind::NodeChildrenChanged | WatchKind::NodeDeleted
         ) {
-            self.end(client, (Kind::Child, path), before);
+            self.remove_watch(client, (Kind::Child, path), before);
         }
         // Before ZooKeeper 3.9 no event has a zxid. The change is then after everything that the
         // client has seen.
@@ -252,11 +261,11 @@ impl Quiet {
             Some(zxid) => (before, zxid),
             None => (client.shown, Zxid::NO_STATE),
         };
-        client.is_behind |= zxid == Zxid::NO_STATE;
+        client.awaits_zxid_bound |= zxid == Zxid::NO_STATE;
         let mut above = Some(path);
         let mut kind = Kind::Persistent;
         while let Some(here) = above {
-            self.go_on(client, (kind, here), before, zxid);
+            self.advance_persistent_watch(client, (kind, here), before, zxid);
             if kind == Kind::Persistent {
                 kind = Kind::Recursive;
             } else {
@@ -265,8 +274,8 @@ impl Quiet {
         }
     }
 
-    /// Records that a persistent watch fired at `zxid` and not up to `before`.
-    fn go_on<'a>(
+    /// Records that a persistent watch had no event up to `before`, and then fired at `zxid`.
+    fn advance_persistent_watch<'a>(
         &mut self,
         client: &mut Client<'a>,
         key: (Kind, &'a str),
@@ -276,7 +285,7 @@ impl Quiet {
         if let Some(watch) = client.set.get_mut(&key) {
             let since = watch.since;
             watch.since = zxid.max(since);
-            self.note(key, since, before);
+            self.record_span(key, since, before);
         }
     }
 
@@ -284,7 +293,7 @@ impl Quiet {
     fn detach(&mut self, client: &mut Client<'_>) {
         if !client.detached {
             for (key, watch) in &mut client.set {
-                self.note(*key, watch.since, client.shown);
+                self.record_span(*key, watch.since, client.shown);
                 watch.since = client.shown.max(watch.since);
             }
         }
@@ -292,17 +301,17 @@ impl Quiet {
     }
 
     /// Handles a `setWatches` reply: a node without an event is unchanged up to `zxid`.
-    fn set_again(&mut self, client: &mut Client<'_>, zxid: Zxid) {
+    fn on_watches_set(&mut self, client: &mut Client<'_>, zxid: Zxid) {
         for (key, watch) in &mut client.set {
             // An absent node may have been created and deleted, and persistent watches do not
             // replay missed events.
-            let was_looked_at = match key.0 {
+            let server_checked = match key.0 {
                 Kind::Data => watch.present,
                 Kind::Child => true,
                 Kind::Persistent | Kind::Recursive => false,
             };
-            if was_looked_at {
-                self.note(*key, watch.since, zxid);
+            if server_checked {
+                self.record_span(*key, watch.since, zxid);
             }
             watch.since = zxid;
         }
@@ -310,7 +319,7 @@ impl Quiet {
     }
 }
 
-fn removed(kind: WatcherType) -> &'static [Kind] {
+fn removed_kinds(kind: WatcherType) -> &'static [Kind] {
     match kind {
         WatcherType::Children => &[Kind::Child],
         WatcherType::Data => &[Kind::Data],

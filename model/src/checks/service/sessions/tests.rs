@@ -8,13 +8,13 @@ const NAME: &str = "sessions";
 
 fn run() -> Run {
     let mut ensemble = TestEnsemble::new(2, 1);
-    ensemble.now(1, create("/a"));
-    ensemble.now(1, ephemeral("/a/e"));
-    ensemble.now(1, exists("/a"));
-    ensemble.now(2, exists("/a/e"));
-    ensemble.lose(1);
+    ensemble.execute(1, create("/a"));
+    ensemble.execute(1, ephemeral("/a/e"));
+    ensemble.execute(1, exists("/a"));
+    ensemble.execute(2, exists("/a/e"));
+    ensemble.disconnect(1);
     ensemble.expire(1);
-    ensemble.now(2, exists("/a/e"));
+    ensemble.execute(2, exists("/a/e"));
     ensemble.finish()
 }
 
@@ -30,9 +30,9 @@ fn a_legal_session_is_accepted() {
 }
 
 /// Sets the zxid of the client's first successful read to that of the session's close.
-fn read_late(client: u32) -> Run {
+fn run_with_read_after_close(client: u32) -> Run {
     let mut run = run();
-    let close = run.witness.txns.last().expect("a log").zxid;
+    let close = run.witness.txns.last().expect("the log is not empty").zxid;
     let own = run
         .history
         .iter_mut()
@@ -51,19 +51,19 @@ fn read_late(client: u32) -> Run {
 
 #[test]
 fn an_ephemeral_does_not_outlive_its_session() {
-    assert!(detail(&read_late(2)).contains("a node of session"));
+    assert!(detail(&run_with_read_after_close(2)).contains("a node of session"));
 }
 
 #[test]
 fn a_response_needs_a_live_session() {
-    assert!(detail(&read_late(1)).contains("for session"));
+    assert!(detail(&run_with_read_after_close(1)).contains("for session"));
 }
 
 /// A read-only server may respond after the session's end.
 #[test]
 fn a_read_only_server_may_serve_an_ended_session() {
-    let mut run = read_late(1);
-    let close = run.witness.txns.last().expect("a log").zxid;
+    let mut run = run_with_read_after_close(1);
+    let close = run.witness.txns.last().expect("the log is not empty").zxid;
     let first = run.history.iter().find(|e| e.process == ProcessId(1));
     let mut connected = first.expect("the client connects").clone();
     let HistoryKind::Session {
@@ -95,10 +95,18 @@ fn a_session_does_nothing_after_its_end() {
 }
 
 #[test]
-fn an_id_is_given_once() {
+fn a_reused_session_id_is_found() {
     let mut run = run();
     let mut again = run.witness.txns[0].clone();
-    again.zxid = Zxid(run.witness.txns.last().expect("a log").zxid.0 + 1);
+    again.zxid = Zxid(
+        run.witness
+            .txns
+            .last()
+            .expect("the log is not empty")
+            .zxid
+            .0
+            + 1,
+    );
     run.witness.txns.push(again);
     assert!(detail(&run).contains("and again at"));
 }
@@ -106,14 +114,14 @@ fn an_id_is_given_once() {
 #[test]
 fn a_reported_expiry_must_be_in_the_log() {
     let mut run = run();
-    let mut told = run.history[0].clone();
-    told.time = run.history.last().expect("events").time;
-    told.process = ProcessId(2);
-    told.session = run.session_of(2);
-    told.kind = HistoryKind::Session {
+    let mut notification = run.history[0].clone();
+    notification.time = run.history.last().expect("the history is not empty").time;
+    notification.process = ProcessId(2);
+    notification.session = run.session_of(2);
+    notification.kind = HistoryKind::Session {
         change: SessionChange::Expired,
     };
-    run.history.push(told);
+    run.history.push(notification);
     // A client may declare its session expired first. The log must agree only after a quiet
     // end.
     assert!(run.reports().iter().all(|report| report.ok()));
@@ -124,17 +132,26 @@ fn a_reported_expiry_must_be_in_the_log() {
 #[test]
 fn a_session_ends_once() {
     let mut run = run();
-    let mut again = run.witness.txns.last().expect("a log").clone();
+    let mut again = run
+        .witness
+        .txns
+        .last()
+        .expect("the log is not empty")
+        .clone();
     again.zxid = Zxid(again.zxid.0 + 1);
     run.witness.txns.push(again);
     assert!(detail(&run).contains("after it ended"), "{}", detail(&run));
     // It is legal for the leader to reject the second close.
-    let last = run.witness.txns.last_mut().expect("a log");
+    let last = run.witness.txns.last_mut().expect("the log is not empty");
     last.what = TxnKind::Error {
         code: ErrorCode::SessionExpired,
     };
     assert!(report(&run, NAME).ok(), "{}", detail(&run));
-    run.witness.txns.last_mut().expect("a log").what = TxnKind::Error {
+    run.witness
+        .txns
+        .last_mut()
+        .expect("the log is not empty")
+        .what = TxnKind::Error {
         code: ErrorCode::NoNode,
     };
     assert!(!run.reports().iter().all(|report| report.ok()));
@@ -143,9 +160,9 @@ fn a_session_ends_once() {
 #[test]
 fn an_event_after_the_session_ended_is_found() {
     let mut run = run();
-    let last = run.witness.txns.last().expect("a log").zxid;
+    let last = run.witness.txns.last().expect("the log is not empty").zxid;
     let mut event = run.history[0].clone();
-    event.time = run.history.last().expect("events").time;
+    event.time = run.history.last().expect("the history is not empty").time;
     event.session = run.witness.txns[0].session;
     event.kind = HistoryKind::Watch {
         zxid: Some(Zxid(last.0 + 1)),
@@ -160,7 +177,7 @@ fn an_event_after_the_session_ended_is_found() {
 }
 
 /// The second client's session is in no log.
-fn unlogged() -> Run {
+fn run_with_unlogged_session() -> Run {
     let mut run = run();
     let session = run.session_of(2);
     let txns = &mut run.witness.txns;
@@ -169,7 +186,10 @@ fn unlogged() -> Run {
 }
 
 fn connect_again(run: &mut Run, server: u8, only_reading: bool) {
-    let (time, session) = (run.history.last().expect("events").time, run.session_of(2));
+    let (time, session) = (
+        run.history.last().expect("the history is not empty").time,
+        run.session_of(2),
+    );
     let mut event = run.history[0].clone();
     (event.time, event.process, event.session) = (time, ProcessId(2), session);
     event.kind = HistoryKind::Session {
@@ -185,8 +205,8 @@ fn connect_again(run: &mut Run, server: u8, only_reading: bool) {
 }
 
 #[test]
-fn a_local_session_is_in_no_log_and_at_one_server() {
-    let mut run = unlogged();
+fn a_local_session_is_unlogged_and_stays_on_one_server() {
+    let mut run = run_with_unlogged_session();
     assert!(
         detail(&run).contains("the log has no record of that"),
         "{}",
@@ -202,8 +222,8 @@ fn a_local_session_is_in_no_log_and_at_one_server() {
 }
 
 #[test]
-fn a_provisional_session_is_nowhere_else_and_writes_nothing() {
-    let made_reading = |run: &mut Run| {
+fn a_provisional_session_stays_read_only_and_unlogged() {
+    let mark_read_only = |run: &mut Run| {
         let session = run.session_of(2);
         let own = run.history.iter_mut().filter(|e| e.session == session);
         for event in own {
@@ -215,13 +235,13 @@ fn a_provisional_session_is_nowhere_else_and_writes_nothing() {
             }
         }
     };
-    let mut run = unlogged();
-    made_reading(&mut run);
+    let mut run = run_with_unlogged_session();
+    mark_read_only(&mut run);
     assert!(report(&run, NAME).ok(), "{}", detail(&run));
     connect_again(&mut run, 1, false);
     assert!(detail(&run).contains("resumed it"), "{}", detail(&run));
     let mut run = super::tests::run();
-    made_reading(&mut run);
+    mark_read_only(&mut run);
     assert!(
         detail(&run).contains("without a quorum"),
         "{}",

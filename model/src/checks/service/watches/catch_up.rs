@@ -7,8 +7,9 @@ use zabsim_types::diagnosis;
 use zabsim_types::{HistoryEvent, WatchEvent, WatchKind, Zxid};
 
 impl<'a> Scan<'_, 'a> {
-    /// Records a catch-up event. `watches_set` verifies it once the server's zxid is known.
-    pub(super) fn catch_up(
+    /// Records a catch-up event. `check_restored_watches` verifies it once the server's zxid is
+    /// known.
+    pub(super) fn on_catch_up_event(
         &mut self,
         client: &mut Client<'a>,
         e: &'a WatchEvent,
@@ -44,11 +45,11 @@ impl<'a> Scan<'_, 'a> {
         if e.kind == WatchKind::NodeDeleted && keys.len() == 2 {
             client.may_repeat = Some(&e.path);
         }
-        if keys.is_empty() && client.takes_doubtful(self.replay, e) {
+        if keys.is_empty() && client.consume_uncertain_watches(self.replay, e) {
             return;
         }
         if keys.is_empty() || !client.detached {
-            self.unexpected(client, None, e, at);
+            self.report_unexpected_event(client, None, e, at);
         }
         for key in keys {
             if let Some(watch) = client.disarm(key) {
@@ -57,28 +58,30 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    pub(super) fn watches_set(
+    /// Verifies the catch-up events when the `SetWatches` reply arrives, and sets the remaining
+    /// watches at the server's zxid.
+    pub(super) fn check_restored_watches(
         &mut self,
         client: &mut Client<'a>,
-        rel: Zxid,
-        zr: Zxid,
+        relative_zxid: Zxid,
+        server_zxid: Zxid,
         at: &HistoryEvent,
     ) {
         for (key, watch, kind) in std::mem::take(&mut client.caught_up) {
-            let expected = self.missed(key, &watch, rel, zr);
+            let expected = self.expected_catch_up(key, &watch, relative_zxid, server_zxid);
             // Re-registering a watch on a node that never existed yields a delete event.
             let never_was = || {
                 let (_, triggers) = &self.replay.triggers[key.1 as usize];
                 let first = triggers.of(WatchList::Data).first();
-                kind == WatchKind::NodeDeleted && first.is_none_or(|(zxid, ..)| *zxid > zr)
+                kind == WatchKind::NodeDeleted && first.is_none_or(|(zxid, ..)| *zxid > server_zxid)
             };
             if expected != Some(kind) && !(client.is_named && never_was()) {
-                let about = self.about(watch.left, None);
-                self.finding.fail_about(at.time, &about, || {
+                let about = self.evidence_positions(watch.set_at, None);
+                self.finding.fail_with_events(at.time, &about, || {
                     diagnosis!(
                         "wrong-event-on-set-watches",
-                        "client {} received {kind} for {} when it restored its watches at {zr} \
-                         relative to {rel}; expected {}",
+                        "client {} received {kind} for {} when it restored its watches at \
+                         {server_zxid} relative to {relative_zxid}; expected {}",
                         at.process.0,
                         self.replay.path(key.1),
                         expected.map_or("nothing".to_owned(), |kind| kind.to_string())
@@ -98,20 +101,20 @@ impl<'a> Scan<'_, 'a> {
             // (ZOOKEEPER-1412).
             let next = if matches!(key.0, Kind::Once(_)) {
                 let near = &mut watch.near;
-                self.first_after(key, Due::behind(watch.since), client.process, near)
+                self.first_trigger_after(key, Due::after_txn(watch.since), client.process, near)
             } else {
                 watch.due.first().copied()
             };
-            let next = next.filter(|due| due.zxid <= rel);
+            let next = next.filter(|due| due.zxid <= relative_zxid);
             if let Some(due) =
                 next.filter(|due| self.visibility(*due, at.process) == Visibility::Yes)
             {
-                let about = self.about(watch.left, Some(due.zxid));
-                self.finding.fail_about(at.time, &about, || {
+                let about = self.evidence_positions(watch.set_at, Some(due.zxid));
+                self.finding.fail_with_events(at.time, &about, || {
                     diagnosis!(
                         "event-lost-on-reconnect",
-                        "client {} restored its watches relative to {rel}, but never received the \
-                         watch event for transaction {} on {}",
+                        "client {} restored its watches relative to {relative_zxid}, but never \
+                         received the watch event for transaction {} on {}",
                         at.process.0,
                         due.zxid,
                         self.replay.path(key.1)
@@ -119,13 +122,13 @@ impl<'a> Scan<'_, 'a> {
                 });
                 continue;
             }
-            if let Some(kind) = self.missed(key, &watch, rel, zr) {
-                let about = self.about(watch.left, None);
-                self.finding.fail_about(at.time, &about, || {
+            if let Some(kind) = self.expected_catch_up(key, &watch, relative_zxid, server_zxid) {
+                let about = self.evidence_positions(watch.set_at, None);
+                self.finding.fail_with_events(at.time, &about, || {
                     diagnosis!(
                         "event-missing-on-set-watches",
-                        "client {} restored its watches at {zr} relative to {rel}, but did not \
-                         receive {kind} for {}",
+                        "client {} restored its watches at {server_zxid} relative to \
+                         {relative_zxid}, but did not receive {kind} for {}",
                         at.process.0,
                         self.replay.path(key.1)
                     )
@@ -133,40 +136,48 @@ impl<'a> Scan<'_, 'a> {
                 });
                 continue;
             }
-            watch.since = zr;
-            self.next_after(key, zr, client.process, &mut watch);
+            watch.since = server_zxid;
+            self.update_due_changes(key, server_zxid, client.process, &mut watch);
             client.arm(key, watch);
         }
     }
 
-    /// The catch-up event, if any, that a server at `zr` must send for a watch re-registered with
-    /// `rel`. Changes from before the watch was set never count, even if `rel` is lower.
-    fn missed(&self, key: Key, watch: &Watch, rel: Zxid, zr: Zxid) -> Option<WatchKind> {
-        let rel = rel.max(watch.since);
+    /// The catch-up event, if any, that a server at `server_zxid` must send for a watch
+    /// re-registered with `relative_zxid`. Changes from before the watch was set never count, even
+    /// if `relative_zxid` is lower.
+    fn expected_catch_up(
+        &self,
+        key: Key,
+        watch: &Watch,
+        relative_zxid: Zxid,
+        server_zxid: Zxid,
+    ) -> Option<WatchKind> {
+        let relative_zxid = relative_zxid.max(watch.since);
         // Persistent watches get no catch-up events.
         let Kind::Once(list) = key.0 else { return None };
         let (_, triggers) = &self.replay.triggers[key.1 as usize];
         let upto = |list| {
             let triggers = triggers.of(list);
-            &triggers[..triggers.partition_point(|(zxid, ..)| *zxid <= zr)]
+            &triggers[..triggers.partition_point(|(zxid, ..)| *zxid <= server_zxid)]
         };
         // Without any trigger, the node is absent or is an unchanged initial node.
         let last = upto(WatchList::Data).last();
         let gone = last.is_some_and(|(_, kind, _)| *kind == WatchKind::NodeDeleted);
-        let news =
-            |last: Option<&(Zxid, WatchKind, u32)>| last.is_some_and(|(zxid, ..)| *zxid > rel);
+        let is_unseen = |last: Option<&(Zxid, WatchKind, u32)>| {
+            last.is_some_and(|(zxid, ..)| *zxid > relative_zxid)
+        };
         match list {
             WatchList::Data if !watch.present => {
                 last.filter(|_| !gone).map(|_| WatchKind::NodeCreated)
             }
             _ if gone => Some(WatchKind::NodeDeleted),
-            WatchList::Data => news(last).then_some(WatchKind::NodeDataChanged),
+            WatchList::Data => is_unseen(last).then_some(WatchKind::NodeDataChanged),
             WatchList::Child => {
                 // A recreated node's pzxid is that of its creation.
                 let made = upto(WatchList::Data)
                     .iter()
                     .rfind(|(_, kind, _)| *kind == WatchKind::NodeCreated);
-                (news(upto(WatchList::Child).last()) || news(made))
+                (is_unseen(upto(WatchList::Child).last()) || is_unseen(made))
                     .then_some(WatchKind::NodeChildrenChanged)
             }
         }

@@ -36,7 +36,8 @@ pub(super) struct Client<'a> {
     /// new.
     pub(super) detached: bool,
     /// Whether the connection is new and has had no `WatchesNamed` event.
-    pub(super) begins: bool,
+    pub(super) is_new_connection: bool,
+    /// The watches that are currently set.
     pub(super) set: BTreeMap<Key, Watch>,
     /// The due changes with their watches, in zxid order.
     pub(super) due: BTreeSet<(Due, Key)>,
@@ -64,7 +65,7 @@ pub(super) struct Watch {
     /// Whether the node existed when the watch was set.
     pub(super) present: bool,
     /// The position of the response that set the watch.
-    pub(super) left: At,
+    pub(super) set_at: At,
     /// The changes that the watch is waiting for. A one-shot watch has at most one. A persistent
     /// watch has all those of one transaction, because a closeSession deletes nodes in unspecified
     /// order.
@@ -75,7 +76,7 @@ pub(super) struct Watch {
 
 impl Due {
     /// A position after all triggers of the transaction `zxid`.
-    pub(super) fn behind(zxid: Zxid) -> Due {
+    pub(super) fn after_txn(zxid: Zxid) -> Due {
         Due {
             zxid,
             place: u32::MAX,
@@ -114,7 +115,11 @@ impl Client<'_> {
     }
 
     /// Consumes the uncertain watches that match `event`. Returns whether there were any.
-    pub(super) fn takes_doubtful(&mut self, replay: &Replay<'_>, event: &WatchEvent) -> bool {
+    pub(super) fn consume_uncertain_watches(
+        &mut self,
+        replay: &Replay<'_>,
+        event: &WatchEvent,
+    ) -> bool {
         let mut is_one = false;
         for key in keys_of(replay, event) {
             is_one |= self.in_doubt.remove(&key);
@@ -133,7 +138,7 @@ impl Client<'_> {
         self.may_repeat = None;
     }
 
-    pub(super) fn forget(&mut self) {
+    pub(super) fn clear_watches(&mut self) {
         self.set.clear();
         self.unnotified.clear();
         self.due.clear();

@@ -19,7 +19,7 @@ impl<'a> Scan<'_, 'a> {
         (path, kind): (&ZPath, WatcherType),
         call: &Call<'a>,
     ) {
-        let there_are = match call.observed() {
+        let reported_present = match call.observed() {
             Some(Ok(Reply::WatchesChecked | Reply::WatchesRemoved)) => true,
             Some(Err(ErrorCode::NoWatcher)) => false,
             _ => return,
@@ -31,18 +31,19 @@ impl<'a> Scan<'_, 'a> {
                 .into_iter()
                 .flat_map(|place| kinds_of(kind).iter().map(move |kind| (*kind, place)))
         };
-        let is_open = |key| client.unnotified.contains_key(&key) || client.in_doubt.contains(&key);
-        if !self.are_named || !client.named.is_empty() || keys().any(is_open) {
+        let is_uncertain =
+            |key| client.unnotified.contains_key(&key) || client.in_doubt.contains(&key);
+        if !self.events_have_zxids || !client.named.is_empty() || keys().any(is_uncertain) {
             return;
         }
         self.finding.examined += 1;
         let set = keys().find_map(|key| client.set.get(&key));
-        if set.is_some() == there_are {
+        if set.is_some() == reported_present {
             return;
         }
-        let mut about: Vec<u32> = set.map(|watch| watch.left).into_iter().collect();
+        let mut about: Vec<u32> = set.map(|watch| watch.set_at).into_iter().collect();
         about.push(self.now);
-        self.finding.fail_about(self.history.time(self.now), &about, || {
+        self.finding.fail_with_events(self.history.time(self.now), &about, || {
             let (process, zxid) = (client.process.0, call.zxid);
             let (watcher, kind) = code_and_name(kind);
             match set {

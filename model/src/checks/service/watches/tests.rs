@@ -25,14 +25,14 @@ fn is_event(event: &HistoryEvent) -> bool {
 /// Client 1 watches, client 2 writes, client 1 reads.
 fn run() -> Run {
     let mut ensemble = TestEnsemble::new(2, 1);
-    ensemble.now(1, create("/a"));
-    ensemble.now(1, watch("/a"));
-    ensemble.now(1, watch_children("/a"));
-    ensemble.now(2, create("/a/x"));
-    ensemble.now(2, set("/a", "1"));
-    ensemble.now(1, watch("/a"));
-    ensemble.now(2, set("/a", "2"));
-    ensemble.now(2, set("/a", "3"));
+    ensemble.execute(1, create("/a"));
+    ensemble.execute(1, watch("/a"));
+    ensemble.execute(1, watch_children("/a"));
+    ensemble.execute(2, create("/a/x"));
+    ensemble.execute(2, set("/a", "1"));
+    ensemble.execute(1, watch("/a"));
+    ensemble.execute(2, set("/a", "2"));
+    ensemble.execute(2, set("/a", "3"));
     ensemble.settle();
     ensemble.finish()
 }
@@ -55,9 +55,9 @@ fn a_lost_event_is_found() {
 #[test]
 fn an_event_after_its_data_is_found() {
     let mut ensemble = TestEnsemble::new(1, 1);
-    ensemble.now(1, create("/a"));
-    ensemble.now(1, watch("/a"));
-    ensemble.now(1, set("/a", "1"));
+    ensemble.execute(1, create("/a"));
+    ensemble.execute(1, watch("/a"));
+    ensemble.execute(1, set("/a", "1"));
     let mut run = ensemble.finish();
     assert!(report(&run, NAME).ok());
     let at = position(&run, is_event);
@@ -107,21 +107,21 @@ fn events_come_in_the_order_of_their_transactions() {
 }
 
 /// The connection breaks; meanwhile the watched nodes change.
-fn reconnected(change: impl Fn(&mut TestEnsemble)) -> Run {
+fn run_with_reconnect(change: impl Fn(&mut TestEnsemble)) -> Run {
     let mut ensemble = TestEnsemble::new(2, 2);
-    ensemble.now(1, create("/a"));
-    ensemble.now(1, watch("/a"));
-    ensemble.now(1, watch_children("/a"));
-    ensemble.now(1, watch_exists("/b"));
-    ensemble.lose(1);
+    ensemble.execute(1, create("/a"));
+    ensemble.execute(1, watch("/a"));
+    ensemble.execute(1, watch_children("/a"));
+    ensemble.execute(1, watch_exists("/b"));
+    ensemble.disconnect(1);
     change(&mut ensemble);
     ensemble.catch_up(1);
     ensemble.reconnect(1, 1);
-    ensemble.now(1, get("/a"));
+    ensemble.execute(1, get("/a"));
     ensemble.finish()
 }
 
-fn caught_up(run: &Run) -> Vec<(WatchKind, String)> {
+fn catch_up_events(run: &Run) -> Vec<(WatchKind, String)> {
     let caught = |event: &HistoryEvent| match &event.kind {
         HistoryKind::Watch {
             zxid: None, event, ..
@@ -133,15 +133,15 @@ fn caught_up(run: &Run) -> Vec<(WatchKind, String)> {
 
 #[test]
 fn missed_changes_yield_catch_up_events() {
-    let quiet = reconnected(|_| {});
-    assert_eq!(caught_up(&quiet), []);
+    let quiet = run_with_reconnect(|_| {});
+    assert_eq!(catch_up_events(&quiet), []);
     assert!(report(&quiet, NAME).ok(), "{}", detail(&quiet));
     type Change<'a> = (&'a [Op], &'a [(WatchKind, &'a str)]);
     let changes: [Change<'_>; 5] = [
         (&[set("/a", "1")], &[(WatchKind::NodeDataChanged, "/a")]),
         (&[create("/a/x")], &[(WatchKind::NodeChildrenChanged, "/a")]),
         (&[create("/b")], &[(WatchKind::NodeCreated, "/b")]),
-        // The permitted loss.
+        // A watch on an absent node may miss a create that is followed by a delete.
         (&[create("/b"), delete("/b")], &[]),
         (
             &[delete("/a"), create("/a")],
@@ -152,16 +152,16 @@ fn missed_changes_yield_catch_up_events() {
         ),
     ];
     for (ops, notices) in changes {
-        let mut run = reconnected(|ensemble| {
+        let mut run = run_with_reconnect(|ensemble| {
             for op in ops {
-                ensemble.now(2, op.clone());
+                ensemble.execute(2, op.clone());
             }
         });
         let notices: Vec<_> = notices
             .iter()
             .map(|(kind, path)| (*kind, path.to_string()))
             .collect();
-        assert_eq!(caught_up(&run), notices);
+        assert_eq!(catch_up_events(&run), notices);
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
         if notices.is_empty() {
             continue;
@@ -174,8 +174,8 @@ fn missed_changes_yield_catch_up_events() {
 
 #[test]
 fn a_catch_up_event_must_be_the_right_one() {
-    let mut run = reconnected(|ensemble| {
-        ensemble.now(2, set("/a", "1"));
+    let mut run = run_with_reconnect(|ensemble| {
+        ensemble.execute(2, set("/a", "1"));
     });
     let at = position(&run, is_event);
     let HistoryKind::Watch { event, .. } = &mut run.history[at].kind else {
@@ -189,8 +189,8 @@ fn a_catch_up_event_must_be_the_right_one() {
 /// an earlier change.
 #[test]
 fn a_relative_zxid_from_the_future_hides_nothing() {
-    let mut run = reconnected(|ensemble| {
-        ensemble.now(2, set("/a", "1"));
+    let mut run = run_with_reconnect(|ensemble| {
+        ensemble.execute(2, set("/a", "1"));
     });
     let at = position(&run, is_event);
     run.history.remove(at);
@@ -210,7 +210,7 @@ fn a_relative_zxid_from_the_future_hides_nothing() {
 
 #[test]
 fn a_new_connection_without_its_watches_is_found() {
-    let mut run = reconnected(|_| {});
+    let mut run = run_with_reconnect(|_| {});
     let at = position(&run, |event| {
         matches!(
             event.kind,
@@ -229,8 +229,8 @@ fn a_new_connection_without_its_watches_is_found() {
 /// loss. The client then moves to replica `second`. Replica 1 has applied only the create.
 fn two_connections(second: usize) -> Run {
     let mut ensemble = TestEnsemble::new(2, 2);
-    ensemble.now(1, watch_exists("/a"));
-    ensemble.lose(1);
+    ensemble.execute(1, watch_exists("/a"));
+    ensemble.disconnect(1);
     ensemble.invoke(2, create("/a"));
     ensemble.propose(2);
     ensemble.apply_one(1);
@@ -238,7 +238,7 @@ fn two_connections(second: usize) -> Run {
     ensemble.propose(2);
     ensemble.catch_up(0);
     ensemble.reconnect_unchecked(1, 0);
-    ensemble.lose(1);
+    ensemble.disconnect(1);
     ensemble.reconnect_unchecked(1, second);
     ensemble.settle();
     ensemble.finish()
@@ -249,11 +249,11 @@ fn two_connections(second: usize) -> Run {
 #[test]
 fn catch_up_events_depend_on_the_servers_state() {
     let quiet = two_connections(0);
-    assert_eq!(caught_up(&quiet), []);
+    assert_eq!(catch_up_events(&quiet), []);
     assert!(quiet.reports().iter().all(|report| report.ok()));
     let behind = two_connections(1);
     let created = (WatchKind::NodeCreated, "/a".to_owned());
-    assert_eq!(caught_up(&behind), [created]);
+    assert_eq!(catch_up_events(&behind), [created]);
     assert!(report(&behind, NAME).ok(), "{}", detail(&behind));
     let back = report(&behind, "monotonic-session");
     assert!(
@@ -268,12 +268,12 @@ fn catch_up_events_depend_on_the_servers_state() {
 fn a_re_registered_watch_starts_at_the_servers_zxid() {
     let mut run = {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, watch_exists("/a"));
-        ensemble.lose(1);
-        ensemble.now(2, create("/a"));
-        ensemble.now(2, delete("/a"));
+        ensemble.execute(1, watch_exists("/a"));
+        ensemble.disconnect(1);
+        ensemble.execute(2, create("/a"));
+        ensemble.execute(2, delete("/a"));
         ensemble.reconnect(1, 0);
-        ensemble.now(2, create("/a"));
+        ensemble.execute(2, create("/a"));
         ensemble.deliver_all(1);
         ensemble.finish()
     };
@@ -294,7 +294,7 @@ fn a_re_registered_watch_starts_at_the_servers_zxid() {
 /// seen.
 #[test]
 fn a_catch_up_event_for_a_seen_change_is_found() {
-    let mut run = reconnected(|_| {});
+    let mut run = run_with_reconnect(|_| {});
     let at = position(&run, |event| {
         matches!(
             event.kind,
@@ -329,9 +329,9 @@ fn a_catch_up_event_for_a_seen_change_is_found() {
 #[test]
 fn at_a_quiet_end_no_event_is_outstanding() {
     let mut ensemble = TestEnsemble::new(2, 1);
-    ensemble.now(1, create("/a"));
-    ensemble.now(1, watch("/a"));
-    ensemble.now(2, set("/a", "1"));
+    ensemble.execute(1, create("/a"));
+    ensemble.execute(1, watch("/a"));
+    ensemble.execute(2, set("/a", "1"));
     let mut late = ensemble.clone().finish();
     assert!(report(&late, NAME).ok());
     late.options.quiet_end = true;
@@ -350,20 +350,20 @@ fn at_a_quiet_end_no_event_is_outstanding() {
 #[test]
 fn a_silently_consumed_watch_may_fire_after_a_reconnect() {
     let mut ensemble = TestEnsemble::new(2, 1);
-    ensemble.now(1, create("/a"));
-    ensemble.now(1, watch("/a"));
+    ensemble.execute(1, create("/a"));
+    ensemble.execute(1, watch("/a"));
     let (scheme, auth) = ("digest".into(), "me:secret".into());
-    ensemble.now(2, Op::AddAuth { scheme, auth });
+    ensemble.execute(2, Op::AddAuth { scheme, auth });
     let guard = Op::SetAcl {
         path: "/a".into(),
         acl: Acl::one(Perms::ALL, "auth", ""),
         version: -1,
     };
-    ensemble.now(2, guard);
-    ensemble.now(2, set("/a", "secret"));
-    ensemble.now(1, get("/"));
-    ensemble.lose(1);
-    ensemble.now(2, delete("/a"));
+    ensemble.execute(2, guard);
+    ensemble.execute(2, set("/a", "secret"));
+    ensemble.execute(1, get("/"));
+    ensemble.disconnect(1);
+    ensemble.execute(2, delete("/a"));
     ensemble.reconnect(1, 0);
     let mut run = ensemble.finish();
     assert!(report(&run, NAME).ok(), "{}", detail(&run));
@@ -385,14 +385,14 @@ fn a_wrong_result_of_remove_watches_is_found() {
         (false, "has no data watches on /a, but one has been set"),
     ] {
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.now(1, create("/a"));
-        ensemble.now(1, watch("/a"));
+        ensemble.execute(1, create("/a"));
+        ensemble.execute(1, watch("/a"));
         if fires {
-            ensemble.now(2, set("/a", "1"));
+            ensemble.execute(2, set("/a", "1"));
             ensemble.settle();
         }
         let (path, kind) = ("/a".into(), WatcherType::Data);
-        ensemble.now(1, Op::RemoveWatches { path, kind });
+        ensemble.execute(1, Op::RemoveWatches { path, kind });
         let mut run = ensemble.finish();
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
         let answer = run.history.last_mut().expect("a response");
