@@ -148,7 +148,7 @@ fn read_packet(bytes: &[u8]) -> Result<Option<(QuorumPacket, usize)>, DecodeErro
     // Skip `authinfo`, the client's identities in a forwarded request.
     let count = auth_reader.int("authinfo")?;
     let mut auth_bytes = 4;
-    for _ in 0..count.max(0) * 2 {
+    for _ in 0..i64::from(count) * 2 {
         let Some(length) = rest.get(auth_bytes..auth_bytes + 4) else {
             return Ok(None);
         };
@@ -202,6 +202,15 @@ mod tests {
             }
             assert_eq!(found, expected, "in pieces of {piece}");
         }
+    }
+
+    #[test]
+    fn a_packet_is_incomplete_until_all_its_identities_arrive() {
+        let mut packet = encode_packet(1, 0, None);
+        packet[16..].copy_from_slice(&i32::MAX.to_be_bytes());
+        let mut stream = QuorumStream::default();
+        stream.receive(&packet);
+        assert!(drain_packet_names(&mut stream).is_empty());
     }
 
     #[test]

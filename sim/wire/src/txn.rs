@@ -138,6 +138,10 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
         ERROR => Change::Error(reader.int("err")?),
         MULTI => Change::Multi(reader.vector("txns", 8, |reader| {
             let kind = reader.int("type")?;
+            // ZooKeeper never nests multis, and unbounded nesting would overflow the stack.
+            if kind == MULTI {
+                return Err(reader.unknown_value_error("type", kind, "a single operation"));
+            }
             let data = reader.buffer("data")?.unwrap_or_default();
             read_change(&mut Reader::new(data, RECORD), kind)
         })?),
@@ -242,6 +246,15 @@ mod tests {
         };
         assert_eq!(parts.len(), 2);
         assert_eq!(parts[1], Change::Error(-101));
+    }
+
+    #[test]
+    fn a_nested_multi_is_an_error() {
+        let mut bytes = encode_header(MULTI);
+        // One part: a multi of four bytes, which has no parts.
+        bytes.extend([1, MULTI, 4, 0].into_iter().flat_map(i32::to_be_bytes));
+        let error = Txn::read(&bytes).expect_err("multis cannot be nested");
+        assert!(error.to_string().contains("a single operation"), "{error}");
     }
 
     #[test]
