@@ -51,7 +51,13 @@ fn measure_request(opcode: i32, body: &[u8], repeated: &[u8]) -> (usize, usize) 
     (peak_bytes, frame.len())
 }
 
+/// Both cases run in one test, because concurrent tests would share the allocation counter.
 #[test]
+fn memory_use_is_bounded() {
+    decoding_allocates_less_than_ten_times_the_frame_size();
+    an_announced_length_takes_no_memory();
+}
+
 fn decoding_allocates_less_than_ten_times_the_frame_size() {
     let int = |items: i32| items.to_be_bytes();
     let check = [&int(13)[..], &[0], &int(-1), &int(0), &int(0)].concat();
@@ -87,7 +93,6 @@ fn decoding_allocates_less_than_ten_times_the_frame_size() {
 }
 
 /// A length prefix alone allocates nothing, however large it is.
-#[test]
 fn an_announced_length_takes_no_memory() {
     let mut server = open_connection();
     let before = ALLOCATED.current_usage();

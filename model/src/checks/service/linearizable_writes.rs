@@ -309,12 +309,15 @@ mod tests {
         let lost = ensemble.invoke(2, set("/a", "x"));
         ensemble.propose(2);
         ensemble.disconnect(2);
-        assert!(report(&ensemble.clone().finish(), NAME).ok());
+        ensemble.execute(1, create("/b"));
         let mut run = ensemble.finish();
-        // Move the invocation to the end of the history.
-        let call = run.remove_invocation(lost);
-        run.history.push(call);
-        assert!(!report(&run, "well-formed").ok() || run.reports().iter().any(|r| !r.ok()));
+        assert!(report(&run, NAME).ok());
+        // Move the lost write after the response to the create, which has a higher zxid.
+        run.history.sort_by_key(|event| match &event.kind {
+            HistoryKind::Invoke { id, .. } | HistoryKind::Info { id, .. } => *id == lost,
+            _ => false,
+        });
+        assert!(!report(&run, NAME).ok());
     }
 
     /// A request queued while disconnected belongs to the session in which it is sent, not the one
