@@ -384,6 +384,16 @@ mod tests {
     }
 
     #[test]
+    fn return_is_a_result_if_another_column_has_the_end_time() {
+        let rows = "0,write,1,10,20,\n1,read,,30,40,1\n";
+        let read = |end| describe(&format!("process,f,arg,start,{end},return\n{rows}"));
+        assert!(read("end").is_ok());
+        for end in ["completed", "return_time", "finish-time", "stop_time"] {
+            assert_eq!(read(end), read("end"), "{end}");
+        }
+    }
+
+    #[test]
     fn known_end_columns_are_read_and_unknown_ones_rejected() {
         let rows = "0,write,1,10,20\n1,read,2,30,40\n";
         for name in ["end", "stop", "Finish", "return"] {

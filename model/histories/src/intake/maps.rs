@@ -15,8 +15,6 @@ use super::required_fields::{self, PresentFields};
 use super::status;
 use serde_json::{Map, Number, Value};
 use zabsim_collections::CompactCollect;
-/// If one of these fields is present, `return` is a result and not a time.
-const OTHER_END: &[&str] = &["end", "end_time", "end-time", "finish", "stop"];
 
 /// The fields of an entry, with their names in lower case.
 struct Fields(Map<String, Value>);
@@ -44,8 +42,9 @@ impl Fields {
 
     /// The fields among `ret` and `return` that hold a result in this entry.
     fn return_fields(&self) -> &'static [&'static str] {
+        let is_other_end = |name: &&str| *name != "return" && self.0.contains_key(*name);
         match self.has(CALL) {
-            true if self.has(OTHER_END) => RETURNED,
+            true if END.iter().any(is_other_end) => RETURNED,
             true if self.has(END) => &["ret"],
             true => &[],
             false => RETURNED,
