@@ -32,7 +32,7 @@
 //! # });
 //! ```
 
-use super::contender::{Contender, Holder, Loss, first_contender};
+use super::wait_queue::{Contender, Holder, Loss, first_contender};
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Either, select};
 use std::sync::Arc;

@@ -40,7 +40,7 @@
 //! # });
 //! ```
 
-use super::contender::{Contender, Holder, Loss};
+use super::wait_queue::{Contender, Holder, Loss};
 use crate::combine::{Either, select};
 use crate::port::HoldKind;
 use crate::{Client, ClientError};

@@ -9,13 +9,12 @@
 //! - **Caches:** [`tree_cache`] and [`node_cache`].
 //! - **Membership:** [`group`], with consistent hashing in [`ring`].
 //!
-//! Locks, elections and the locking queue share one wait queue, implemented in `contender.rs`.
+//! Locks, elections and the locking queue share one wait queue, implemented in `wait_queue.rs`.
 //! Plain queues rely on a node being deleted only once. Counters and the simple barrier rely on
 //! version checks. The double barrier and two-phase commit decide for all participants in one
 //! multi.
 
 pub mod atomic_long;
-pub(crate) mod contender;
 pub mod distributed_barrier;
 pub mod double_barrier;
 pub mod election;
@@ -36,6 +35,7 @@ pub mod ring;
 pub mod semaphore;
 pub mod tree_cache;
 pub mod two_phase_commit;
+pub(crate) mod wait_queue;
 
 /// Defines hidden modules that keep the module and type names of the first release working.
 macro_rules! released_aliases {

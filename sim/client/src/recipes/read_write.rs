@@ -36,8 +36,8 @@
 //! # });
 //! ```
 
-use super::contender::Contender;
 use super::lock::Guard;
+use super::wait_queue::Contender;
 use crate::port::HoldKind;
 use crate::{Client, ClientError};
 use zabsim_types::ZPath;

@@ -39,9 +39,9 @@
 //! # });
 //! ```
 
-use super::contender::first_contender;
 use super::lock::{Guard, Lock};
 use super::retry::wait_for_read_write;
+use super::wait_queue::first_contender;
 use crate::bugs::BreakableRules;
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Either, Watched};

@@ -33,8 +33,8 @@
 //! # });
 //! ```
 
-use super::contender::Contender;
 use super::lock::{Guard, Lock};
+use super::wait_queue::Contender;
 use crate::bugs::BreakableRules;
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError};
