@@ -64,16 +64,6 @@ impl Run {
             }
         }
     }
-
-    pub fn remove_invocation(&mut self, call: CallId) -> HistoryEvent {
-        let invoked = |event: &HistoryEvent| matches!(&event.kind, HistoryKind::Invoke { id, .. } if *id == call);
-        let at = self
-            .history
-            .iter()
-            .position(invoked)
-            .expect("the call was invoked");
-        self.history.remove(at)
-    }
 }
 
 /// The report of one check.
