@@ -21,6 +21,8 @@ pub struct Watchdog {
     first: i32,
     /// The shim's shared memory.
     memory: Option<File>,
+    /// The call counter at the previous check of this step.
+    calls: Option<i32>,
     stall: Option<Stall>,
 }
 
@@ -45,6 +47,7 @@ impl Watchdog {
         Self {
             first,
             memory: None,
+            calls: None,
             stall: None,
         }
     }
@@ -56,7 +59,7 @@ impl Watchdog {
     }
 
     pub fn reset(&mut self) {
-        self.stall = None;
+        (self.calls, self.stall) = (None, None);
     }
 
     fn read(&self, offset: usize) -> Option<i32> {
@@ -85,7 +88,12 @@ impl Watchdog {
 
     /// Checks the running thread. Returns how the program ends if the shim cannot report it.
     pub fn check(&mut self, limit: Duration) -> Option<End> {
-        let (calls, process, thread) = (self.read(CALLS)?, self.read(PROCESS)?, self.read(THREAD)?);
+        // Most checks find progress, and then need not read `/proc`.
+        let calls = self.read(CALLS)?;
+        if self.calls.replace(calls) != Some(calls) {
+            return None;
+        }
+        let (process, thread) = (self.read(PROCESS)?, self.read(THREAD)?);
         let file = |name| fs::read_to_string(format!("/proc/{process}/task/{thread}/{name}")).ok();
         let used = Duration::from_nanos(file("schedstat")?.split(' ').next()?.parse().ok()?);
         let position = [calls, thread];
