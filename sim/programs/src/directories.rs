@@ -26,6 +26,7 @@ fn mount(visible: &Path, native: &Path, private: bool) -> Mount {
         native: bytes(native),
         private,
         volatile: false,
+        reports_writes: false,
     }
 }
 
@@ -58,7 +59,15 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
         texts.extend(launch.environment.iter().map(|(_, value)| value.as_str()));
         for (visible, name) in TEMPORARY {
             let named = texts.iter().flat_map(|text| named_entries(text, visible));
-            mounts.extend(named.map(|path| mount(&path, &path, false)));
+            mounts.extend(named.map(|path| {
+                Mount {
+                    reports_writes: !options
+                        .shared_directories
+                        .iter()
+                        .any(|shared| path.starts_with(shared)),
+                    ..mount(&path, &path, false)
+                }
+            }));
             let native = scratch.join(name);
             fs::create_dir_all(&native)?;
             let private = mount(Path::new(visible), &native.canonicalize()?, true);

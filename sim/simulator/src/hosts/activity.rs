@@ -3,6 +3,7 @@
 //! Collecting must not change the run. The shim therefore always reports its reads, and they never
 //! become simulator events.
 
+use super::shared_files::SharedFiles;
 use crate::plan::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -16,9 +17,13 @@ pub(super) fn record_step(
     capture: &Capture,
     host: &str,
     program: &mut Program,
+    shared_files: &mut SharedFiles,
     time: impl Fn(u64) -> Time,
 ) -> Vec<(u64, Event)> {
     let mut events = program.take_events();
+    for (_, event) in &events {
+        shared_files.observe(event);
+    }
     capture.update_activity(|activity| {
         for (_, event) in &events {
             match event {
@@ -43,6 +48,11 @@ pub(super) fn record_step(
             what: action.description,
         }));
     });
-    events.retain(|(_, event)| !matches!(event, Event::Read { .. } | Event::Listed { .. }));
+    events.retain(|(_, event)| {
+        !matches!(
+            event,
+            Event::Read { .. } | Event::Listed { .. } | Event::WroteShared { .. }
+        )
+    });
     events
 }

@@ -8,6 +8,7 @@
 use super::activity::record_step;
 use super::disk::{Disk, Loss};
 use super::exit::program_end;
+use super::shared_files::SharedFiles;
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
 use crate::environment::host_event::HostOrder;
@@ -39,6 +40,7 @@ pub(crate) struct Host {
     pub(crate) disk: Disk,
     /// Whether other hosts see its files. Such hosts never compute concurrently.
     pub(crate) shares_files: bool,
+    pub(crate) outside_files: SharedFiles,
     /// The monotonic clock.
     clock: Clock,
     /// The wall clock minus the monotonic clock, in microseconds.
@@ -78,6 +80,7 @@ impl Host {
             options,
             disk,
             shares_files: false,
+            outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
             wall_offset_us: WALL_CLOCK_START_US,
             slowdowns: Vec::new(),
@@ -318,7 +321,14 @@ impl Host {
             ),
             Ok(step) => {
                 let (name, program) = (&self.launch.host, &mut process.program);
-                let events = record_step(&process.capture, name, program, time).into_iter();
+                let events = record_step(
+                    &process.capture,
+                    name,
+                    program,
+                    &mut self.outside_files,
+                    time,
+                )
+                .into_iter();
                 let mut effects: Vec<_> = events
                     .map(|(ns, event)| (ns, Effect::Event(event)))
                     .collect();

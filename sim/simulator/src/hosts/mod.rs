@@ -12,6 +12,7 @@ mod host;
 pub(crate) mod launch;
 pub(crate) mod network;
 pub(crate) mod programs;
+pub(crate) mod shared_files;
 pub(crate) mod zookeeper;
 
 pub(crate) use disk::Loss;

@@ -54,6 +54,29 @@ fn command_line() {
 }
 
 #[test]
+fn races_on_real_files_and_writes_to_the_real_tmp_cause_warnings() {
+    let [here, other] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+    for (file, races, is_outside) in [
+        ("{here}/{name}", false, false),
+        ("{here}/log", true, false),
+        (
+            format!("{}/{{name}}", text(other.path())).as_str(),
+            false,
+            true,
+        ),
+    ] {
+        let scenario = format!(
+            "name = 'files'\nservers = 0\n[[program]]\nname = 'app'\ncopies = 2\n\
+             run = ['sh', '-c', 'echo >>{file}']\n"
+        );
+        fs::write(here.path().join("files.toml"), scenario).expect("the directory is writable");
+        let (code, out) = zabsim_with(here.path(), &[], "run files.toml --json");
+        let warnings = ["which app-2 also uses", "outlasts the run"].map(|part| out.contains(part));
+        assert_eq!((code, warnings), (0, [races, is_outside]), "{file}: {out}");
+    }
+}
+
+#[test]
 fn a_hard_ulimit_that_is_too_low_is_a_setup_error() {
     let temp = tempfile::tempdir().expect("a directory");
     let scenario = "name = 'limits'\n[[program]]\nname = 'app'\nrun = ['true']\n";

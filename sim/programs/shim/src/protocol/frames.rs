@@ -60,8 +60,10 @@ pub struct Mount {
     pub private: bool,
     /// Whether changes bypass the simulated disk, as on a `tmpfs`.
     pub volatile: bool,
+    /// Whether a change is unexpected, and causes an [`Event::WroteOutside`].
+    pub reports_writes: bool,
 }
-encode_struct!(Mount { visible native private volatile });
+encode_struct!(Mount { visible native private volatile reports_writes });
 
 /// Enables reports of file changes, which let the caller undo unsynced writes after a crash.
 #[derive(Clone, Debug)]

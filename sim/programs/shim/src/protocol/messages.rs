@@ -326,6 +326,11 @@ pub enum Event {
         /// The file's path.
         path: Vec<u8>,
     },
+    /// The program changed a file in a shared directory. Reported once per path, if reads are.
+    WroteShared {
+        /// The file's path.
+        path: Vec<u8>,
+    },
     /// The program read or executed a file outside its own directories. Reported once per path.
     Read {
         /// The file's path.
@@ -367,6 +372,7 @@ encode_enum!(Event {
     }
     3 Unsupported { call }
     4 WroteOutside { path }
+    20 WroteShared { path }
     5 Read { path }
     8 Listed { path digest }
     9 SyncFailed { file }

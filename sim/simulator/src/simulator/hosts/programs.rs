@@ -7,6 +7,7 @@ use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::hosts::network::{Delivery, Flow, HostId};
 use crate::hosts::programs::{Phase, Programs, Tap, Unit, program_host};
+use crate::hosts::shared_files;
 use crate::hosts::{Effect, FLOODED, Hosts};
 use crate::plan::programs::ProgramSpec;
 use crate::plan::{ProgramKind, Readiness};
@@ -56,6 +57,7 @@ impl Simulator {
     pub(crate) fn finish_programs(&mut self) {
         let (now, has_begun) = (self.now, !self.hosts().programs.has_failed_to_start);
         self.abandon_rolling_restarts();
+        self.warn_of_file_races();
         for host in self.program_hosts() {
             let unit = self.unit(host);
             let unmet = match (unit.options.kind, unit.phase) {
@@ -91,6 +93,19 @@ impl Simulator {
             self.hosts().machines[host] = None;
         }
         self.hosts().programs = Programs::default();
+    }
+
+    fn warn_of_file_races(&mut self) {
+        let programs = self.program_hosts();
+        let Hosts {
+            machines, names, ..
+        } = &*self.hosts();
+        let files: Vec<_> = programs
+            .filter_map(|host| Some((host, &machines[host].as_ref()?.outside_files)))
+            .collect();
+        for (host, warning) in shared_files::races(&files, names) {
+            self.warn(host, warning);
+        }
     }
 
     pub(super) fn program_hosts(&mut self) -> std::ops::Range<HostId> {

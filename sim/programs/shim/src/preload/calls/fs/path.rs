@@ -306,10 +306,16 @@ impl Task {
             _ => {}
         }
         let result = operation()?;
-        if path.area == Area::Machine {
-            self.event_once(Event::WroteOutside {
-                path: path.visible.clone(),
-            });
+        if matches!(path.area, Area::Machine | Area::Shared) {
+            let path = path.visible.clone();
+            if self
+                .mount_of(&path)
+                .is_none_or(|mount| mount.reports_writes)
+            {
+                self.event_once(Event::WroteOutside { path });
+            } else if self.setup.report_reads {
+                self.event_once(Event::WroteShared { path });
+            }
         }
         Ok(result)
     }

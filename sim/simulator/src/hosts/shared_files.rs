@@ -1,0 +1,45 @@
+//! Detects hosts that communicate through the machine's files.
+//!
+//! Hosts without a volume compute in parallel, so their accesses to such a file race in real time.
+
+use super::network::HostId;
+use std::collections::BTreeSet;
+use zabsim_programs::Event;
+
+/// The paths outside a host that its processes have used.
+#[derive(Default)]
+pub(crate) struct SharedFiles {
+    used: BTreeSet<Vec<u8>>,
+    written: BTreeSet<Vec<u8>>,
+}
+
+impl SharedFiles {
+    pub(super) fn observe(&mut self, event: &Event) {
+        match event {
+            Event::Read { path } => _ = self.used.insert(path.clone()),
+            Event::WroteShared { path } | Event::WroteOutside { path } => {
+                self.used.insert(path.clone());
+                self.written.insert(path.clone());
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns a warning for each of `hosts` that wrote to a path that another one used.
+pub(crate) fn races(hosts: &[(HostId, &SharedFiles)], names: &[String]) -> Vec<(HostId, String)> {
+    let writers = hosts.iter().filter(|(_, files)| !files.written.is_empty());
+    let warnings = writers.filter_map(|(writer, files)| {
+        let mut others = hosts.iter().filter(|(other, _)| other != writer);
+        others.find_map(|(other, theirs)| {
+            let path = String::from_utf8_lossy(files.written.intersection(&theirs.used).next()?);
+            let warning = format!(
+                "wrote to {path}, which {} also uses, so the run may not reproduce; share files \
+                 through `volumes`",
+                names[*other]
+            );
+            Some((*writer, warning))
+        })
+    });
+    warnings.collect()
+}
