@@ -103,6 +103,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run the example clusters: flawed ones must fail",
             ),
             task(
+                "properties",
+                "examples/properties/run",
+                "Run the examples of properties: flawed ones must fail",
+            ),
+            task(
                 "install-example",
                 "examples/install",
                 "Install etcd or Patroni for its example",
