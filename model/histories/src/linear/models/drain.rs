@@ -54,7 +54,7 @@ impl Drained {
 
 impl DrainAction {
     /// The equivalent action on the underlying queue.
-    fn to_queue_action(&self) -> QueueAction {
+    fn queue_action(&self) -> QueueAction {
         match *self {
             DrainAction::Queue(action) => action,
             DrainAction::Taken { element, .. } => QueueAction::Dequeue(element),
@@ -65,7 +65,7 @@ impl DrainAction {
 fn to_queue_calls(calls: &[Call<DrainAction>]) -> Vec<Call<QueueAction>> {
     let calls = calls.iter().cloned();
     calls
-        .map(|call| call.map(|action| action.to_queue_action()))
+        .map(|call| call.map(|action| action.queue_action()))
         .collect()
 }
 
@@ -120,20 +120,20 @@ impl Spec for Drained {
     }
 
     fn opens(&self, action: &DrainAction) -> Position {
-        self.queue.opens(&action.to_queue_action())
+        self.queue.opens(&action.queue_action())
     }
 
     fn comes_before(&self, first: &DrainAction, then: &DrainAction) -> bool {
         self.queue
-            .comes_before(&first.to_queue_action(), &then.to_queue_action())
+            .comes_before(&first.queue_action(), &then.to_queue_action())
     }
 
     fn is_futile(&self, state: DrainState, action: &DrainAction) -> bool {
-        self.queue.is_futile(state.queue, &action.to_queue_action())
+        self.queue.is_futile(state.queue, &action.queue_action())
     }
 
     fn rank(&self, action: &DrainAction) -> Option<(u8, Position)> {
-        self.queue.rank(&action.to_queue_action())
+        self.queue.rank(&action.queue_action())
     }
 
     fn bytes(&self) -> usize {
