@@ -125,7 +125,7 @@ impl Spec for Drained {
 
     fn comes_before(&self, first: &DrainAction, then: &DrainAction) -> bool {
         self.queue
-            .comes_before(&first.queue_action(), &then.to_queue_action())
+            .comes_before(&first.queue_action(), &then.queue_action())
     }
 
     fn is_futile(&self, state: DrainState, action: &DrainAction) -> bool {
