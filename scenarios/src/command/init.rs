@@ -1,4 +1,4 @@
-//! `zabsim init`: runs a command briefly without faults, and writes a starter scenario for it.
+//! `zabsim init`: runs a command once without faults, and writes a starter scenario for it.
 
 mod command_line;
 mod observations;
@@ -6,6 +6,7 @@ mod starter;
 
 use super::Output;
 use observations::Observations;
+use starter::DURATION;
 use std::path::PathBuf;
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::{run_scenario, shell_word};
@@ -19,7 +20,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     name: Option<String>,
     /// Set an environment variable for the command (repeatable)
-    #[arg(long = "env", value_name = "NAME=VALUE", value_parser = variable)]
+    #[arg(long = "env", value_name = "NAME=VALUE", value_parser = parse_variable)]
     environment: Vec<(String, String)>,
     /// Write the scenario to this file [default: NAME.toml]
     #[arg(long, value_name = "FILE")]
@@ -32,13 +33,19 @@ pub(super) struct Arguments {
     command: Vec<String>,
 }
 
-fn variable(text: &str) -> Result<(String, String), &'static str> {
+fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
     let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
     let (name, value) = pair.ok_or("expected NAME=VALUE")?;
     Ok((name.into(), value.into()))
 }
 
+/// Returns the exit code of the trial run. The scenario is written even if that run fails.
 pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    if arguments.command[0].is_empty() {
+        return Err(
+            "the command is empty\nhint: for example, zabsim init -- python3 app.py".into(),
+        );
+    }
     let name = arguments.name.clone();
     let name = name.unwrap_or_else(|| command_line::program_name(&arguments.command));
     ProgramSpec::check_name(&name)
@@ -54,7 +61,8 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         ));
     }
     let program = command_line::program_table(&name, &arguments.command, &arguments.environment);
-    let trial = format!("name = \"{name}\"\nduration = \"5s\"\n{program}");
+    // A trial shorter than the scenario would mistake a slow job for a service.
+    let trial = format!("name = \"{name}\"\nduration = \"{DURATION}\"\n{program}");
     let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
     ProgramSpec::check_all(&trial.programs).map_err(|error| error.to_string())?;
     let finished = run_scenario(&trial, &name, 1, false);
@@ -78,8 +86,8 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     } else {
         output.error(&format!(
             "{name} failed without any fault\n\
-             hint: it starts in an empty directory with few environment variables; edit {file}, \
-             then see its output with: zabsim run {file} -v"
+             hint: it starts in an empty directory with few environment variables, so write \
+             {{here}}/FILE for local files in {file}; see its output with: zabsim run {file} -v"
         ));
     }
     Ok(finished.report.verdict.exit_code())

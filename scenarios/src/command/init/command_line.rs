@@ -1,12 +1,23 @@
 //! Adapts a command that works in the user's shell to a simulated host.
 
+use regex::Regex;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 use zabsim_simulator::ProgramSpec;
 use zabsim_types::text::quoted;
 
 /// Extensions of files that name a program better than their interpreter does.
 const SCRIPT_EXTENSIONS: [&str; 6] = [".jar", ".java", ".js", ".py", ".rb", ".sh"];
+
+/// A connection string that starts with ZooKeeper's default address and has only local servers.
+static LOCAL_ENSEMBLE: LazyLock<Regex> = LazyLock::new(|| {
+    let host = r"(?:localhost|127\.0\.0\.1|\[::1\])";
+    Regex::new(&format!(
+        r"(?<before>^|[^\w.-]){host}:2181\b(?:,{host}:[0-9]+)*"
+    ))
+    .expect("the pattern is valid")
+});
 
 /// Derives a valid program name from the script or the executable.
 pub(super) fn program_name(command: &[String]) -> String {
@@ -21,16 +32,17 @@ pub(super) fn program_name(command: &[String]) -> String {
         .to_string()
 }
 
-/// Formats the start of the `[[program]]` table.
+/// Formats a `[[program]]` table with the keys `name`, `run` and `environment`.
 pub(super) fn program_table(
     name: &str,
     command: &[String],
     environment: &[(String, String)],
 ) -> String {
-    // zabsim resolves the first word itself.
+    let to_toml = |text: &str| quoted(&ProgramSpec::escape_braces(text));
+    // The executable needs no `{here}`, because zabsim resolves its relative path.
     let words = command.iter().enumerate().map(|(index, word)| match index {
-        0 => quoted(word),
-        _ => quoted(&adapt(word)),
+        0 => to_toml(word),
+        _ => to_toml(&insert_placeholders(word)),
     });
     let run = words.collect::<Vec<_>>().join(", ");
     let mut table = format!("[[program]]\nname = \"{name}\"\nrun = [{run}]\n");
@@ -38,37 +50,32 @@ pub(super) fn program_table(
         table += &format!(
             "environment.{} = {}\n",
             quoted(&name),
-            quoted(&adapt(&value))
+            to_toml(&insert_placeholders(&value))
         );
     }
     table
 }
 
-/// Replaces a local ZooKeeper address and relative paths with placeholders.
-fn adapt(word: &str) -> String {
-    if let Some((option, value)) = word.split_once('=').filter(|_| word.starts_with('-')) {
-        return format!("{option}={}", adapt_value(value));
-    }
-    adapt_value(word)
-}
-
-fn adapt_value(value: &str) -> String {
-    for address in ["localhost:2181", "127.0.0.1:2181"] {
-        if let Some((before, after)) = value.split_once(address)
-            && !after.starts_with(|c: char| c.is_ascii_digit())
-        {
-            return format!("{before}{{servers}}{after}");
-        }
-    }
+/// Replaces local ZooKeeper addresses and relative paths in an argument with placeholders.
+fn insert_placeholders(argument: &str) -> String {
+    let argument = LOCAL_ENSEMBLE.replace_all(argument, "${before}{servers}");
+    // A path can follow `option=`, or the `@` of a Java argument file.
+    let value_start = match argument.find('=') {
+        _ if is_local_path(&argument) => 0,
+        Some(equals) => equals + 1,
+        None => usize::from(argument.starts_with('@')),
+    };
+    let (prefix, value) = argument.split_at(value_start);
     // A class path has several entries.
     let entries = value.split(':').map(|entry| match is_local_path(entry) {
         true => format!("{{here}}/{}", entry.trim_start_matches("./")),
         false => entry.to_string(),
     });
-    entries.collect::<Vec<_>>().join(":")
+    format!("{prefix}{}", entries.collect::<Vec<_>>().join(":"))
 }
 
-/// A bare word such as `server` is more likely a subcommand than the directory of that name.
+/// Whether `text` is an existing relative path. A directory counts only if `text` contains `/` or
+/// `.`, because a bare word such as `server` is more likely a subcommand.
 fn is_local_path(text: &str) -> bool {
     let path = Path::new(text.strip_suffix("/*").unwrap_or(text));
     path.is_relative() && (path.is_file() || path.is_dir() && text.contains(['/', '.']))
@@ -84,12 +91,17 @@ mod tests {
             ("Cargo.toml", "{here}/Cargo.toml"),
             ("--config=./Cargo.toml", "--config={here}/Cargo.toml"),
             ("src/*:/opt/a.jar", "{here}/src/*:/opt/a.jar"),
+            ("config=Cargo.toml", "config={here}/Cargo.toml"),
+            ("@Cargo.toml", "@{here}/Cargo.toml"),
             ("src", "src"),
             ("missing.py", "missing.py"),
             ("zk://localhost:2181/app", "zk://{servers}/app"),
+            ("localhost:2181,localhost:2182/app", "{servers}/app"),
+            ("a 127.0.0.1:2181; b [::1]:2181", "a {servers}; b {servers}"),
+            ("my-localhost:2181", "my-localhost:2181"),
             ("localhost:21810", "localhost:21810"),
         ] {
-            assert_eq!(adapt(word), adapted);
+            assert_eq!(insert_placeholders(word), adapted);
         }
     }
 

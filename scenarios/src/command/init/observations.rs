@@ -5,8 +5,8 @@ use zabsim_model::TxnKind;
 use zabsim_reports::{reason, visible};
 use zabsim_runner::run::Finished;
 use zabsim_simulator::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
-use zabsim_types::parent_of;
 use zabsim_types::text::{quoted, short};
+use zabsim_types::{Time, parent_of};
 
 /// The maximum number of items in each list of facts.
 const LISTED_MAX: usize = 5;
@@ -14,24 +14,25 @@ const LISTED_MAX: usize = 5;
 /// The maximum number of characters in a fact.
 const FACT_CHARS_MAX: usize = 200;
 
-/// Ports from here on are assigned by the system, so a scenario cannot rely on them.
+/// The lowest port that the system assigns dynamically. A scenario cannot rely on such a port.
 const FIRST_DYNAMIC_PORT: u16 = 32_768;
 
 #[derive(Default)]
 pub(super) struct Observations<'a> {
     pub(super) uses_zookeeper: bool,
-    /// Whether the program exited with code 0.
-    pub(super) has_finished: bool,
+    /// The time at which the program exited with code 0, or `None` if it did not.
+    pub(super) finished_at: Option<Time>,
     /// Why the run did not pass, or `None` if it did.
     pub(super) failure: Option<String>,
-    /// The TCP ports on which it listened, in order.
+    /// The TCP ports on which the program listened, in order.
     pub(super) ports: Vec<u16>,
-    /// The ephemeral nodes that it created, except for those below `locks`.
+    /// The ephemeral nodes that the program created, except for children of `lock_parents`.
     pub(super) ephemerals: BTreeSet<&'a str>,
-    /// Its stdout and stderr.
+    /// The lines of the program's stdout and stderr.
     pub(super) lines: Vec<&'a str>,
-    /// The parents below which it deleted an ephemeral node.
-    locks: BTreeSet<Option<&'a str>>,
+    /// The parents of ephemeral nodes that the program deleted. Such nodes are probably locks.
+    lock_parents: BTreeSet<Option<&'a str>>,
+    /// The simulator's warnings about the program.
     warnings: Vec<String>,
 }
 
@@ -42,10 +43,10 @@ impl<'a> Observations<'a> {
             failure: report.violation.as_ref().map(|_| reason(report)),
             ..Observations::default()
         };
-        for (_, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
+        for (at, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
             match input {
                 ExternalInput::Connect(..) => seen.uses_zookeeper = true,
-                ExternalInput::Program(_, event) => seen.add_event(event),
+                ExternalInput::Program(_, event) => seen.add_event(*at, event),
                 _ => {}
             }
         }
@@ -53,11 +54,11 @@ impl<'a> Observations<'a> {
             seen.add_effect(&txn.what);
         }
         seen.ephemerals
-            .retain(|path| !seen.locks.contains(&parent_of(path)));
+            .retain(|path| !seen.lock_parents.contains(&parent_of(path)));
         seen
     }
 
-    fn add_event(&mut self, event: &'a ProgramEvent) {
+    fn add_event(&mut self, at: Time, event: &'a ProgramEvent) {
         match (event, HostEvent::of(event)) {
             (_, Some(HostEvent::Listening(port))) if port < FIRST_DYNAMIC_PORT => {
                 self.ports.push(port)
@@ -66,7 +67,7 @@ impl<'a> Observations<'a> {
             (ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line), _) => {
                 self.lines.push(line)
             }
-            (ProgramEvent::Ends(ProgramEnd::Exited(0)), _) => self.has_finished = true,
+            (ProgramEvent::Ends(ProgramEnd::Exited(0)), _) => self.finished_at = Some(at),
             _ => {}
         }
     }
@@ -81,7 +82,7 @@ impl<'a> Observations<'a> {
                 self.ephemerals.insert(path);
             }
             TxnKind::Delete { path } if self.ephemerals.contains(&**path) => {
-                self.locks.insert(parent_of(path));
+                self.lock_parents.insert(parent_of(path));
             }
             TxnKind::Multi { parts } => parts.iter().for_each(|part| self.add_effect(part)),
             _ => {}
@@ -92,7 +93,7 @@ impl<'a> Observations<'a> {
     pub(super) fn facts(&self) -> Vec<String> {
         let end = match &self.failure {
             Some(failure) => format!("failed: {failure}"),
-            None if self.has_finished => "exited with code 0".into(),
+            None if self.finished_at.is_some() => "exited with code 0".into(),
             None => "kept running".into(),
         };
         let zookeeper = match self.uses_zookeeper {
@@ -110,7 +111,7 @@ impl<'a> Observations<'a> {
             let last = &self.lines[self.lines.len().saturating_sub(LISTED_MAX)..];
             facts.extend(last.iter().map(|line| format!("printed: {line}")));
         }
-        let inert = |fact| visible(&short(fact, FACT_CHARS_MAX)).replace(char::is_control, " ");
-        facts.into_iter().map(inert).collect()
+        let sanitize = |fact| visible(&short(fact, FACT_CHARS_MAX)).replace(char::is_control, " ");
+        facts.into_iter().map(sanitize).collect()
     }
 }

@@ -1,14 +1,19 @@
-//! Writes the starter scenario. What was observed becomes a setting, and what is only a guess
-//! becomes a comment.
+//! Writes the starter scenario. Observations become settings, and guesses become comments.
 
 use super::observations::Observations;
 use zabsim_types::parent_of;
 use zabsim_types::text::quoted;
 
+/// The `duration` of the starter scenario and of the trial run.
+pub(super) const DURATION: &str = "60s";
+
+/// The longest job that can restart and still finish in the 30 s after the faults end.
+const JOB_MAX_MS: u64 = 25_000;
+
 /// Word prefixes in a line that announces a lock or leadership.
 const CLAIM_WORDS: [&str; 6] = ["acquired", "elected", "lead", "lock", "master", "primary"];
 
-/// Word prefixes in a line that gives one up.
+/// Word prefixes in a line that announces the release of a lock or leadership.
 const RELEASE_WORDS: [&str; 7] = [
     "gave", "gives", "lost", "releas", "resign", "step", "unlock",
 ];
@@ -22,54 +27,54 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
     for fact in seen.facts() {
         text += &format!("# - {fact}\n");
     }
+    let has_failed = seen.failure.is_some();
+    // A program that failed may have stopped before it could connect.
+    let needs_servers = seen.uses_zookeeper || has_failed || program.contains("{servers}");
+    let servers = if needs_servers { 3 } else { 0 };
+    let profile = if has_failed { "calm" } else { "standard" };
     text += &format!(
         "# `zabsim list format` describes every key.\n\n\
          name = \"{name}\"\n\
          # How long faults are injected. Programs then get 30 s to recover.\n\
-         duration = \"60s\"\n\
-         # The number of ZooKeeper servers.\n\
-         servers = {}\n\n\
+         duration = \"{DURATION}\"\n\
+         # The number of ZooKeeper servers. With 0, {{servers}} is empty.\n\
+         servers = {servers}\n\n\
          [random]\n\
          # \"standard\" injects crashes, pauses and partitions. \"calm\" injects nothing.\n\
-         profile = \"{}\"\n\n\
+         profile = \"{profile}\"\n\n\
          {program}\
          # Each copy is a host. Use {{name}} and {{hosts:{name}}} to tell the copies apart.\n\
          # copies = 3\n",
-        if seen.uses_zookeeper || seen.failure.is_some() || program.contains("{servers}") {
-            3
-        } else {
-            0
-        },
-        if seen.failure.is_some() {
-            "calm"
-        } else {
-            "standard"
-        },
     );
-    if seen.failure.is_none() {
+    if !has_failed {
         text += "# Restart it after a failure, as a supervisor would.\nrestart = \"1s\"\n";
-        text += match seen.has_finished {
-            true => "# It must exit with code 0.\nkind = \"job\"\n",
-            false => "# It must be running at the end.\nkind = \"service\"\n",
+        text += match seen.finished_at {
+            Some(at) if at.as_ms() > JOB_MAX_MS => {
+                "# `kind = \"job\"` is omitted: after a late crash, it could not finish in time.\n"
+            }
+            Some(_) => "# It must exit with code 0.\nkind = \"job\"\n",
+            None => "# It must be running at the end.\nkind = \"service\"\n",
         };
     }
-    if let Some(port) = seen.ports.first().filter(|_| !seen.has_finished) {
+    if let Some(port) = seen.ports.first().filter(|_| seen.finished_at.is_none()) {
         text += &format!("# Faults begin once it listens.\nready = {{ port = {port} }}\n");
     }
     if seen.uses_zookeeper {
         text +=
             "# Fail on well-known misuse of ZooKeeper, instead of warning.\n# hints = \"error\"\n";
     }
-    text + &claim(name, &seen.lines)
-        + &registration(seen)
+    text + &suggest_claim(name, &seen.lines)
+        + &suggest_znode_expectation(seen)
         + "\n# Next, state what the program promises: see docs/guides/properties.md.\n"
 }
 
 /// Suggests a claim if the output mentions a lock or leadership.
-fn claim(name: &str, lines: &[&str]) -> String {
-    let release = |line: &&str| phrase(name, line, &RELEASE_WORDS);
+fn suggest_claim(name: &str, lines: &[&str]) -> String {
+    let release = |line: &&str| phrase_around_keyword(name, line, &RELEASE_WORDS);
     let mut rest = lines.iter();
-    let start = |line: &&str| phrase(name, line, &CLAIM_WORDS).filter(|_| release(line).is_none());
+    let start = |line: &&str| {
+        phrase_around_keyword(name, line, &CLAIM_WORDS).filter(|_| release(line).is_none())
+    };
     let Some(from) = rest.find_map(start) else {
         return String::new();
     };
@@ -83,9 +88,9 @@ fn claim(name: &str, lines: &[&str]) -> String {
     )
 }
 
-/// Returns the plain words around a keyword in `line`. They need no escaping, and exclude what
-/// varies between lines, such as timestamps and the host's name.
-fn phrase(name: &str, line: &str, keywords: &[&str]) -> Option<String> {
+/// Returns the alphabetic words around a keyword in `line`, or `None` if it has no keyword. The
+/// result needs no escaping in a pattern, and excludes timestamps and a leading program `name`.
+fn phrase_around_keyword(name: &str, line: &str, keywords: &[&str]) -> Option<String> {
     let is_keyword = |word: &&str| {
         keywords
             .iter()
@@ -109,8 +114,12 @@ fn phrase(name: &str, line: &str, keywords: &[&str]) -> Option<String> {
 }
 
 /// Suggests an expectation if a service keeps an ephemeral node.
-fn registration(seen: &Observations<'_>) -> String {
-    let Some(path) = seen.ephemerals.first().filter(|_| !seen.has_finished) else {
+fn suggest_znode_expectation(seen: &Observations<'_>) -> String {
+    let Some(path) = seen
+        .ephemerals
+        .first()
+        .filter(|_| seen.finished_at.is_none())
+    else {
         return String::new();
     };
     let (path, children) = match parent_of(path).filter(|parent| *parent != "/") {
@@ -148,11 +157,11 @@ mod tests {
             "12:00 [main] became leader.",
             "app steps down in 3's",
         ];
-        let suggestion = claim("app", &lines);
+        let suggestion = suggest_claim("app", &lines);
         assert!(
             suggestion.ends_with("from = 'became leader', until = 'steps down in' }\n"),
             "{suggestion}"
         );
-        assert_eq!(claim("app", &lines[..2]), "");
+        assert_eq!(suggest_claim("app", &lines[..2]), "");
     }
 }

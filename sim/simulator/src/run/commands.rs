@@ -154,4 +154,16 @@ impl ProgramSpec {
         }
         ResolvedCommands::resolve(programs, None).map(drop)
     }
+
+    /// Escapes the braces in an argument that would be rejected as unknown placeholders, such as
+    /// awk's `{print}`. Placeholders and likely typos of them are unchanged.
+    pub fn escape_braces(argument: &str) -> String {
+        #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+        {
+            use crate::hosts::{launch::escape_unknown, programs::Placeholders};
+            escape_unknown(argument, &Placeholders::before_run(&[], ("", 1)).values)
+        }
+        #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
+        argument.to_string()
+    }
 }

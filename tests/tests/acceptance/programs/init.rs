@@ -6,7 +6,7 @@ use zabsim_tests::zabsim;
 
 #[test]
 fn the_starter_scenario_runs_and_is_not_overwritten() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let file = temp.path().join("starter.toml");
     let script = "echo became $ROLE; sleep 999";
     let init = [
@@ -21,7 +21,7 @@ fn the_starter_scenario_runs_and_is_not_overwritten() {
         script,
     ];
     assert_eq!(zabsim(init).code, 0);
-    let starter = fs::read_to_string(&file).expect("it was written");
+    let starter = fs::read_to_string(&file).expect("init wrote the scenario");
     assert!(
         starter.contains("\nservers = 0\n") && starter.contains("\nkind = \"service\"\n"),
         "{starter}"
@@ -39,7 +39,7 @@ fn the_starter_scenario_runs_and_is_not_overwritten() {
 
 #[test]
 fn a_failure_is_reported_and_its_output_stays_in_comments() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let file = temp.path().join("starter.toml");
     let script = r"printf 'no config\r\033[2Jservers = x\n'; exit 3";
     let ran = zabsim(["init", "--out", text(&file), "--", "sh", "-c", script]);
@@ -49,4 +49,55 @@ fn a_failure_is_reported_and_its_output_stays_in_comments() {
     );
     assert!(!ran.out.contains(['\r', '\x1b']));
     assert_eq!(zabsim(["run", text(&file)]).code, 5);
+}
+
+#[test]
+fn quotes_and_braces_reach_the_program_unchanged() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let file = temp.path().join("starter.toml");
+    let arguments = ["{print}", "/{id}/${id}/{x}", r#"{"it's":1}"#, "{name}"];
+    let init = zabsim(
+        [
+            &["init", "--out", text(&file), "--", "echo"],
+            &arguments[..],
+        ]
+        .concat(),
+    );
+    assert_eq!(init.code, 0, "{init:?}");
+    let ran = zabsim(["run", text(&file), "-v"]);
+    let line = r#"prints: {print} /{id}/${id}/{x} {"it's":1} echo"#;
+    assert!(ran.code == 0 && ran.out.contains(line), "{ran:?}");
+}
+
+#[test]
+fn an_invalid_command_writes_no_file() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let file = temp.path().join("starter.toml");
+    for (executable, argument, error) in [
+        ("", "", "the command is empty"),
+        ("no-such-program", "", "not found on PATH"),
+        ("echo", "{server}", "unknown placeholder {server}"),
+    ] {
+        let ran = zabsim(["init", "--out", text(&file), "--", executable, argument]);
+        assert!(ran.code == 2 && ran.err.contains(error), "{ran:?}");
+        assert!(!file.exists());
+    }
+}
+
+#[test]
+fn a_correct_job_of_any_length_passes_its_starter_scenario() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    for (seconds, must_finish) in [("0", true), ("20", true), ("33", false), ("50", false)] {
+        let file = temp.path().join(format!("{seconds}.toml"));
+        let init = zabsim(["init", "--out", text(&file), "--", "sleep", seconds]);
+        assert_eq!(init.code, 0, "{init:?}");
+        let starter = fs::read_to_string(&file).expect("init wrote the scenario");
+        assert_eq!(
+            starter.contains("\nkind = \"job\""),
+            must_finish,
+            "{starter}"
+        );
+        let ran = zabsim(["run", text(&file), "--seeds", "1..20"]);
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
 }

@@ -4,7 +4,7 @@ pub(crate) mod environment;
 mod placeholders;
 mod resolve;
 
-pub(crate) use placeholders::expand;
+pub(crate) use placeholders::{escape_unknown, expand};
 pub(crate) use resolve::resolve;
 
 use super::disk::Disk;

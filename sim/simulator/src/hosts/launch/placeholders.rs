@@ -16,7 +16,7 @@ pub(crate) fn expand(text: &str, placeholders: &[(&str, String)]) -> String {
         .replace(LEFT_BRACE, "{")
 }
 
-/// The first thing in `text` that looks like a placeholder and is not one of `placeholders`.
+/// Returns the first `{word}` in `text` that is not one of `placeholders`.
 ///
 /// Other languages use braces too. `${x}`, `#{x}` and `{{x}}` are never placeholders. In a script
 /// or format string, only a near miss of a known name counts, such as `{server}`.
@@ -28,13 +28,29 @@ pub(crate) fn unknown<'a>(text: &'a str, placeholders: &[(&str, String)]) -> Opt
     let candidates = BRACED
         .find_iter(text)
         .filter(|found| !text[..found.start()].ends_with(['$', '#', '{']));
-    let known = || placeholders.iter().map(|(placeholder, _)| *placeholder);
     candidates.map(|found| found.as_str()).find(|found| {
         *found != LEFT_BRACE
-            && known().all(|placeholder| placeholder != *found)
-            && (!is_script
-                || known().any(|placeholder| is_near_miss(&found.to_lowercase(), placeholder)))
+            && placeholders.iter().all(|(known, _)| known != found)
+            && (!is_script || is_typo(found, placeholders))
     })
+}
+
+/// Escapes each `{word}` that [`unknown`] finds. It stops at a likely typo, which remains an error.
+pub(crate) fn escape_unknown(text: &str, placeholders: &[(&str, String)]) -> String {
+    let mut text = text.to_string();
+    while let Some(found) = unknown(&text, placeholders)
+        && !is_typo(found, placeholders)
+    {
+        text = text.replace(found, &found.replace('{', LEFT_BRACE));
+    }
+    text
+}
+
+fn is_typo(word: &str, placeholders: &[(&str, String)]) -> bool {
+    let word = word.to_lowercase();
+    placeholders
+        .iter()
+        .any(|(known, _)| is_near_miss(&word, known))
 }
 
 /// Whether two ASCII words are equal, or differ by one inserted character or one adjacent swap.
