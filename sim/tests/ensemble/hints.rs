@@ -46,7 +46,7 @@ impl Hosts<'_, '_> {
         self.input(ExternalInput::Frame(self.sessions[host].0, frame));
     }
 
-    /// Keeps the connected sessions alive.
+    /// Advances virtual time, and sends pings to keep the connected sessions alive.
     fn wait(&mut self, tenths_of_seconds: u32) {
         for _ in 0..tenths_of_seconds {
             (0..self.sessions.len()).for_each(|host| self.send(host, ClientFrame::Ping));
@@ -59,6 +59,7 @@ impl Hosts<'_, '_> {
         self.wait(1);
     }
 
+    /// Sends a request, and reconnects before the reply arrives.
     fn lose_reply(&mut self, host: usize, op: Op) {
         self.send(host, ClientFrame::Request { xid: Xid(1), op });
         self.reconnect(host);
@@ -91,6 +92,7 @@ impl Hosts<'_, '_> {
     }
 }
 
+/// Connects all hosts, creates `/app`, and runs `script` followed by 25 fault-free seconds.
 fn run(script: impl FnOnce(&mut Hosts<'_, '_>) + Send + 'static) -> RunReport {
     let settings = ExternalSettings {
         link_us: (100, 200),
@@ -134,7 +136,8 @@ fn run(script: impl FnOnce(&mut Hosts<'_, '_>) + Send + 'static) -> RunReport {
 
 type Script = fn(&mut Hosts<'_, '_>);
 
-/// Runs `start` with each continuation, and compares whether `hint`, and no other, is raised.
+/// Runs `start` followed by each case's script. A case marked `true` must raise only `hint`, and a
+/// case marked `false` must raise no hint.
 #[track_caller]
 fn assert_raised(hint: Hint, start: Script, cases: &[(bool, Script)]) {
     for (index, &(is_raised, rest)) in cases.iter().enumerate() {
@@ -188,6 +191,11 @@ fn a_retried_create_duplicates_a_queue_item() {
         &[
             (true, |app| {
                 app.request(0, create("/app/a", PersistentSequential))
+            }),
+            // An ID generator also repeats a create that was acknowledged.
+            (false, |app| {
+                app.request(0, create("/app/a", PersistentSequential));
+                app.request(0, create("/app/a", PersistentSequential));
             }),
             (false, |app| {
                 app.request(0, create("/app/b", PersistentSequential))

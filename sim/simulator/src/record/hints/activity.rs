@@ -16,10 +16,12 @@ const RESTORE_US: u64 = 15_000_000;
 /// The result of one detector.
 #[derive(Default)]
 pub(super) struct Findings<'a> {
+    /// The number of items that the detector examined. [`Hint::unit`] names them.
     pub(super) examined: u64,
     pub(super) misuses: Vec<Misuse<'a>>,
 }
 
+/// One occurrence of a hint.
 pub(super) struct Misuse<'a> {
     /// An index into [`Activity::hosts`].
     pub(super) host: usize,
@@ -36,6 +38,7 @@ pub(super) struct Host {
     pub(super) program: String,
     levels: Vec<(Hint, HintLevel)>,
     starts: Vec<Time>,
+    /// Whether the program was running at the end of the run.
     is_running: bool,
 }
 
@@ -49,6 +52,7 @@ impl Host {
 /// A program's session.
 #[derive(Default)]
 pub(super) struct Session {
+    /// An index into [`Activity::hosts`].
     pub(super) host: usize,
     /// The number of times that the host's program had started when it opened the session.
     pub(super) incarnation: usize,
@@ -96,6 +100,7 @@ pub(super) struct Node<'a> {
 }
 
 impl Node<'_> {
+    /// Whether the node had not been removed as of `zxid`.
     pub(super) fn outlives(&self, zxid: Zxid) -> bool {
         self.removal.is_none_or(|removal| removal.zxid > zxid)
     }
@@ -107,6 +112,7 @@ impl Node<'_> {
     }
 }
 
+/// The programs' use of ZooKeeper during one run.
 #[derive(Default)]
 pub(super) struct Activity<'a> {
     pub(super) history: &'a [HistoryEvent],
@@ -117,6 +123,7 @@ pub(super) struct Activity<'a> {
     call_indexes: BTreeMap<CallId, usize>,
     /// The successive nodes at each path.
     nodes: BTreeMap<&'a str, Vec<Node<'a>>>,
+    /// The time at which all faults ended, or `None` if the run stopped earlier.
     healed: Option<Time>,
     /// The time at which the programs were stopped.
     pub(super) end: Time,
@@ -265,7 +272,7 @@ impl<'a> Activity<'a> {
         self.nodes.values().flatten()
     }
 
-    /// Returns the last node at `path` that was created at all.
+    /// Returns the most recent node at `path`, even if it was removed.
     pub(super) fn latest_node(&self, path: &str) -> Option<&Node<'a>> {
         self.nodes.get(path)?.last()
     }
@@ -291,6 +298,7 @@ impl<'a> Activity<'a> {
     }
 }
 
+/// The parts of a multi, or else the transaction itself.
 fn parts(txn: &CommittedTxn) -> &[TxnKind] {
     match &txn.what {
         TxnKind::Multi { parts } => parts,

@@ -6,8 +6,9 @@ use zabsim_model::TxnKind;
 use zabsim_types::Op;
 use zabsim_types::text::quoted;
 
-/// A host may delete the node of its own earlier session, which is how a service registers again.
-pub(super) fn deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
+/// Finds deletions of another host's ephemeral node. A host may delete the node of its own earlier
+/// session, which is how a service registers again.
+pub(super) fn detect_deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let mut findings = Findings::default();
     for call in &activity.calls {
         let host = activity.sessions[&call.session].host;
@@ -15,7 +16,8 @@ pub(super) fn deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
             let TxnKind::Delete { path } = effect else {
                 continue;
             };
-            // A multi can also delete a node that it has just created.
+            // If a multi deletes a node that it has just created, `node_before` returns an older
+            // node, which the filter drops.
             let node = activity.node_before(path, zxid);
             let node = node.filter(|node| node.removal.is_some_and(|txn| txn.zxid == zxid));
             let Some(owner) = node.and_then(|node| node.owner) else {
@@ -38,15 +40,16 @@ pub(super) fn deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
     findings
 }
 
-/// Only registrations count. A node is taken to be a lock if its program ever asks to delete a
-/// similar one, or if another session takes over its path.
-pub(super) fn lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
-    let mut transient = BTreeSet::new();
+/// Finds expired ephemeral nodes that their host never restored. Locks are exempt. A node counts as
+/// a lock if its program ever asks to delete a node with the same [`path_shape`], or if another
+/// session takes over its path.
+pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
+    let mut lock_shapes = BTreeSet::new();
     for call in &activity.calls {
         let program = &activity.hosts[activity.sessions[&call.session].host].program;
         for op in call.ops() {
             if let Op::Delete { path, .. } = op {
-                transient.insert((program, path_shape(path)));
+                lock_shapes.insert((program, path_shape(path)));
             }
         }
     }
@@ -79,7 +82,7 @@ pub(super) fn lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
             .latest_node(node.path)
             .is_some_and(|latest| latest.created == node.created)
             && newest[&(host, shape.clone())].owner == node.owner
-            && !transient.contains(&(&activity.hosts[host].program, shape))
+            && !lock_shapes.contains(&(&activity.hosts[host].program, shape))
         {
             findings.misuses.push(Misuse {
                 host,

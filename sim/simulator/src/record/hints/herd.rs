@@ -1,4 +1,4 @@
-//! Detects locks whose release wakes all contenders. A change that wakes mere readers, such as a
+//! Detects locks whose release wakes all contenders. A change that wakes only readers, such as a
 //! new configuration, is not a herd, because all of them need it.
 
 use super::activity::{Activity, Findings, Misuse};
@@ -9,6 +9,7 @@ use zabsim_types::{CreateMode, HistoryKind, Op, WatchKind, parent_of};
 /// The smallest number of woken contenders that counts as a herd.
 const HERD_MIN: usize = 8;
 
+/// Finds herds, and reports one for each program and path.
 pub(super) fn detect<'a>(activity: &Activity<'a>) -> Findings<'a> {
     // A contender tries to create the lock node itself, or queues below it.
     let (mut creators, mut queued) = (BTreeSet::new(), BTreeSet::new());
@@ -33,10 +34,12 @@ pub(super) fn detect<'a>(activity: &Activity<'a>) -> Findings<'a> {
             }
         }
     }
+    // The zxid and the parent of each ephemeral node that its owner deleted.
     let mut releases = BTreeSet::new();
     for node in activity.nodes().filter(|node| node.is_released()) {
         releases.extend(node.removal.map(|txn| txn.zxid).zip(parent_of(node.path)));
     }
+    // The notifications that contenders received, by zxid and watched path.
     let mut woken = BTreeMap::<_, Vec<_>>::new();
     for delivery in activity.history {
         let HistoryKind::Watch {

@@ -64,9 +64,9 @@ pub(crate) fn add_to_report(
             report.as_expected = false;
             continue;
         }
-        let is_silent =
+        let has_no_warning =
             |check: &&mut CheckReport| check.name == name && check.detail == hint.unit();
-        if let Some(check) = report.checks.iter_mut().find(is_silent) {
+        if let Some(check) = report.checks.iter_mut().find(has_no_warning) {
             check.detail = message;
         }
         let event = TimelineEvent::Warning { summary };
@@ -79,9 +79,9 @@ pub(crate) fn add_to_report(
 fn detect<'a>(hint: Hint, activity: &Activity<'a>) -> Findings<'a> {
     match hint {
         Hint::RetriedCreate => retried_create::detect(activity),
-        Hint::DeletedEphemeral => ephemerals::deleted(activity),
-        Hint::LostEphemeral => ephemerals::lost(activity),
-        Hint::LostWatch => watches::lost(activity),
+        Hint::DeletedEphemeral => ephemerals::detect_deleted(activity),
+        Hint::LostEphemeral => ephemerals::detect_lost(activity),
+        Hint::LostWatch => watches::detect_lost(activity),
         Hint::Herd => herd::detect(activity),
     }
 }

@@ -4,84 +4,125 @@ use super::activity::{Activity, Call, Findings, Misuse};
 use std::collections::BTreeMap;
 use zabsim_model::TxnKind;
 use zabsim_types::text::quoted;
-use zabsim_types::{HistoryKind, Op, Reply, SessionId, Time, Zxid, parent_of};
+use zabsim_types::{HistoryKind, Op, Reply, Time, Zxid, parent_of};
 
+/// A committed sequential create.
+struct Create<'a, 'b> {
+    call: &'b Call<'a>,
+    zxid: Zxid,
+    /// The path of the new node, including its sequence number.
+    path: &'a str,
+    is_ephemeral: bool,
+}
+
+impl Create<'_, '_> {
+    /// The time at which the reply was lost, or `None` if the client received it.
+    fn reply_lost_at(&self) -> Option<Time> {
+        let end = self.call.end?;
+        matches!(end.kind, HistoryKind::Info { .. }).then_some(end.time)
+    }
+}
+
+/// Finds retries that left a duplicate persistent node or an orphaned ephemeral node.
 pub(super) fn detect<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let mut findings = Findings::default();
-    // The nodes whose creator does not know them, with the time at which the reply was lost.
-    let mut unknown = BTreeMap::<_, (&str, SessionId, Time)>::new();
-    for call in &activity.calls {
-        let session = &activity.sessions[&call.session];
-        for (op, (zxid, effect)) in call.ops().iter().zip(call.effects()) {
-            let (
-                Op::Create {
-                    path: prefix,
-                    data,
-                    mode,
-                    ..
-                },
-                TxnKind::Create { path, .. },
-            ) = (op, effect)
+    for creates in group_identical_creates(activity) {
+        // A program that also repeats an acknowledged create wants identical nodes, for example to
+        // generate IDs.
+        let repeats_on_purpose = creates
+            .iter()
+            .rev()
+            .skip(1)
+            .any(|create| create.reply_lost_at().is_none());
+        for (index, first) in creates.iter().enumerate() {
+            let Some(lost_at) = first.reply_lost_at() else {
+                continue;
+            };
+            findings.examined += 1;
+            let later = &creates[index + 1..];
+            let Some(retry) = later.get(later.partition_point(|create| create.call.at < lost_at))
             else {
                 continue;
             };
-            if !mode.is_sequential() {
-                continue;
-            }
-            // A lock recipe may choose a new random prefix for each attempt.
-            let place = parent_of(path)
-                .filter(|_| mode.is_ephemeral())
-                .unwrap_or(prefix);
-            let key = (session.host, session.incarnation, place, data);
-            if let Some(&(first, creator, lost)) = unknown.get(&key)
-                && lost <= call.at
-            {
-                unknown.remove(&key);
-                // An ephemeral node of an earlier session expires by itself.
-                if !mode.is_ephemeral()
-                    || creator == call.session && is_orphan(activity, first, lost, (call, zxid))
-                {
-                    findings.misuses.push(Misuse {
-                        host: session.host,
-                        at: call.at,
-                        path,
-                        message: format!(
-                            "retried a sequential create after a lost reply, and so created both {} and {}",
-                            quoted(first),
-                            quoted(path)
-                        ),
-                    });
-                }
-            }
-            if let Some(end) = call
-                .end
-                .filter(|end| matches!(end.kind, HistoryKind::Info { .. }))
-            {
-                findings.examined += 1;
-                unknown.insert(key, (path, call.session, end.time));
+            let is_misuse = match first.is_ephemeral {
+                true => is_orphan(activity, first, lost_at, retry),
+                false => !repeats_on_purpose,
+            };
+            if is_misuse {
+                findings.misuses.push(Misuse {
+                    host: activity.sessions[&retry.call.session].host,
+                    at: retry.call.at,
+                    path: retry.path,
+                    message: format!(
+                        "retried a sequential create after a lost reply, and so created both \
+                         {} and {}",
+                        quoted(first.path),
+                        quoted(retry.path)
+                    ),
+                });
             }
         }
     }
     findings
 }
 
-/// Whether the ephemeral node at `path` still existed at the retry, and its session neither found
-/// it before the retry nor deleted it later.
+/// Groups the creates that could be retries of each other. Each group is in invocation order.
+fn group_identical_creates<'a, 'b>(activity: &'b Activity<'a>) -> Vec<Vec<Create<'a, 'b>>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for call in &activity.calls {
+        let session = &activity.sessions[&call.session];
+        for (op, (zxid, effect)) in call.ops().iter().zip(call.effects()) {
+            if let Op::Create {
+                path: prefix,
+                data,
+                mode,
+                ..
+            } = op
+                && let TxnKind::Create { path, .. } = effect
+                && mode.is_sequential()
+            {
+                let is_ephemeral = mode.is_ephemeral();
+                // A lock recipe may choose a new random prefix for each attempt.
+                let location = parent_of(path).filter(|_| is_ephemeral).unwrap_or(prefix);
+                let key = (
+                    session.host,
+                    session.incarnation,
+                    is_ephemeral,
+                    location,
+                    data,
+                );
+                groups.entry(key).or_default().push(Create {
+                    call,
+                    zxid,
+                    path,
+                    is_ephemeral,
+                });
+            }
+        }
+    }
+    groups.into_values().collect()
+}
+
+/// Whether the ephemeral node of `first` still existed at the retry, and its session neither found
+/// it before the retry nor deleted it later. The node of an earlier session is not an orphan,
+/// because it expires.
 fn is_orphan(
     activity: &Activity<'_>,
-    path: &str,
-    lost: Time,
-    (retry, zxid): (&Call<'_>, Zxid),
+    first: &Create<'_, '_>,
+    lost_at: Time,
+    retry: &Create<'_, '_>,
 ) -> bool {
-    let node = activity.node_before(path, zxid);
-    let calls = &activity.calls[activity.calls.partition_point(|call| call.at < lost)..];
-    let mut between = calls.iter().take_while(|call| call.at < retry.at);
-    node.is_some_and(|node| node.outlives(zxid) && !node.is_released())
-        && !between.any(|call| call.session == retry.session && lists(call, path))
+    let session = retry.call.session;
+    let node = activity.node_before(first.path, retry.zxid);
+    let calls = &activity.calls[activity.calls.partition_point(|call| call.at < lost_at)..];
+    let mut between = calls.iter().take_while(|call| call.at < retry.call.at);
+    first.call.session == session
+        && node.is_some_and(|node| node.outlives(retry.zxid) && !node.is_released())
+        && !between.any(|call| call.session == session && reply_lists(call, first.path))
 }
 
 /// Whether the reply to `call` names the node at `path`.
-fn lists(call: &Call<'_>, path: &str) -> bool {
+fn reply_lists(call: &Call<'_>, path: &str) -> bool {
     let Some(HistoryKind::Ok { result, .. }) = call.end.map(|end| &end.kind) else {
         return false;
     };

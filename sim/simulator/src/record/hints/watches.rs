@@ -10,6 +10,7 @@ use zabsim_types::{
 /// The number of digits that ZooKeeper appends to the name of a sequential node.
 const SEQUENCE_DIGITS: usize = 10;
 
+/// The programs' watches and reads at the end of a run.
 #[derive(Default)]
 struct Watches<'a> {
     /// The time of the latest registration of each watch that has neither fired nor been removed.
@@ -20,9 +21,9 @@ struct Watches<'a> {
     reads: BTreeMap<(usize, &'a str), Time>,
 }
 
-/// A program that reads a similar path afterward is not stale: it polls, or it has moved on to the
-/// next round of a recipe.
-pub(super) fn lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
+/// Finds lost watches. A host is exempt if it later reads a path with the same [`path_shape`],
+/// because it then polls or has moved on to the next round of a recipe.
+pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let watches = Watches::of(activity);
     let mut reads = BTreeMap::new();
     for ((host, path), at) in watches.reads {
@@ -32,11 +33,11 @@ pub(super) fn lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let misuses = watches
         .pending
         .into_iter()
-        .filter_map(|((session, path, _), set)| {
+        .filter_map(|((session, path, _), set_at)| {
             let session = &activity.sessions[&session];
             let (host, loss) = (
                 session.host,
-                *session.disconnects.iter().find(|at| **at >= set)?,
+                *session.disconnects.iter().find(|at| **at >= set_at)?,
             );
             let is_stale = !session.is_closed
                 && activity.is_of_last_incarnation(session)
@@ -61,8 +62,8 @@ pub(super) fn lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     }
 }
 
-/// Excludes what locks and barriers stop watching: absent nodes, predecessors in a queue, and nodes
-/// that the host has acquired since.
+/// Whether `host` still needs a watch on `path` at the end of the run. Locks and barriers correctly
+/// stop watching absent nodes, predecessors in a queue, and nodes that the host now owns.
 fn is_worth_watching(activity: &Activity<'_>, host: usize, path: &str) -> bool {
     let is_sequential =
         path.bytes().rev().take_while(u8::is_ascii_digit).count() >= SEQUENCE_DIGITS;
@@ -91,7 +92,7 @@ impl<'a> Watches<'a> {
                 } => {
                     let exists = matches!(event.kind, HistoryKind::Ok { .. });
                     for op in activity.call(*call).into_iter().flat_map(|call| call.ops()) {
-                        watches.complete((session.host, id), at, op, exists);
+                        watches.record_op((session.host, id), at, op, exists);
                     }
                 }
                 HistoryKind::Watch { event, .. } => {
@@ -123,7 +124,8 @@ impl<'a> Watches<'a> {
         watches
     }
 
-    fn complete(
+    /// Records the read and the watch of a completed `op`. `exists` is false after `NoNode`.
+    fn record_op(
         &mut self,
         (host, session): (usize, SessionId),
         at: Time,
