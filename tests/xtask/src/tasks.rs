@@ -133,6 +133,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run a campaign on kazoo's and Curator's recipes",
             ),
             task(
+                "hints",
+                "tests/clients/hints/run",
+                "Check that only flawed programs raise hints",
+            ),
+            task(
                 "servers",
                 "tests/servers/run",
                 "Run real ZooKeeper servers in the simulation",

@@ -7,6 +7,7 @@ mod cluster;
 mod commands;
 mod data_loss;
 mod divergence;
+mod hints;
 mod init;
 mod power_loss;
 mod properties;

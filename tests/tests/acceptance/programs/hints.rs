@@ -1,0 +1,83 @@
+//! Tests that a hint at the level `error` is a failure on the command line and in the Rust API.
+//! `sim/tests/ensemble/hints.rs` tests the detectors, and `cargo xtask hints` tests campaigns.
+
+use super::client::Client;
+use super::{run, text};
+use std::time::Duration;
+use std::{env, panic, thread};
+use zabsim::plan::{Hint, HintLevel};
+use zabsim_tests::zabsim;
+use zabsim_types::{Acl, CreateMode, Op};
+
+/// Creates an ephemeral node and sends no pings, so the node expires.
+#[test]
+#[ignore = "the other tests start it as a program"]
+fn register_once() {
+    let mut client = Client::connect("s1:2181");
+    let created = client.answer(Op::Create {
+        path: "/provider".into(),
+        data: None,
+        mode: CreateMode::Ephemeral,
+        with_stat: false,
+        acl: Acl::default(),
+    });
+    created.expect("the node does not exist yet");
+    thread::sleep(Duration::from_secs(999));
+}
+
+fn register_once_command() -> [String; 4] {
+    let executable = env::current_exe().expect("the test executable has a path");
+    let test = "programs::hints::register_once";
+    [text(&executable), test, "--exact", "--ignored"].map(String::from)
+}
+
+#[test]
+fn an_error_fails_a_run_and_survives_shrinking() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let saved = temp.path().join("saved");
+    let program = format!(
+        "[[program]]\nname = 'app'\nrun = {:?}\n",
+        register_once_command()
+    );
+    let link = "hints.md#lost-ephemeral";
+    let warned = run(temp.path(), &program, &[]);
+    assert!(warned.code == 0 && warned.out.contains(link), "{warned:?}");
+
+    let failed = run(
+        temp.path(),
+        &(program + "hints = 'error'\n"),
+        &["--out", text(&saved)],
+    );
+    assert!(failed.code == 1 && failed.out.contains(link), "{failed:?}");
+    assert_eq!(zabsim(["replay", text(&saved)]).code, 0);
+    let shrunk = zabsim(["shrink", text(&saved)]);
+    assert!(
+        shrunk.code == 0 && shrunk.out.contains("lost-ephemeral"),
+        "{shrunk:?}"
+    );
+}
+
+#[test]
+fn an_error_fails_a_rust_test() {
+    let run_at = |level| {
+        let programs = zabsim::programs()
+            .faults("calm", Duration::from_secs(5))
+            .start("app", 1, register_once_command());
+        programs.hints(Hint::ALL, level).seeds(1..=1).run();
+    };
+    run_at(HintLevel::Warn);
+    let payload = panic::catch_unwind(|| run_at(HintLevel::Error)).expect_err("the test fails");
+    let message = payload.downcast_ref::<String>().expect("a panic message");
+    assert!(message.contains("lost-ephemeral"), "{message}");
+}
+
+#[test]
+fn the_manual_has_a_section_for_each_hint() {
+    let page = include_str!("../../../../docs/reference/hints.md");
+    for hint in Hint::ALL {
+        assert!(
+            page.contains(&format!("\n## {}\n", hint.name())),
+            "{hint:?}"
+        );
+    }
+}
