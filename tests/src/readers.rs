@@ -112,9 +112,11 @@ fn run_that_wrote(bytes: &[u8]) -> Observed<'static> {
     let mut run = Observed::default();
     run.instances
         .push(Instance::new("app".into(), "app".into()));
-    for (at, line) in (0..).zip(String::from_utf8_lossy(bytes).lines()) {
+    for (at, line) in (0..).zip(String::from_utf8_lossy(bytes).split_inclusive('\n')) {
         run.operations.push(run.line(Time(at), 0, line.into()));
     }
+    // A client that is still running may have an unfinished last entry.
+    run.instances[0].running_since = Some(Time::ZERO);
     run.assertions.clone_from(&run.operations);
     run
 }
@@ -135,7 +137,7 @@ pub fn assertions(bytes: &[u8]) -> bool {
 /// A history that a program wrote, which is also checked against several models.
 pub fn program_history(bytes: &[u8]) -> bool {
     let run = run_that_wrote(bytes);
-    let results = ["cas", "set", "queue", "bank", "multi-register"].map(|name| {
+    let results = ["cas", "set", "queue", "bank", "multi-register", "etcd"].map(|name| {
         let model = Model::new(&HistorySpec::new(name)).expect("the model exists");
         model.check(&run, &["app"])
     });

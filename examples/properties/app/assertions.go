@@ -43,7 +43,7 @@ func post(conn *zk.Conn, account string, payments int32) {
 	}
 }
 
-// lease assumes that it is never paused. The directory sdk has it in the other languages.
+// lease asserts that it renews in time, which a pause violates. ../sdk has other languages.
 func lease() {
 	lifecycle.SetupComplete(nil)
 	renewed := time.Now()

@@ -33,7 +33,7 @@ func subscriber() {
 		}
 		fmt.Printf("configuration is %s\n", value)
 		if event := <-changed; *flaw == "loses-watch" && event.Type != zk.EventNodeDataChanged {
-			// Only a change sets the next watch, but a long disconnection also ends this one.
+			// The watch is renewed only after a change, although a session expiry also removes it.
 			idle()
 		}
 	}

@@ -73,7 +73,7 @@ func acquire(conn *zk.Conn, prefix string, mayEnter func(ahead, all []string) bo
 
 // hold works for at most the given time, and then leaves the queue.
 func hold(conn *zk.Conn, node, what string, work time.Duration) {
-	// A write to the node proves that its session was alive after the time began.
+	// A write to the node proves that its session was alive after the deadline was set.
 	end := time.Now().Add(work)
 	_, err := conn.Set(node, nil, anyVersion)
 	check(err)

@@ -3,12 +3,15 @@
 //! An SDK may declare its assertions at startup (`hit` is false). It then reports at least the
 //! first pass and the first failure of each one in each process.
 
-use crate::evaluation::{Evaluation, excerpt};
+use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation, excerpt};
 use crate::observed::Observed;
+use regex::{Captures, Regex};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use zabsim_types::cause::Diagnosis;
+use std::sync::LazyLock;
+use zabsim_types::cause::{Diagnosis, digest};
 use zabsim_types::diagnosis;
 use zabsim_types::text::short;
 
@@ -37,7 +40,9 @@ struct Setup {
 struct Assertion {
     assert_type: AssertType,
     message: String,
+    /// Whether the assertion was evaluated, as opposed to only declared.
     hit: bool,
+    /// Whether some run should evaluate it. False for `unreachable` and `always_or_unreachable`.
     must_hit: bool,
     condition: bool,
 }
@@ -50,35 +55,53 @@ enum AssertType {
     Reachability,
 }
 
-fn parse(line: &str) -> serde_json::Result<Record> {
+/// Parses a line of JSON. It also accepts the bare `NaN` and `Infinity` that Python writes.
+fn parse<T: DeserializeOwned>(line: &str) -> serde_json::Result<T> {
+    static STRING_OR_NON_FINITE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#""(?:[^"\\]|\\.)*"?|(-?Infinity|NaN)"#).expect("the pattern is valid")
+    });
     let line = line.trim_start_matches('\u{feff}');
-    serde_json::from_str(line).or_else(|error| {
-        // Python writes non-finite numbers in details as bare words, which JSON does not allow.
-        let finite = line.replace("NaN", "0").replace("Infinity", "0");
-        serde_json::from_str(&finite).map_err(|_| error)
+    serde_json::from_str(line).or_else(|_| {
+        let quote_number = |token: &Captures<'_>| match token.get(1) {
+            Some(number) => format!("\"{}\"", number.as_str()),
+            None => token[0].to_string(),
+        };
+        serde_json::from_str(&STRING_OR_NON_FINITE.replace_all(line, quote_number))
     })
+}
+
+/// Names an assertion. A digest distinguishes long messages that have the same beginning.
+fn assertion_name(kind: &str, message: &str) -> String {
+    let name = format!("{kind} {}", excerpt(message));
+    match message.chars().count() > EXCERPT_CHARS_MAX {
+        true => format!("{name} #{}", digest([message])),
+        false => name,
+    }
 }
 
 /// Whether `line` is the result of an SDK's `setup_complete`.
 pub fn is_setup_complete(line: &str) -> bool {
-    let setup = parse(line).ok().and_then(|record| record.antithesis_setup);
+    let setup = parse::<Record>(line)
+        .ok()
+        .and_then(|record| record.antithesis_setup);
     setup.is_some_and(|setup| setup.status == "complete")
 }
 
-/// Checks all assertions. Also returns the coverage marks with their numbers of hits, which
-/// include zero.
+/// Checks all assertions. Also returns the number of hits of each coverage mark, including the
+/// marks that were never hit.
 pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
     let (mut marks, mut failed) = (BTreeMap::new(), BTreeMap::new());
     let (mut examined, mut invalid) = (0, None);
     for line in run
         .assertions
         .iter()
-        .filter(|line| !line.text.trim().is_empty())
+        .filter(|line| !line.text.trim_start_matches('\u{feff}').trim().is_empty())
     {
         let who = &run.author(line).name;
-        let assertion = match parse(&line.text).map(|record| record.antithesis_assert) {
+        let assertion = match parse::<Record>(&line.text).map(|record| record.antithesis_assert) {
             Ok(Some(assertion)) if assertion.message != GO_BUILD_CHECK => assertion,
             Ok(_) => continue,
+            Err(_) if line.is_cut => continue,
             Err(error) => {
                 let (text, error) = (excerpt(&line.text), short(error.to_string(), DETAILS_MAX));
                 let found = diagnosis!(
@@ -96,11 +119,11 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
             AssertType::Reachability if assertion.must_hit => ("reachable", true, false),
             AssertType::Reachability => ("unreachable", false, true),
         };
-        let name = format!("{kind} {}", excerpt(&assertion.message));
+        let name = assertion_name(kind, &assertion.message);
         if assertion.hit && is_violated {
             failed
                 .entry(name.clone())
-                .or_insert_with(|| (line.at, failure(who, &name, &line.text)));
+                .or_insert_with(|| (line.at, describe_failure(who, &name, &line.text)));
         }
         if assertion.must_hit {
             *marks.entry(name).or_default() += u64::from(assertion.hit && is_covered);
@@ -124,8 +147,8 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
 }
 
 /// Describes a failed assertion. The fingerprint omits its location, which changes with the code.
-fn failure(who: &str, name: &str, line: &str) -> Diagnosis {
-    let record: Value = serde_json::from_str(line).unwrap_or_default();
+fn describe_failure(who: &str, name: &str, line: &str) -> Diagnosis {
+    let record: Value = parse(line).unwrap_or_default();
     let assertion = &record["antithesis_assert"];
     let (location, details) = (&assertion["location"], &assertion["details"]);
     let mut message = format!("{who} failed the assertion {name}");

@@ -36,7 +36,8 @@ impl<'a> Holder<'a> {
         }
     }
 
-    fn excuses(self, unaware: &[Unaware]) -> Vec<(Time, Time)> {
+    /// Returns the periods in which the holder could not know that it had lost a claim.
+    fn unaware_periods(self, unaware: &[Unaware]) -> Vec<(Time, Time)> {
         let own = unaware
             .iter()
             .filter(|span| span.who.as_deref().is_none_or(|who| who == self.name));
@@ -45,15 +46,19 @@ impl<'a> Holder<'a> {
     }
 }
 
+/// An uninterrupted period in which one holder claimed one resource.
 #[derive(Debug)]
 struct Period<'a> {
     holder: Holder<'a>,
+    /// The resource's name.
     what: String,
     token: Option<String>,
     from: Time,
     until: Time,
+    /// The time of the last line or poll result that matched.
     renewed: Time,
-    /// For a polled claim, the start of the last query that matched. Its result may be that old.
+    /// For a polled claim, the start of the last query that matched. The claim is certain only
+    /// until then, because a result can be stale when it arrives.
     confirmed: Option<Time>,
 }
 
@@ -102,7 +107,7 @@ impl<'a> Claims<'a> {
     pub fn check_holders(&self, unaware: &[Unaware]) -> Evaluation {
         let (mut edges, mut examined) = (Vec::new(), 0);
         for (index, period) in self.periods.iter().enumerate() {
-            let mut excluded = period.holder.excuses(unaware);
+            let mut excluded = period.holder.unaware_periods(unaware);
             excluded.push((Time::ZERO, period.from));
             let counted = calm(
                 &excluded,
@@ -127,7 +132,7 @@ impl<'a> Claims<'a> {
             }
             active.insert(index);
             let all: Vec<_> = active.iter().map(|index| &self.periods[*index]).collect();
-            Some((at, conflict(period, &all)?.with("claim", &period.what)))
+            Some((at, find_conflict(period, &all)?.with("claim", &period.what)))
         });
         Evaluation::new(examined, "counted, shared or polled claims").failing(failure)
     }
@@ -159,7 +164,7 @@ impl<'a> Claims<'a> {
                         true => earlier.holder.name == who,
                         false => period
                             .holder
-                            .excuses(unaware)
+                            .unaware_periods(unaware)
                             .iter()
                             .any(|(from, until)| (*from..*until).contains(&at)),
                     };
@@ -184,7 +189,7 @@ impl<'a> Claims<'a> {
 }
 
 /// Returns the violation that `new` causes among the concurrent periods `all`, which include it.
-fn conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
+fn find_conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
     let is_shared = |period: &Period<'_>| period.holder.options.shared;
     let since = |period: &Period<'_>| format!("{} (since {})", period.holder.name, period.from);
     let (same_mode, other_mode): (Vec<&Period<'_>>, Vec<_>) = all

@@ -5,6 +5,9 @@ use zabsim_types::cause::Diagnosis;
 use zabsim_types::run::Verdict;
 use zabsim_types::text::{quoted, short};
 
+/// Maximum number of characters of a program's text in a message.
+pub(crate) const EXCERPT_CHARS_MAX: usize = 200;
+
 /// How much a property examined, and what it found.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -21,7 +24,7 @@ pub struct Evaluation {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Failure {
-    /// The virtual time at which it became certain.
+    /// The virtual time at which the failure became certain.
     pub at: Time,
     /// The cause and the message.
     pub diagnosis: Diagnosis,
@@ -39,6 +42,7 @@ impl Evaluation {
         }
     }
 
+    /// Adds violations, each with the time at which it became certain.
     pub(crate) fn failing(mut self, found: impl IntoIterator<Item = (Time, Diagnosis)>) -> Self {
         let failure = |(at, diagnosis)| Failure {
             at,
@@ -48,9 +52,19 @@ impl Evaluation {
         self.failures.extend(found.into_iter().map(failure));
         self
     }
+
+    /// Adds a reason why the property can be neither confirmed nor refuted.
+    pub(crate) fn undecided(mut self, at: Time, diagnosis: Diagnosis) -> Self {
+        self.failures.push(Failure {
+            at,
+            diagnosis,
+            verdict: Verdict::Undecided,
+        });
+        self
+    }
 }
 
 /// Shortens and quotes a program's text for a message.
 pub(crate) fn excerpt(text: &str) -> String {
-    quoted(&short(text.to_string(), 200))
+    quoted(&short(text.to_string(), EXCERPT_CHARS_MAX))
 }

@@ -17,7 +17,9 @@ pub fn check(
     compile: fn(&str) -> Regex,
 ) -> Evaluation {
     match (expectation, run.healed) {
-        (Expectation::NeverPrints(pattern), _) => never_prints(run, program, &compile(pattern)),
+        (Expectation::NeverPrints(pattern), _) => {
+            check_never_printed(run, program, &compile(pattern))
+        }
         (
             Expectation::Items {
                 submitted,
@@ -28,13 +30,13 @@ pub fn check(
             },
             _,
         ) => {
-            let submitted = items(run, program, &compile(submitted));
-            let processed = items(
+            let submitted = lines_by_item(run, program, &compile(submitted));
+            let processed = lines_by_item(
                 run,
                 processed_by.as_deref().unwrap_or(program),
                 &compile(processed),
             );
-            all_processed(run, &submitted, &processed, *exactly_once, *within_us)
+            check_processed(run, &submitted, &processed, *exactly_once, *within_us)
         }
         (_, None) => Evaluation::new(0, "not checked: the run had already failed or ended early"),
         (
@@ -45,11 +47,16 @@ pub fn check(
             },
             _,
         ) => {
-            let times = match_times(run, program, &compile(pattern), *each);
-            match every_us {
-                Some(every_us) => recurs(run, &times, pattern, *every_us),
-                None => prints(run, &times, pattern),
+            let printers = required_printers(run, program, &compile(pattern), *each);
+            let once = check_printed(run, &printers, pattern);
+            let Some(every_us) = every_us else {
+                return once;
+            };
+            let mut recurring = check_recurring(run, &printers, pattern, *every_us);
+            if recurring.failures.is_empty() {
+                recurring.failures = once.failures;
             }
+            recurring
         }
         (
             Expectation::Znode {
@@ -58,7 +65,7 @@ pub fn check(
                 within_us,
             },
             Some(healed),
-        ) => znodes::exists(run, program, path, *children, healed.plus(*within_us)),
+        ) => znodes::check_exists(run, program, (path, *children), healed, *within_us),
         (
             Expectation::View {
                 pattern,
@@ -67,15 +74,13 @@ pub fn check(
                 within_us,
             },
             _,
-        ) => znodes::views(run, program, &compile(pattern), (path, *of), *within_us),
+        ) => znodes::check_views(run, program, &compile(pattern), (path, *of), *within_us),
     }
 }
 
-fn never_prints(run: &Observed<'_>, program: &str, pattern: &Regex) -> Evaluation {
+fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Evaluation {
     let shown = excerpt(pattern.as_str());
-    let first = run
-        .output_of(program)
-        .find(|line| pattern.is_match(&line.text));
+    let first = run.output_of(program).find(|line| line.matches(pattern));
     let failure = first.map(|line| {
         let (who, text) = (&run.author(line).name, excerpt(&line.text));
         let found = diagnosis!(
@@ -91,89 +96,138 @@ fn never_prints(run: &Observed<'_>, program: &str, pattern: &Regex) -> Evaluatio
     .failing(failure)
 }
 
-/// The times of the matching lines, by the name of the copy or program that must print them.
-type MatchTimes<'a> = BTreeMap<&'a str, Vec<Time>>;
+/// A program, or one of its copies, that must print a matching line.
+struct Printer<'a> {
+    name: &'a str,
+    /// The times of its matching lines.
+    times: Vec<Time>,
+    /// When it exited, or `None` if it ran until the end.
+    exited_at: Option<Time>,
+    /// Whether its exit ends the requirement to keep printing.
+    may_exit: bool,
+}
 
-fn match_times<'a>(
+/// Returns the copies of `program` if `each` is set, followed by the program as a whole.
+fn required_printers<'a>(
     run: &'a Observed<'_>,
     program: &'a str,
     pattern: &Regex,
     each: bool,
-) -> MatchTimes<'a> {
-    let owner = |index: usize| {
-        if each {
-            &*run.instances[index].name
-        } else {
-            program
-        }
-    };
-    let mut times: MatchTimes<'a> = run
-        .copies_of(program)
-        .map(|(index, _)| (owner(index), Vec::new()))
-        .collect();
-    for line in run
+) -> Vec<Printer<'a>> {
+    let lines: Vec<&Line> = run
         .output_of(program)
-        .filter(|line| pattern.is_match(&line.text))
-    {
-        times.entry(owner(line.instance)).or_default().push(line.at);
-    }
-    times
-}
-
-fn prints(run: &Observed<'_>, times: &MatchTimes<'_>, pattern: &str) -> Evaluation {
-    let shown = excerpt(pattern);
-    let failure = times
-        .iter()
-        .find(|(_, times)| times.is_empty())
-        .map(|(who, _)| {
-            let found = diagnosis!(
-                "missing-line",
-                "{who} never printed a line that matches {shown}"
-            );
-            (run.end, found.with("pattern", pattern))
+        .filter(|line| line.matches(pattern))
+        .collect();
+    let copies = run
+        .copies_of(program)
+        .filter(|_| each)
+        .map(|(index, copy)| {
+            let own_lines = lines.iter().filter(|line| line.instance == index);
+            Printer {
+                name: &copy.name,
+                times: own_lines.map(|line| line.at).collect(),
+                exited_at: copy.exited_at,
+                may_exit: true,
+            }
         });
-    Evaluation::new(
-        times.values().map(Vec::len).sum(),
-        format!("lines that match {shown}"),
-    )
-    .failing(failure)
+    let last_exit = run
+        .copies_of(program)
+        .try_fold(Time::ZERO, |last, (_, copy)| {
+            Some(last.max(copy.exited_at?))
+        });
+    let whole_program = Printer {
+        name: program,
+        times: lines.iter().map(|line| line.at).collect(),
+        exited_at: last_exit,
+        may_exit: run.jobs.contains(program),
+    };
+    copies.chain([whole_program]).collect()
 }
 
-fn recurs(run: &Observed<'_>, times: &MatchTimes<'_>, pattern: &str, every_us: u64) -> Evaluation {
+fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) -> Evaluation {
+    let shown = excerpt(pattern);
+    let silent = printers.iter().find(|printer| printer.times.is_empty());
+    let failure = silent.map(|Printer { name, .. }| {
+        let found = diagnosis!(
+            "missing-line",
+            "{name} never printed a line that matches {shown}"
+        );
+        (run.end, found.with("pattern", pattern))
+    });
+    let examined = printers.last().map_or(0, |program| program.times.len());
+    Evaluation::new(examined, format!("lines that match {shown}")).failing(failure)
+}
+
+impl Printer<'_> {
+    /// Returns the times of its matching lines in a period.
+    fn times_in(&self, (from, until): (Time, Time)) -> impl Iterator<Item = Time> {
+        let first = self.times.partition_point(|at| *at < from);
+        self.times[first..]
+            .iter()
+            .copied()
+            .take_while(move |at| *at <= until)
+    }
+
+    /// Returns the start of the period's first gap of `every_us` without a matching line.
+    fn first_gap(&self, (from, until): (Time, Time), every_us: u64) -> Option<Time> {
+        let allowed_exit = self.exited_at.filter(|_| self.may_exit);
+        let until = allowed_exit.map_or(until, |exit| exit.min(until));
+        let mut last = from;
+        for at in self.times_in((from, until)) {
+            if at > last.plus(every_us) {
+                break;
+            }
+            last = at;
+        }
+        (last.plus(every_us) <= until).then_some(last)
+    }
+}
+
+fn check_recurring(
+    run: &Observed<'_>,
+    printers: &[Printer<'_>],
+    pattern: &str,
+    every_us: u64,
+) -> Evaluation {
     let (mut examined, mut gaps) = (0, Vec::new());
-    for &(from, until) in run
-        .fault_free
-        .iter()
-        .filter(|(from, until)| until.since(*from) >= every_us)
-    {
-        for (who, times) in times {
-            let mut last = from;
-            for at in &times[times.partition_point(|at| *at <= from)..] {
-                if *at > until.min(last.plus(every_us)) {
-                    break;
-                }
-                (last, examined) = (*at, examined + 1);
-            }
-            if last.plus(every_us) <= until {
-                gaps.push((
-                    last,
-                    *who,
-                    times.first().is_some_and(|first| *first <= last),
-                ));
-            }
+    let periods = run.fault_free.iter().copied();
+    for period in periods.filter(|(from, until)| until.since(*from) >= every_us) {
+        examined += printers
+            .last()
+            .map_or(0, |program| program.times_in(period).count());
+        for printer in printers {
+            gaps.extend(
+                printer
+                    .first_gap(period, every_us)
+                    .map(|start| (start, printer)),
+            );
         }
     }
+    // The run stops early once all programs have exited, but their silence would have continued.
+    if run.have_all_exited() {
+        let required = printers.iter().filter(|printer| !printer.may_exit);
+        gaps.extend(required.map(|printer| (run.end, printer)));
+    }
     let shown = excerpt(pattern);
-    let failure = gaps.into_iter().min().map(|(last, who, has_printed)| {
-        let due = last.plus(every_us);
+    let earliest = gaps.into_iter().min_by_key(|(start, _)| *start);
+    let failure = earliest.map(|(start, printer)| {
+        let due = start.plus(every_us);
+        let reason = match printer.exited_at.is_some_and(|exit| exit < due) {
+            true => "because it exited; if it is meant to finish, set `kind = \"job\"`",
+            false => "although no fault was active",
+        };
         let found = diagnosis!(
             "no-progress",
-            "{who} printed no line that matches {shown} from {last} to {due}, although no fault \
-             was active"
+            "{} printed no line that matches {shown} from {start} to {due}, {reason}",
+            printer.name
         );
         // Without this field, shrinking could turn a stall into a program that never started.
+        let has_printed = printer.times.first().is_some_and(|first| *first <= start);
         let printed = if has_printed { "before" } else { "never" };
-        (due, found.with("pattern", pattern).with("printed", printed))
+        (
+            due.min(run.end),
+            found.with("pattern", pattern).with("printed", printed),
+        )
     });
     let detail = format!(
         "lines that match {shown} in fault-free periods of at least {}",
@@ -185,20 +239,17 @@ fn recurs(run: &Observed<'_>, times: &MatchTimes<'_>, pattern: &str, every_us: u
 /// The lines that mention each item.
 type Items<'a> = BTreeMap<&'a str, Vec<&'a Line>>;
 
-fn items<'a>(run: &'a Observed<'_>, program: &'a str, pattern: &Regex) -> Items<'a> {
+fn lines_by_item<'a>(run: &'a Observed<'_>, program: &'a str, pattern: &Regex) -> Items<'a> {
     let mut items = Items::new();
     for line in run.output_of(program) {
-        if let Some(item) = pattern
-            .captures(&line.text)
-            .and_then(|found| found.name(ITEM))
-        {
-            items.entry(item.as_str()).or_default().push(line);
+        if let Some(item) = line.capture(pattern, ITEM) {
+            items.entry(item).or_default().push(line);
         }
     }
     items
 }
 
-fn all_processed(
+fn check_processed(
     run: &Observed<'_>,
     submitted: &Items<'_>,
     processed: &Items<'_>,

@@ -1,33 +1,32 @@
 //! Merges the histories that client programs wrote, and checks that they are linearizable.
 //!
-//! Entries are ordered by the virtual time of their write, never by a host's own clock. Each start
-//! of a copy has its own process numbers, so an operation that a crash interrupted stays pending.
+//! `parse.rs` reads the entries of each process, and `merge.rs` orders them in virtual time.
+
+mod merge;
+mod parse;
+#[cfg(test)]
+mod tests;
 
 use crate::evaluation::{Evaluation, excerpt};
-use crate::observed::{Line, Observed};
+use crate::observed::Observed;
 use crate::spec::HistorySpec;
+use merge::Merged;
+use parse::{Record, Unreadable, read_records};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::intake::bind::{Object, bind};
 use zabsim_model::intake::calls::{Calls, Fate, RawCall};
 use zabsim_model::intake::edn::Reader;
-use zabsim_model::intake::entries::{Entries, Entry};
 use zabsim_model::intake::leftovers::left_behind;
 use zabsim_model::intake::locks::{CountingLock, bind_lock};
 use zabsim_model::intake::source::Source;
-use zabsim_model::intake::verdict::{self, Counterexample, Verdict};
-use zabsim_model::intake::{Fault, Pairs, brief, name, part_keys};
+use zabsim_model::intake::verdict::{self, Verdict};
+use zabsim_model::intake::{Fault, brief, by_key};
 use zabsim_model::linear::Effort;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::presentation::ShownOperation;
-use zabsim_types::text::short;
-use zabsim_types::{Time, diagnosis, run};
+use zabsim_types::diagnosis;
 
-/// A tenth of the default of `zabsim check`, because a campaign checks many histories.
+/// The search limit: a tenth of that of `zabsim check`, because a campaign checks many histories.
 const EFFORT: Effort = Effort(20_000_000);
-
-/// Maximum number of operations in a message and its diagram.
-const SHOWN_MAX: usize = 16;
 
 /// The operations whose success reveals nothing about the state.
 const BLIND_UPDATES: [&str; 8] = [
@@ -50,12 +49,7 @@ impl Model {
     pub fn new(spec: &HistorySpec) -> Result<Model, Fault> {
         let invalid = |message: &str| Err(Fault::new(0, message));
         let locks = || CountingLock::all(spec.permits.unwrap_or(1));
-        // etcd's format has one entry per operation, which virtual time cannot stamp.
-        let objects = || {
-            Object::ALL
-                .into_iter()
-                .filter(|object| *object != Object::Etcd)
-        };
+        let objects = || Object::ALL.into_iter();
         let lock = locks().find(|lock| lock.name() == spec.model);
         let object = objects().find(|object| object.name() == spec.model);
         let Some(object) = object.or(lock.map(|_| Object::Mutex)) else {
@@ -86,28 +80,46 @@ impl Model {
 
     /// Checks the merged history of all copies of `programs`.
     pub fn check(&self, run: &Observed<'_>, programs: &[&str]) -> Evaluation {
-        let is_included = |line: &&Line| programs.contains(&run.author(line).program.as_str());
-        let lines: Vec<&Line> = run.operations.iter().filter(is_included).collect();
-        self.decide(run, &lines).unwrap_or_else(|fault| {
-            let line = (fault.line as usize)
-                .checked_sub(1)
-                .and_then(|index| lines.get(index));
-            let place = line.map_or(String::new(), |line| {
-                format!(
-                    " where {} wrote {}",
-                    run.author(line).name,
-                    excerpt(&line.text)
-                )
-            });
-            let reason = short(fault.what.replace('\n', "; "), 500);
-            let found = diagnosis!("unreadable", "the history is invalid{place}: {reason}");
-            Evaluation::new(0, "operations")
-                .failing([(line.map_or(run.end, |line| line.at), found)])
-        })
+        let checked = read_records(run, programs).and_then(|records| {
+            self.check_records(run, programs, &records)
+                .map_err(|fault| {
+                    let index = (fault.line as usize).checked_sub(1);
+                    let record = index.and_then(|index| records.get(index));
+                    Unreadable {
+                        write: record.map(|record| record.write),
+                        reason: fault.what,
+                    }
+                })
+        });
+        checked
+            .unwrap_or_else(|error| Evaluation::new(0, "operations").failing([error.describe(run)]))
     }
 
-    fn decide(&self, run: &Observed<'_>, lines: &[&Line]) -> Result<Evaluation, Fault> {
-        let mut merged = Merged::new(run, lines, self.object)?;
+    /// Checks the entries of all clients. An error's line is a position in `records`, from 1.
+    fn check_records(
+        &self,
+        run: &Observed<'_>,
+        programs: &[&str],
+        records: &[Record<'_>],
+    ) -> Result<Evaluation, Fault> {
+        // With one entry per operation, the times come from the clients' clocks, and a client that
+        // is stopped leaves no trace of its pending operations.
+        let is_single_entry = records.iter().any(|record| record.entry.whole.is_some());
+        let mut single_entry_clients = (run.instances.iter())
+            .filter(|copy| is_single_entry && programs.contains(&&*copy.program));
+        if let Some(copy) = single_entry_clients
+            .clone()
+            .find(|copy| copy.has_clock_fault)
+        {
+            let found = diagnosis!(
+                "unreliable-times",
+                "a fault changed the clock that {}'s start and end times come from; write `invoke` \
+                 entries, or set `protected = true`",
+                copy.name
+            );
+            return Ok(Evaluation::new(0, "operations").undecided(run.end, found));
+        }
+        let mut merged = Merged::new(run, records, self.object)?;
         merged.calls.initial.clone_from(&self.initial);
         let calls = &merged.calls;
         let verdict = match self.lock {
@@ -118,47 +130,80 @@ impl Model {
                 EFFORT,
             ),
         };
-        let [ok, failed, unknown] = calls.counts();
-        let observes = |call: &RawCall| call.fate == Fate::Ok && !BLIND_UPDATES.contains(&&*call.f);
-        let mut evaluation = match calls.calls.iter().any(observes) {
-            true => Evaluation::new(
-                ok,
-                format!("successful operations; {failed} failed, {unknown} indeterminate"),
-            ),
-            false => Evaluation::new(0, "operations, because no read succeeded"),
-        };
-        match verdict {
+        let evaluation = count_operations(calls);
+        let violation = match verdict {
             Verdict::Legal { .. } => {
-                // An indeterminate dequeue or drain may have removed the missing elements.
-                let lost = left_behind(calls, self.object)?
-                    .into_iter()
-                    .find(|left| left.unknown == 0);
-                evaluation = evaluation.failing(lost.map(|left| {
-                    let elements = brief(&left.elements.into());
-                    (
-                        run.end,
-                        diagnosis!(
-                            "lost-elements",
-                            "a drain did not return the acknowledged elements {elements}"
-                        ),
-                    )
-                }));
+                find_lost_elements(calls, self.object)?.map(|found| (run.end, found))
             }
-            Verdict::Illegal(example) => {
-                evaluation = evaluation.failing([merged.explain(&example)])
-            }
+            Verdict::Illegal(example) => Some(merged.explain(&example)),
             Verdict::Unknown { reached, of, .. } => {
                 let found = diagnosis!(
                     "search-limit",
                     "the linearizability search reached its limit after {reached} of {of} events; \
                      use more keys or fewer concurrent clients"
                 );
-                evaluation = evaluation.failing([(run.end, found)]);
-                evaluation.failures[0].verdict = run::Verdict::Undecided;
+                return Ok(evaluation.undecided(run.end, found));
             }
-        }
-        Ok(evaluation)
+        };
+        let stopped = single_entry_clients
+            .find(|copy| copy.running_since.is_some() || !copy.interrupted_starts.is_empty());
+        Ok(match (violation, stopped) {
+            (Some((at, mut found)), Some(copy)) => {
+                found.cause.code = "incomplete-history".into();
+                found.message += &format!(
+                    "; but {} was stopped, so an operation may be missing: write `invoke` entries, \
+                     or set `protected = true` and let the client exit",
+                    copy.name
+                );
+                evaluation.undecided(at, found)
+            }
+            (violation, _) => evaluation.failing(violation),
+        })
     }
+}
+
+/// Counts the successful operations. A history in which none reveals the state counts as empty.
+fn count_operations(calls: &Calls) -> Evaluation {
+    let [ok, failed, unknown] = calls.counts();
+    let reveals_state =
+        |call: &RawCall| call.fate == Fate::Ok && !BLIND_UPDATES.contains(&&*call.f);
+    match calls.calls.iter().any(reveals_state) {
+        true => Evaluation::new(
+            ok,
+            format!("successful operations; {failed} failed, {unknown} indeterminate"),
+        ),
+        false => Evaluation::new(0, "operations, because no read succeeded"),
+    }
+}
+
+/// Reports a queue whose last drain misses more elements than indeterminate operations can have
+/// removed. A dequeue removes at most one element, and a drain any number.
+fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>, Fault> {
+    if !matches!(object, Object::Queue | Object::UnorderedQueue) {
+        return Ok(None);
+    }
+    let queues = by_key(calls, Object::Queue)?;
+    let mut leftovers = left_behind(calls, Object::Queue)?.into_iter();
+    Ok(leftovers.find_map(|left| {
+        let drain_end = calls.calls[left.drain as usize].ret;
+        let count_indeterminate = |operation: &str| {
+            queues[&left.part]
+                .iter()
+                .filter(|(_, call)| {
+                    call.f == operation && call.fate == Fate::Unknown && call.call < drain_end
+                })
+                .count()
+        };
+        let dequeues = count_indeterminate("dequeue");
+        (count_indeterminate("drain") == 0 && left.elements.len() > dequeues).then(|| {
+            diagnosis!(
+                "lost-elements",
+                "a drain did not return the acknowledged elements {}; indeterminate dequeues can \
+                 explain {dequeues} of them",
+                brief(&left.elements.into())
+            )
+        })
+    }))
 }
 
 fn parse_initial(text: &str) -> Result<Value, Fault> {
@@ -170,130 +215,5 @@ fn parse_initial(text: &str) -> Result<Value, Fault> {
     match (reader.value(), reader.value()) {
         (Ok(Some(value)), Ok(None)) => Ok(value),
         _ => Err(Fault::new(0, "`initial` must be one JSON or EDN value")),
-    }
-}
-
-/// Parses the output of one process start. `own` has its indices in `lines`. The line numbers of
-/// the entries and of an error refer to `lines`.
-fn parse(lines: &[&Line], own: &[usize]) -> Result<Vec<Entry>, Fault> {
-    let text: String = own
-        .iter()
-        .flat_map(|index| [&*lines[*index].text, "\n"])
-        .collect();
-    let merged_line = |line: u64| own[(line as usize).clamp(1, own.len()) - 1] as u64 + 1;
-    let read = || {
-        let mut source = Source::new(text.as_bytes())?;
-        let (mut reader, mut entries) = (Entries::new(&mut source)?, Vec::new());
-        while let Some(mut entry) = reader.read_next()? {
-            if entry.whole.is_some() {
-                let message = "an operation needs one entry before it starts and one after it ends";
-                return Err(Fault::new(entry.line, message));
-            }
-            (entry.line, entry.index) = (merged_line(entry.line), None);
-            entries.push(entry);
-        }
-        // A single line can be the CSV header of a client that crashed early.
-        match entries.is_empty() && own.len() > 1 {
-            true => Err(Fault::new(1, "expected JSON, EDN, CSV or a Jepsen log")),
-            false => Ok(entries),
-        }
-    };
-    read().map_err(|fault| Fault::new(merged_line(fault.line), fault.what))
-}
-
-#[derive(Default)]
-struct Merged {
-    calls: Calls,
-    /// The copy and its own process number, for each process of the merged history.
-    clients: Vec<String>,
-    /// The virtual time of each position, starting with position 1.
-    times: Vec<Time>,
-}
-
-impl Merged {
-    fn new(run: &Observed<'_>, lines: &[&Line], object: Object) -> Result<Merged, Fault> {
-        let mut by_start: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-        for (index, line) in lines
-            .iter()
-            .enumerate()
-            .filter(|(_, line)| !line.text.trim().is_empty())
-        {
-            by_start
-                .entry((line.instance, line.start))
-                .or_default()
-                .push(index);
-        }
-        let mut entries = Vec::new();
-        for own in by_start.values() {
-            entries.extend(parse(lines, own)?);
-        }
-        entries.sort_by_key(|entry| entry.line);
-        let (mut merged, mut pairs) = (Merged::default(), Pairs::new(Some(object)));
-        let mut numbers = BTreeMap::new();
-        for mut entry in entries {
-            let (line, process) = (lines[entry.line as usize - 1], name(&entry.process));
-            if process.trim_matches(':') == "nemesis" {
-                continue;
-            }
-            let number = numbers
-                .entry((line.instance, line.start, process.clone()))
-                .or_insert_with(|| {
-                    merged.clients.push(format!(
-                        "{}/{}",
-                        run.author(line).name,
-                        short(process, 20)
-                    ));
-                    merged.clients.len() - 1
-                });
-            entry.process = (*number).into();
-            merged.times.push(line.at);
-            pairs.push(&mut merged.calls, entry)?;
-        }
-        pairs.finish(&mut merged.calls)?;
-        part_keys(&mut merged.calls, object)?;
-        Ok(merged)
-    }
-
-    fn explain(&self, example: &Counterexample) -> (Time, Diagnosis) {
-        let indices: BTreeSet<&u32> = example
-            .shown
-            .iter()
-            .chain(&example.named)
-            .take(SHOWN_MAX)
-            .collect();
-        let mut message = format!("not linearizable: {}", example.reason);
-        for step in example.steps.iter().take(SHOWN_MAX) {
-            message += &format!("; {step}");
-        }
-        let (mut at, mut operations, mut is_buffered) = (Time::ZERO, Vec::new(), false);
-        for index in indices {
-            let call = &self.calls.calls[*index as usize];
-            let (from, until) = (
-                self.times[call.call as usize - 1],
-                self.times.get(call.ret as usize - 1).copied(),
-            );
-            let mut shown = ShownOperation::default();
-            shown
-                .client
-                .clone_from(&self.clients[call.process as usize]);
-            (shown.text, shown.from, shown.until) = (call.words(), from, until);
-            shown.place = format!("process {}, line {}", call.process, call.line);
-            shown.conflicts = example.shown.contains(index);
-            message += &format!(
-                "; line {} is {} by process {} ({}) at {from}",
-                call.line, shown.text, call.process, shown.client
-            );
-            at = at.max(until.unwrap_or(from));
-            is_buffered |= until == Some(from);
-            operations.push(shown);
-        }
-        if is_buffered {
-            message += "; an operation took no time, so check that the client flushes each line";
-        }
-        let found = Diagnosis::new("not-linearizable", message);
-        (
-            at,
-            found.with_presentation(|shown| shown.operations = operations),
-        )
     }
 }

@@ -16,5 +16,43 @@ mod tests;
 mod znodes;
 
 pub use evaluation::{Evaluation, Failure};
-pub use observed::{Instance, Line, Observed};
+pub use observed::{Instance, LINE_IDLE_US, Line, Observed};
 pub use spec::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, TOKEN, ViewOf};
+
+/// The name and description of each kind of check.
+pub const CHECKS: &[(&str, &str)] = &[
+    (
+        "assertions",
+        "No SDK `always` assertion is false, and no `unreachable` is reached.",
+    ),
+    (
+        "history",
+        "The operations that client programs recorded are linearizable.",
+    ),
+    (
+        "prints",
+        "A program prints a required line, once or at every interval.",
+    ),
+    ("never-prints", "A program prints no forbidden line."),
+    (
+        "znode",
+        "After the faults end, a required node or number of children appears in time.",
+    ),
+    (
+        "view",
+        "A program's last printed view agrees with the tree.",
+    ),
+    (
+        "items",
+        "Every submitted item is processed, at least or exactly once.",
+    ),
+    ("check", "A final check command exits with code 0."),
+    (
+        "holders",
+        "Counted, shared and polled claims have no conflicting holders.",
+    ),
+    (
+        "fencing-tokens",
+        "Each new holder of a claim has a higher token.",
+    ),
+];

@@ -1,7 +1,16 @@
-//! What a run's programs did, as far as properties depend on it.
+//! The observations of a run that properties are checked against.
 
+use regex::Regex;
+use std::collections::BTreeSet;
 use zabsim_model::CommittedLog;
 use zabsim_types::{Time, Zxid};
+
+/// At the end of a run, a line without a newline counts as complete if it has been unchanged for
+/// this many microseconds.
+pub const LINE_IDLE_US: u64 = 1_000_000;
+
+/// Sample continuations of a cut line. A match counts only if none of them changes it.
+const CONTINUATIONS: [char; 4] = ['0', 'a', ' ', '\0'];
 
 /// The observations of one run. Each list of events is in the order of virtual time.
 #[derive(Debug, Default)]
@@ -9,11 +18,15 @@ use zabsim_types::{Time, Zxid};
 pub struct Observed<'a> {
     /// The copies of all programs.
     pub instances: Vec<Instance>,
+    /// The names of the programs that are meant to finish.
+    pub jobs: BTreeSet<String>,
+    /// The Unix time at virtual time zero, in microseconds.
+    pub wall_clock_start_us: u64,
     /// The lines of stdout, stderr and log files, without ANSI escape sequences.
     pub output: Vec<Line>,
     /// The lines that assertion SDKs wrote.
     pub assertions: Vec<Line>,
-    /// The lines of application histories.
+    /// The writes to application histories: lines with their newlines, or parts of lines.
     pub operations: Vec<Line>,
     /// The periods after startup in which no fault was active.
     pub fault_free: Vec<(Time, Time)>,
@@ -39,8 +52,12 @@ pub struct Instance {
     pub starts: u32,
     /// The time of its last start, or `None` if it is not running.
     pub running_since: Option<Time>,
-    /// Whether it has exited and will not restart.
-    pub has_exited: bool,
+    /// When it exited, or `None` if it is running or will start.
+    pub exited_at: Option<Time>,
+    /// The starts, counted from 1, that ended with a fault or a failure.
+    pub interrupted_starts: BTreeSet<u32>,
+    /// Whether it writes a history and a fault changed its clock.
+    pub has_clock_fault: bool,
 }
 
 impl Instance {
@@ -58,10 +75,41 @@ impl Instance {
 #[derive(Clone, Debug)]
 pub struct Line {
     pub(crate) at: Time,
+    /// The author's index in [`Observed::instances`].
     pub(crate) instance: usize,
     /// The value of [`Instance::starts`] when it was written.
     pub(crate) start: u32,
     pub(crate) text: String,
+    /// Whether `text` may be only the beginning of the line that the program meant to write.
+    pub(crate) is_cut: bool,
+}
+
+impl Line {
+    /// Sets whether a crash or the end of the run may have cut the line short.
+    #[must_use]
+    pub fn cut_if(self, is_cut: bool) -> Line {
+        Line { is_cut, ..self }
+    }
+
+    /// Whether the line matches. For a cut line, the match must not depend on the missing part.
+    pub(crate) fn matches(&self, pattern: &Regex) -> bool {
+        pattern.is_match(&self.text) && self.continuations().all(|text| pattern.is_match(&text))
+    }
+
+    /// Returns the text of a capture group. `None` if there is no match, or the group may be cut.
+    pub(crate) fn capture(&self, pattern: &Regex, group: &str) -> Option<&str> {
+        let find = |text: &str| Some(pattern.captures(text)?.name(group)?.range());
+        let range = find(&self.text)?;
+        let is_complete = self
+            .continuations()
+            .all(|text| find(&text).as_ref() == Some(&range));
+        is_complete.then(|| &self.text[range])
+    }
+
+    fn continuations(&self) -> impl Iterator<Item = String> {
+        let endings = CONTINUATIONS.iter().filter(|_| self.is_cut);
+        endings.map(|ending| format!("{}{ending}", self.text))
+    }
 }
 
 impl Observed<'_> {
@@ -72,12 +120,21 @@ impl Observed<'_> {
             instance,
             start: self.instances[instance].starts,
             text,
+            is_cut: false,
         }
     }
 
     /// Returns the copy that wrote `line`.
     pub fn author(&self, line: &Line) -> &Instance {
         &self.instances[line.instance]
+    }
+
+    /// Whether a process may have been stopped before it could continue its `last_write`.
+    pub(crate) fn was_stopped_after(&self, last_write: &Line) -> bool {
+        let copy = self.author(last_write);
+        let is_running = copy.running_since.is_some() && copy.starts == last_write.start;
+        copy.interrupted_starts.contains(&last_write.start)
+            || is_running && self.end < last_write.at.plus(LINE_IDLE_US)
     }
 
     pub(crate) fn output_of(&self, program: &str) -> impl Iterator<Item = &Line> {
@@ -93,8 +150,8 @@ impl Observed<'_> {
             .filter(move |(_, copy)| copy.program == program)
     }
 
-    /// Whether no program could have done anything more in a longer run.
+    /// Whether every copy has exited, so that a longer run would show nothing more.
     pub(crate) fn have_all_exited(&self) -> bool {
-        self.instances.iter().all(|copy| copy.has_exited)
+        self.instances.iter().all(|copy| copy.exited_at.is_some())
     }
 }

@@ -23,13 +23,13 @@ pub enum Expectation {
     },
     /// No line matches this pattern.
     NeverPrints(String),
-    /// A node exists after the faults end.
+    /// A node appears in time after the faults end, and exists at the end of the run.
     Znode {
         /// The node's path.
         path: String,
         /// Its exact number of children, or `None` for any number.
         children: Option<u32>,
-        /// The time from the end of the faults to the check, in microseconds.
+        /// The longest time for which it may be missing after the faults end, in microseconds.
         within_us: u64,
     },
     /// The last view that each running copy printed agrees with the tree.
@@ -53,7 +53,7 @@ pub enum Expectation {
         processed_by: Option<String>,
         /// Whether a second completion is a violation.
         exactly_once: bool,
-        /// Items submitted this close to the end may still be pending, in microseconds.
+        /// An item submitted within this many microseconds of the run's end may be pending.
         within_us: u64,
     },
 }
@@ -69,7 +69,7 @@ pub enum ViewOf {
 }
 
 impl Expectation {
-    /// Returns the first part of the name of its check.
+    /// Returns the name of the expectation's check, without the program's name.
     pub fn kind(&self) -> &'static str {
         match self {
             Expectation::Prints { .. } => "prints",
@@ -104,7 +104,7 @@ impl Expectation {
         }
     }
 
-    /// Returns the fault-free time that it needs in microseconds, or `None` if it has no deadline.
+    /// Returns its `within` or `every` in microseconds, or `None` if it has neither.
     pub fn deadline_us(&self) -> Option<u64> {
         match self {
             Expectation::Prints { every_us, .. } => *every_us,
@@ -139,7 +139,7 @@ impl HistorySpec {
     }
 }
 
-/// How a claim differs from an exclusive one that a program prints.
+/// The options of a claim. By default, a claim is exclusive and comes from the program's output.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ClaimOptions {

@@ -8,11 +8,13 @@ use regex::Regex;
 use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::{SessionId, Time, Unaware, Xid, Zxid};
 
-fn code(result: &Evaluation) -> Option<&str> {
+/// Returns the code of the first failure, or `None` if the property holds.
+pub(crate) fn failure_code(result: &Evaluation) -> Option<&str> {
     Some(&result.failures.first()?.diagnosis.cause.code)
 }
 
-fn one_program<'a>() -> Observed<'a> {
+/// Returns a fault-free run of 100 microseconds in which one program is still running.
+pub(crate) fn one_program<'a>() -> Observed<'a> {
     let mut copy = Instance::new("app".into(), "app".into());
     copy.running_since = Some(Time::ZERO);
     Observed {
@@ -53,7 +55,7 @@ fn a_view_may_lag_by_less_than_its_deadline() {
         ];
         run.output.push(run.line(Time(1), 0, "old".into()));
         let result = expectations::check(&run, "app", &view, |text| Regex::new(text).unwrap());
-        assert_eq!(code(&result), expected);
+        assert_eq!(failure_code(&result), expected);
     }
 }
 
@@ -102,7 +104,7 @@ fn a_slow_poll_counts_only_until_its_query_started() {
                 (Time(at), Time(99)),
             );
         }
-        assert_eq!(code(&claims.check_holders(&[])), expected);
+        assert_eq!(failure_code(&claims.check_holders(&[])), expected);
     }
 }
 
@@ -118,6 +120,80 @@ fn the_number_of_distinct_assertions_is_limited() {
             run.assertions
                 .push(run.line(Time::ZERO, 0, record.to_string()));
         }
-        assert_eq!(code(&assertions::check(&run).0), expected);
+        assert_eq!(failure_code(&assertions::check(&run).0), expected);
+    }
+}
+
+#[test]
+fn assertion_messages_are_neither_rewritten_nor_merged() {
+    let mut run = one_program();
+    let long = "x".repeat(300);
+    for (kind, message, condition) in [
+        ("sometimes", format!("{long}a"), true),
+        ("sometimes", format!("{long}b"), false),
+        ("always", r#"not \"NaN\""#.into(), false),
+    ] {
+        let record = format!(
+            r#"{{"antithesis_assert": {{"assert_type": "{kind}", "message": "{message}",
+            "hit": true, "must_hit": true, "condition": {condition},
+            "details": [NaN, -Infinity]}}}}"#
+        );
+        run.assertions.push(run.line(Time::ZERO, 0, record));
+    }
+    let (result, marks) = assertions::check(&run);
+    assert_eq!(marks.values().filter(|hits| **hits == 0).count(), 1);
+    assert_eq!(
+        result.failures[0].diagnosis.message,
+        r#"app failed the assertion always "not \"NaN\""; details: ["NaN","-Infinity"]"#
+    );
+}
+
+#[test]
+fn a_cut_line_yields_only_complete_captures() {
+    let pattern = Regex::new(r"did (?<item>\d+)").unwrap();
+    for (text, expected) in [("did 1", None), ("did 1 i", Some("1"))] {
+        let line = one_program().line(Time::ZERO, 0, text.into()).cut_if(true);
+        assert_eq!(line.capture(&pattern, "item"), expected);
+    }
+}
+
+#[test]
+fn a_node_must_return_within_its_deadline_and_exist_at_the_end() {
+    let expectation = Expectation::Znode {
+        path: "/a".into(),
+        children: None,
+        within_us: 20,
+    };
+    let missing = Some("missing-znode");
+    // The node is alternately written and deleted at these times.
+    for (times, expected) in [
+        (&[20][..], None),
+        (&[21], missing),
+        (&[1, 19, 22], None),
+        (&[1, 30, 51], missing),
+        (&[1, 90], missing),
+    ] {
+        let (mut run, mut txns) = (one_program(), Vec::new());
+        run.commits.push((Time::ZERO, Zxid::ZERO));
+        for (counter, at) in (1..).zip(times) {
+            let (zxid, path) = (Zxid::new(1, counter), "/a".into());
+            let what = match counter % 2 {
+                1 => TxnKind::SetData { path, data: None },
+                _ => TxnKind::Delete { path },
+            };
+            txns.push(CommittedTxn {
+                zxid,
+                session: SessionId::NONE,
+                cxid: Xid(0),
+                time_ms: 0,
+                what,
+            });
+            run.commits.push((Time(*at), zxid));
+        }
+        let log = CommittedLog { txns };
+        run.log = Some(&log);
+        let result =
+            expectations::check(&run, "app", &expectation, |text| Regex::new(text).unwrap());
+        assert_eq!(failure_code(&result), expected, "{times:?}");
     }
 }

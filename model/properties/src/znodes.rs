@@ -4,23 +4,27 @@ use crate::evaluation::{Evaluation, excerpt};
 use crate::observed::Observed;
 use crate::spec::{VIEW, ViewOf};
 use regex::Regex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use zabsim_model::{CommittedTxn, TxnKind};
+use zabsim_types::cause::Diagnosis;
 use zabsim_types::text::duration;
 use zabsim_types::{SessionId, Time, diagnosis, parent_of};
 
 const NO_LOG: &str = "not checked: ZooKeeper's committed log is not available";
 
-/// One node and its children. An ephemeral node has an owner.
+/// The state of one node and its children.
 struct Node<'a> {
     path: &'a str,
     /// `None` if the node does not exist.
     data: Option<&'a [u8]>,
+    /// The session that owns the node, or `None` if it is persistent.
     owner: Option<SessionId>,
+    /// The name and the owner of each child.
     children: BTreeMap<&'a str, Option<SessionId>>,
 }
 
 impl<'a> Node<'a> {
+    /// Returns the state of `path` after the transactions `txns`.
     fn after(path: &'a str, txns: &'a [CommittedTxn]) -> Node<'a> {
         let mut node = Node {
             path,
@@ -72,12 +76,18 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// Removes the ephemeral nodes of the sessions that have ended.
     fn expire(&mut self, has_ended: impl Fn(SessionId) -> bool) {
         self.children
             .retain(|_, owner| !owner.is_some_and(&has_ended));
         if self.owner.is_some_and(has_ended) {
             self.data = None;
         }
+    }
+
+    /// Whether the node exists and has this number of children. `None` allows any number.
+    fn exists_with(&self, children: Option<u32>) -> bool {
+        self.data.is_some() && children.is_none_or(|count| count as usize == self.children.len())
     }
 
     /// Returns the correct view, in the form of [`normalized`]. A missing node has an empty view.
@@ -114,56 +124,83 @@ fn committed<'a>(run: &Observed<'a>, at: Time) -> Option<&'a [CommittedTxn]> {
     Some(&log.txns[..log.count_upto(*zxid)])
 }
 
-fn expand(template: &str, name: &str, number: u32) -> String {
+fn expand_path(template: &str, name: &str, number: u32) -> String {
     template
         .replace("{name}", name)
         .replace("{host.index}", &number.to_string())
 }
 
-pub(crate) fn exists(
+/// Checks that, from `healed` on, each node is never missing for longer than `within_us`, and that
+/// it exists at the end. A node with the wrong number of `children` counts as missing.
+pub(crate) fn check_exists(
     run: &Observed<'_>,
     program: &str,
-    template: &str,
-    children: Option<u32>,
-    due: Time,
+    (template, children): (&str, Option<u32>),
+    healed: Time,
+    within_us: u64,
 ) -> Evaluation {
-    let Some(txns) = committed(run, due) else {
+    let Some(initial) = committed(run, healed) else {
         return Evaluation::new(0, NO_LOG);
     };
-    let copies = run.copies_of(program).zip(1..);
-    let paths: BTreeSet<String> = copies
-        .map(|((_, copy), number)| expand(template, &copy.name, number))
-        .collect();
-    let failure = paths.iter().find_map(|path| {
-        let (mut node, mut when) = (
-            Node::after(path, txns),
-            format!("at {due}, after the faults ended"),
-        );
-        if run.end < due {
+    let first_deadline = healed.plus(within_us);
+    // A copy that exits may remove its node, so that node is required only at the first deadline.
+    let mut required_until = BTreeMap::new();
+    for ((_, copy), number) in run.copies_of(program).zip(1..) {
+        let until = required_until
+            .entry(expand_path(template, &copy.name, number))
+            .or_insert(run.end);
+        if copy.exited_at.is_some_and(|exit| exit >= first_deadline) {
+            *until = first_deadline;
+        }
+    }
+    let failure = required_until.iter().find_map(|(path, &until)| {
+        let (mut node, mut applied) = (Node::after(path, initial), initial.len());
+        let mut missing_since = (!node.exists_with(children)).then_some(healed);
+        for &(at, _) in run.commits.iter().take_while(|(at, _)| *at <= until) {
+            if missing_since.is_some_and(|since| since.plus(within_us) < at) {
+                break;
+            }
+            for txn in committed(run, at)?.iter().skip(applied) {
+                node.apply(txn.session, &txn.what);
+                applied += 1;
+            }
+            missing_since = (!node.exists_with(children)).then(|| missing_since.unwrap_or(at));
+        }
+        let at = missing_since.map_or(until, |since| until.min(since.plus(within_us)));
+        let mut when = format!("at {at}, after the faults ended");
+        if missing_since.is_none() && run.end < first_deadline {
             // The run stopped early, and no process is left to keep a session alive.
             node.expire(|_| true);
             when = "after every program has exited".to_string();
         }
-        let count = node.children.len();
-        let found = match (node.data, children) {
-            (None, _) => diagnosis!("missing-znode", "{path} does not exist {when}"),
-            (_, Some(wanted)) if count != wanted as usize => diagnosis!(
-                if count < wanted as usize {
-                    "too-few-children"
-                } else {
-                    "too-many-children"
-                },
-                "the number of children of {path} is {count} instead of {wanted} {when}: {}",
-                excerpt(&node.view(ViewOf::Children))
-            ),
-            _ => return None,
-        };
-        Some((due.min(run.end), found.with("path", template)))
+        (!node.exists_with(children)).then(|| {
+            (
+                at,
+                describe_missing(&node, children, &when).with("path", template),
+            )
+        })
     });
-    Evaluation::new(paths.len(), format!("nodes at {template}")).failing(failure)
+    Evaluation::new(required_until.len(), format!("nodes at {template}")).failing(failure)
 }
 
-pub(crate) fn views(
+fn describe_missing(node: &Node<'_>, children: Option<u32>, when: &str) -> Diagnosis {
+    let (path, count) = (node.path, node.children.len());
+    let (Some(_), Some(wanted)) = (node.data, children) else {
+        return diagnosis!("missing-znode", "{path} does not exist {when}");
+    };
+    let code = match count < wanted as usize {
+        true => "too-few-children",
+        false => "too-many-children",
+    };
+    diagnosis!(
+        code,
+        "the number of children of {path} is {count} instead of {wanted} {when}: {}",
+        excerpt(&node.view(ViewOf::Children))
+    )
+}
+
+/// Checks that each running copy's last view was correct at some time in the last `within_us`.
+pub(crate) fn check_views(
     run: &Observed<'_>,
     program: &str,
     pattern: &Regex,
@@ -184,18 +221,17 @@ pub(crate) fn views(
             .iter()
             .rev()
             .filter(|line| (line.instance, line.start) == (index, copy.starts));
-        let last = own
-            .find_map(|line| Some((line.at, pattern.captures(&line.text)?.name(VIEW)?.as_str())));
-        examined += usize::from(last.is_some());
+        let last = own.find_map(|line| Some((line.at, line.capture(pattern, VIEW)?)));
         let view = normalized(last.map_or("", |(_, view)| view), of);
-        let path = expand(template, &copy.name, number);
+        let path = expand_path(template, &copy.name, number);
         let mut node = Node::after(&path, settled);
         let is_recent = node.view(of) == view
             || all[settled.len()..].iter().any(|txn| {
                 node.apply(txn.session, &txn.what);
                 node.view(of) == view
             });
-        // A copy that restarted late has not had its time to catch up.
+        examined += usize::from(last.is_some() && (is_recent || since <= oldest));
+        // A copy that restarted less than `within_us` ago may still be catching up.
         if is_recent || since > oldest {
             continue;
         }

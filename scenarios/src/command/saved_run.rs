@@ -447,7 +447,8 @@ pub(super) fn recording_of(finished: &Finished) -> Result<&Recording, String> {
 pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
     let violation = report.violation.as_ref()?;
     let mut checks = zabsim_simulator::checks().into_iter();
-    checks.find_map(|(name, about)| (name == violation.check).then_some(about))
+    let violated = violation.check.split(':').next()?;
+    checks.find_map(|(name, about)| (name == violated).then_some(about))
 }
 
 /// The maximum number of transactions described for a violation.

@@ -33,4 +33,6 @@ pub struct Options {
     /// The absolute, visible paths of files whose lines are also reported as
     /// [`Output::Text`](crate::Output::Text), in streams from [`FIRST_TAPPED_STREAM`] on.
     pub tapped_files: Vec<PathBuf>,
+    /// Whether to report each part of a line when it is written, instead of assembling lines.
+    pub unbuffered_text: bool,
 }

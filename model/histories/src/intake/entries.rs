@@ -134,6 +134,11 @@ impl<'s, 'a> Entries<'s, 'a> {
         self.marks_end
     }
 
+    /// Whether a CSV header has been read.
+    pub fn has_csv_header(&self) -> bool {
+        self.header.is_some()
+    }
+
     /// The number of bytes read so far.
     pub fn read(&self) -> u64 {
         self.source.read()

@@ -9,22 +9,22 @@ use zabsim_simulator::plan::{
 /// The default of an expectation's `within`, in microseconds.
 const WITHIN_US: u64 = 20_000_000;
 
-fn text(table: &Table<'_>, key: &'static str) -> Result<Option<String>, FormatError> {
+fn read_text(table: &Table<'_>, key: &'static str) -> Result<Option<String>, FormatError> {
     table
         .get(key)
         .map(|value| value.str().map(String::from))
         .transpose()
 }
 
-fn flag(table: &Table<'_>, key: &'static str) -> Result<bool, FormatError> {
+fn read_flag(table: &Table<'_>, key: &'static str) -> Result<bool, FormatError> {
     table.get(key).map_or(Ok(false), |value| value.bool())
 }
 
-fn time_us(table: &Table<'_>, key: &'static str) -> Result<Option<u64>, FormatError> {
+fn read_duration_us(table: &Table<'_>, key: &'static str) -> Result<Option<u64>, FormatError> {
     table.get(key).map(|value| value.duration_us()).transpose()
 }
 
-fn count(table: &Table<'_>, key: &'static str, min: i64) -> Result<Option<u32>, FormatError> {
+fn read_count(table: &Table<'_>, key: &'static str, min: i64) -> Result<Option<u32>, FormatError> {
     table
         .get(key)
         .map(|value| value.int(min, 1_000_000))
@@ -39,7 +39,10 @@ pub(super) fn read(program: &Table<'_>, host: &mut HostOptions) -> Result<(), Fo
     if let Some(history) = program.get("history") {
         let table = history.table("`history`")?;
         let mut spec = HistorySpec::new(table.require("model")?.str()?);
-        (spec.initial, spec.permits) = (text(&table, "initial")?, count(&table, "permits", 1)?);
+        (spec.initial, spec.permits) = (
+            read_text(&table, "initial")?,
+            read_count(&table, "permits", 1)?,
+        );
         table.finish()?;
         host.history = Some(spec);
     }
@@ -57,21 +60,24 @@ fn read_expectation(value: &Value<'_>) -> Result<Expectation, FormatError> {
         )));
     };
     let subject = table.require(kind)?.str()?.to_string();
-    let within_us = || time_us(&table, "within").map(|us| us.unwrap_or(WITHIN_US));
+    let within_us = || read_duration_us(&table, "within").map(|us| us.unwrap_or(WITHIN_US));
     let expectation = match kind {
         "prints" => Expectation::Prints {
             pattern: subject,
-            each: flag(&table, "each")?,
-            every_us: time_us(&table, "every")?,
+            each: read_flag(&table, "each")?,
+            every_us: read_duration_us(&table, "every")?,
         },
         "never_prints" => Expectation::NeverPrints(subject),
         "znode" => Expectation::Znode {
             path: subject,
-            children: count(&table, "children", 0)?,
+            children: read_count(&table, "children", 0)?,
             within_us: within_us()?,
         },
         "view" => {
-            let (path, of) = match (text(&table, "data_of")?, text(&table, "children_of")?) {
+            let (path, of) = match (
+                read_text(&table, "data_of")?,
+                read_text(&table, "children_of")?,
+            ) {
                 (Some(path), None) => (path, ViewOf::Data),
                 (None, Some(path)) => (path, ViewOf::Children),
                 _ => return Err(table.error("`view` needs either `data_of` or `children_of`")),
@@ -86,8 +92,8 @@ fn read_expectation(value: &Value<'_>) -> Result<Expectation, FormatError> {
         _ => Expectation::Items {
             submitted: subject,
             processed: table.require("processed")?.str()?.to_string(),
-            processed_by: text(&table, "processed_by")?,
-            exactly_once: flag(&table, "exactly_once")?,
+            processed_by: read_text(&table, "processed_by")?,
+            exactly_once: read_flag(&table, "exactly_once")?,
             within_us: within_us()?,
         },
     };
@@ -95,13 +101,13 @@ fn read_expectation(value: &Value<'_>) -> Result<Expectation, FormatError> {
     Ok(expectation)
 }
 
-/// Reads the keys of a claim that make it more than an exclusive, printed one.
+/// Reads the keys that make a claim counted, shared, reentrant, fenced or polled.
 pub(super) fn read_claim_options(claim: &Table<'_>) -> Result<ClaimOptions, FormatError> {
     let mut options = ClaimOptions::default();
-    options.holders = count(claim, "holders", 1)?;
-    options.shared = flag(claim, "shared")?;
-    options.reentrant = flag(claim, "reentrant")?;
-    options.fencing = flag(claim, "fencing")?;
+    options.holders = read_count(claim, "holders", 1)?;
+    options.shared = read_flag(claim, "shared")?;
+    options.reentrant = read_flag(claim, "reentrant")?;
+    options.fencing = read_flag(claim, "fencing")?;
     options.poll = claim.get("poll").as_ref().map(read_poll).transpose()?;
     Ok(options)
 }
@@ -110,8 +116,8 @@ fn read_poll(value: &Value<'_>) -> Result<Poll, FormatError> {
     let table = value.table("`poll`")?;
     let (run, http, every_us) = (
         table.get("run"),
-        text(&table, "http")?,
-        time_us(&table, "every")?,
+        read_text(&table, "http")?,
+        read_duration_us(&table, "every")?,
     );
     table.finish()?;
     let mut poll = Poll::new(match (run, http) {

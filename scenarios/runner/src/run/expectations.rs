@@ -290,7 +290,9 @@ impl Run<'_> {
         };
         let has_examined = |name: &&String| {
             let mut checks = report.checks.iter();
-            checks.any(|check| check.name == **name && check.examined > 0)
+            checks.any(|check| {
+                check.name.split(':').next() == Some(name.as_str()) && check.examined > 0
+            })
         };
         let marks = expect.reach.iter().filter(|mark| !is_reached(mark));
         let checks = expect.examine.iter().filter(|name| !has_examined(name));

@@ -65,7 +65,6 @@ fn a_failed_assertion_is_one_failure_and_shrinks() {
 fn a_property_that_no_run_exercises_fails_the_campaign() {
     for keys in [
         "history = { model = 'set' }",
-        "expect = { never_prints = 'a' }",
         "expect = { znode = '/a' }",
         "expect = { submitted = '(?<item>a)', processed = '(?<item>b)' }",
         "claims = { what = 'a', from = 'b', holders = 2 }",
@@ -73,4 +72,15 @@ fn a_property_that_no_run_exercises_fails_the_campaign() {
         let junit = campaign(&TestDir::new(), "true", keys, 1);
         assert!(junit.contains("examined nothing"), "{keys}: {junit}");
     }
+}
+
+#[test]
+fn a_silent_program_satisfies_never_prints() {
+    let junit = campaign(
+        &TestDir::new(),
+        "true",
+        "expect = { never_prints = 'a' }",
+        0,
+    );
+    assert!(!junit.contains("<failure"), "{junit}");
 }

@@ -59,8 +59,19 @@ pub enum HostEvent {
     NotFinished,
     /// A line that an assertion SDK wrote.
     Assertion(String),
-    /// A line of the program's history.
+    /// An SDK's last line, which a crash or the end of the run may have cut short.
+    CutAssertion(String),
+    /// A write to the program's history: a line with its newline, or part of a line.
     Operation(String),
+    /// Output that had no newline yet when the program was stopped.
+    UnfinishedLine {
+        /// The text after the last newline.
+        text: String,
+        /// Whether the program may have been about to continue the line.
+        is_cut: bool,
+    },
+    /// A fault changed the clock of a host that writes a history.
+    ClockFault,
     /// A counted, shared, polled or fenced claim started, was renewed or ended.
     Claim(ClaimChange),
     /// ZooKeeper's last committed zxid, which dates the tree for expectations. It is recorded for

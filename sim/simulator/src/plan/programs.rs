@@ -192,6 +192,8 @@ pub(crate) fn without_escapes(line: &str) -> Cow<'_, str> {
             r"|\x1b[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\)",
             // Character set selection, which `tput sgr0` emits, and other short sequences.
             r"|\x1b[ -/]*[0-~]|[\x0e\x0f]",
+            // The byte order mark at the start of a log file.
+            r"|^\x{feff}",
         ))
     });
     ESCAPES.replace_all(line, "")

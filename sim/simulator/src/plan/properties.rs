@@ -15,6 +15,7 @@ const INTERVALS_US: std::ops::RangeInclusive<u64> = 10_000..=3_600_000_000;
 /// The scenario key of an invalid setting, and the problem.
 type Problem = (&'static str, String);
 
+/// Validates a program's expectations, log files, history model and check command settings.
 pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> Result<(), Problem> {
     for (key, count) in [
         ("expect", host.expectations.len()),

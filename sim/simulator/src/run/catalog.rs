@@ -101,7 +101,8 @@ const SIMULATOR_MARKS: &[(&str, &str)] = &[
     ),
 ];
 
-/// Returns the name and description of every check: step invariants, history checks and liveness.
+/// Returns the name and description of every check: step invariants, history checks, liveness and
+/// application properties. In a report, a property's name can have a suffix, as in `prints:worker`.
 pub fn checks() -> Vec<(&'static str, &'static str)> {
     let history = zabsim_model::checks::ALL
         .iter()
@@ -120,6 +121,7 @@ pub fn checks() -> Vec<(&'static str, &'static str)> {
         .chain([form])
         .chain(history)
         .chain([liveness])
+        .chain(zabsim_properties::CHECKS.iter().copied())
         .collect()
 }
 

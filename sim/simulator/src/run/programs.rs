@@ -25,6 +25,9 @@ const START_US: u64 = 10_000_000;
 /// Minimum time that programs run after the heal, in microseconds, unless all of them exit first.
 const RECOVERY_US: u64 = 30_000_000;
 
+/// The longest time that a session takes to expire with the usual 2 s tick, in microseconds.
+const SESSION_EXPIRY_US: u64 = 42_000_000;
+
 /// A run ends early when its programs' saved traffic and output reach this many bytes.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
@@ -168,7 +171,11 @@ fn all_held(programs: &[ProgramSpec], held: &[HeldInCalm]) -> impl Iterator<Item
 /// How long the programs run after all faults have ended, in microseconds.
 fn recovery_us(programs: &[ProgramSpec], held: &[HeldInCalm]) -> u64 {
     let within_us = all_held(programs, held).map(|held| held.within_us);
-    let deadlines_us = expectations(programs).filter_map(|expectation| expectation.deadline_us());
+    let deadlines_us = expectations(programs).filter_map(|expectation| match expectation {
+        // An ephemeral node of an abandoned session must not satisfy the expectation.
+        Expectation::Znode { within_us, .. } => Some(SESSION_EXPIRY_US + within_us),
+        _ => expectation.deadline_us(),
+    });
     within_us.chain(deadlines_us).fold(RECOVERY_US, u64::max)
 }
 

@@ -234,6 +234,8 @@ impl Simulator {
             HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}
             // These are read only after the run, and stay out of the trace hash too.
             HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
+            HostEvent::CutAssertion(_) | HostEvent::ClockFault => return,
+            HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
             HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
                 self.log_text(Topic::Process, name, summary)

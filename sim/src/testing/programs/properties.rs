@@ -14,7 +14,12 @@ impl Programs {
     /// Checks the operations that the program appends to the file in `ZABSIM_HISTORY` against a
     /// model of `zabsim check`, such as `register`.
     pub fn history(self, model: &str) -> Programs {
-        self.host(|host| host.history = Some(HistorySpec::new(model)))
+        self.history_with(HistorySpec::new(model))
+    }
+
+    /// Like [`history`](Self::history), for a model with an initial state or a number of permits.
+    pub fn history_with(self, spec: HistorySpec) -> Programs {
+        self.host(|host| host.history = Some(spec))
     }
 
     /// Treats the lines that the program writes to the file `path` as its output.

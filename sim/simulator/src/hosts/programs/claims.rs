@@ -78,6 +78,12 @@ impl ClaimReader {
         self.apply(line, |rule| rule.options.poll.is_none())
     }
 
+    /// Whether an output line matches the `from` pattern of a claim.
+    pub(crate) fn starts_claim(&self, line: &str) -> bool {
+        let mut printed = self.rules.iter().filter(|rule| rule.options.poll.is_none());
+        printed.any(|rule| rule.from.is_match(&without_escapes(line)))
+    }
+
     /// Like [`read`](Self::read), for a line of the poll results of the rule `index`.
     pub(crate) fn read_polled(&mut self, index: usize, line: &str) -> Vec<ProgramEvent> {
         let Some(rule) = self.rules.get_mut(index).filter(|_| !line.is_empty()) else {

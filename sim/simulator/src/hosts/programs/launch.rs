@@ -59,6 +59,7 @@ pub(crate) fn program_host(
             .push((Path::new(HOST_DIRECTORY).join(volume), real));
     }
     host.options.user = Some(options.user.unwrap_or(DEFAULT_USER));
+    host.options.unbuffered_text = true;
     host.shares_files = !options.volumes.is_empty();
     Ok(host)
 }

@@ -3,6 +3,7 @@
 mod claims;
 mod files;
 mod launch;
+mod line_buffers;
 mod placeholders;
 mod taps;
 mod traffic;
@@ -10,7 +11,7 @@ mod traffic;
 pub(crate) use files::{check_files, placed_executable, provision};
 pub(crate) use launch::{configure, program_host};
 pub(crate) use placeholders::Placeholders;
-pub(crate) use taps::{Tap, add_pollers, tap_files};
+pub(crate) use taps::{Tap, add_pollers, log_streams, tap_files};
 
 use super::network::HostId;
 use super::zookeeper::EnsembleConnection;
@@ -103,6 +104,7 @@ pub(crate) struct Unit {
     pub(crate) is_overdue: bool,
     pub(crate) lines: u32,
     pub(crate) tapped_lines: u32,
+    pub(crate) line_buffers: line_buffers::LineBuffers,
     pub(crate) claims: claims::ClaimReader,
     /// Its connections to the ensemble, by socket number.
     pub(crate) connections: BTreeMap<u32, EnsembleConnection>,
@@ -151,6 +153,7 @@ impl Programs {
                 is_overdue: false,
                 lines: 0,
                 tapped_lines: 0,
+                line_buffers: line_buffers::LineBuffers::default(),
                 claims: claims::ClaimReader::new(&spec.claims, options, &overlapping),
                 connections: BTreeMap::new(),
                 traffic: traffic::Traffic::default(),

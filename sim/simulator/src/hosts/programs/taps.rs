@@ -25,7 +25,7 @@ pub(crate) enum Tap {
 }
 
 impl Tap {
-    /// Returns `None` for stdout, stderr and logs. The order is the one in [`tap_files`].
+    /// Identifies a stream by its position in [`tap_files`]. `None` for stdout, stderr and logs.
     pub(crate) fn of(stream: u32, options: &HostOptions) -> Option<Tap> {
         match stream.checked_sub(FIRST_TAPPED_STREAM)? as usize {
             0 => Some(Tap::Assertions),
@@ -33,6 +33,12 @@ impl Tap {
             index => (index - 2 < options.claims.len()).then_some(Tap::Poll(index - 2)),
         }
     }
+}
+
+/// Returns the stream and the path of each log file.
+pub(crate) fn log_streams(options: &HostOptions) -> impl Iterator<Item = (u32, &String)> {
+    let streams = (FIRST_TAPPED_STREAM..).filter(|stream| Tap::of(*stream, options).is_none());
+    streams.zip(&options.logs)
 }
 
 fn poll_file(claim: usize) -> String {

@@ -79,8 +79,12 @@ fn host_event(event: &HostEvent) -> String {
             format!("sent {bytes} bytes to other hosts, with hash {digest:08x}")
         }
         HostEvent::Warning(text) => format!("warning: {text}"),
-        HostEvent::Assertion(line) => format!("reports through its SDK: {line}"),
-        HostEvent::Operation(line) => format!("adds to its history: {line}"),
+        HostEvent::Assertion(line) | HostEvent::CutAssertion(line) => {
+            format!("reports through its SDK: {line}")
+        }
+        HostEvent::Operation(text) => format!("adds to its history: {}", text.trim_end()),
+        HostEvent::UnfinishedLine { text, .. } => format!("has printed without a newline: {text}"),
+        HostEvent::ClockFault => "has a faulty clock".into(),
         HostEvent::Claim(change) => format!("matches its claim {}", change.rule.saturating_add(1)),
         HostEvent::Committed(zxid) => format!("the ensemble has committed {zxid}"),
         HostEvent::NeverReady => "never became ready".into(),

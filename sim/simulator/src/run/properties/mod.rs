@@ -12,17 +12,20 @@ use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expect
 use zabsim_types::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
+/// A property that a scenario or a test declares.
 enum Property<'a> {
+    /// A program's name, and one of its expectations.
     Expectation(&'a str, &'a Expectation),
     /// A model, and the programs whose histories are merged for it.
     History(&'a HistorySpec, Vec<&'a str>),
+    /// The name of a program of the kind `check`.
     CheckCommand(&'a str),
     Holders,
     FencingTokens,
 }
 
 /// Lists the properties that the programs declare, each with the unique name of its check.
-fn declared<'a>(
+fn declared_properties<'a>(
     programs: &'a [ProgramSpec],
     hosts: &'a [HostOptions],
 ) -> Vec<(String, Property<'a>)> {
@@ -77,7 +80,8 @@ pub struct PropertyCheck {
 }
 
 impl PropertyCheck {
-    /// Lists the checks of all properties that `programs` declare.
+    /// Lists the checks of the properties that `programs` declare. It omits `never_prints`, because
+    /// a silent program satisfies that.
     pub fn all(programs: &[ProgramSpec]) -> Vec<PropertyCheck> {
         let hosts: Vec<_> = programs.iter().map(ProgramSpec::host).collect();
         let hint = |property| match property {
@@ -86,9 +90,19 @@ impl PropertyCheck {
             Property::Expectation(_, Expectation::Znode { .. }) => {
                 "it needs ZooKeeper servers that use ZAB"
             }
+            Property::Expectation(_, Expectation::View { .. }) => {
+                "it needs ZooKeeper, and a running copy whose output matches"
+            }
             _ => "compare its patterns with the program's output",
         };
-        let all = declared(programs, &hosts).into_iter();
+        let all = declared_properties(programs, &hosts)
+            .into_iter()
+            .filter(|(_, property)| {
+                !matches!(
+                    property,
+                    Property::Expectation(_, Expectation::NeverPrints(_))
+                )
+            });
         all.map(|(name, property)| PropertyCheck {
             name,
             hint: hint(property),
@@ -96,12 +110,12 @@ impl PropertyCheck {
         .collect()
     }
 
-    /// Returns its name in a report's checks.
+    /// Returns the name under which it appears in a report's checks.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether it examined nothing in a run.
+    /// Whether the check examined nothing in the reported run.
     pub fn is_idle(&self, report: &RunReport) -> bool {
         !report
             .checks
@@ -109,7 +123,7 @@ impl PropertyCheck {
             .any(|check| check.name == self.name && check.examined > 0)
     }
 
-    /// Describes, in one line, that it examined nothing.
+    /// Returns the one-line message for a check that examined nothing.
     pub fn complaint(&self) -> String {
         format!("the property {} examined nothing: {}", self.name, self.hint)
     }
@@ -125,8 +139,13 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     };
     let hosts: Vec<_> = programs.iter().map(ProgramSpec::host).collect();
     let needs_output = hosts.iter().any(|host| !host.expectations.is_empty());
-    let (run, claim_events) = observe::observe(inputs, outcome, needs_output);
-    let claims = observe::claims(&run, claim_events, (programs, &hosts), &outcome.history);
+    let (mut run, claim_events) = observe::observe(inputs, outcome, needs_output);
+    let jobs = programs
+        .iter()
+        .zip(&hosts)
+        .filter(|(_, host)| host.kind == Some(ProgramKind::Job));
+    run.jobs = jobs.map(|(program, _)| program.name.clone()).collect();
+    let claims = observe::claim_periods(&run, claim_events, (programs, &hosts), &outcome.history);
     let evaluate = |property| match property {
         Property::Expectation(program, expectation) => {
             expectations::check(&run, program, expectation, regex)
@@ -140,11 +159,11 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
             let finished = run
                 .instances
                 .iter()
-                .filter(|copy| copy.program == program && copy.has_exited);
+                .filter(|copy| copy.program == program && copy.exited_at.is_some());
             Evaluation::new(finished.count(), "finished commands")
         }
     };
-    let declared = declared(programs, &hosts).into_iter();
+    let declared = declared_properties(programs, &hosts).into_iter();
     let mut results: Vec<_> = declared
         .map(|(name, property)| (name, evaluate(property)))
         .collect();
@@ -174,8 +193,8 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     mark_failed_command(&mut outcome.report);
 }
 
-/// A check command fails like any program, so that reports show its last output. This makes its own
-/// entry in the checks agree.
+/// Marks the check of a failed check command as failed. The violation itself is reported as a
+/// program failure, so that it includes the command's last output.
 fn mark_failed_command(report: &mut RunReport) {
     if let Some(program) = report
         .cause()
@@ -189,6 +208,8 @@ fn mark_failed_command(report: &mut RunReport) {
     }
 }
 
+/// Adds each result to the report's checks. The earliest failure becomes the run's violation,
+/// unless an existing violation takes precedence.
 fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
     report.checks.extend(results.iter().map(|(name, result)| {
         CheckReport {

@@ -1,11 +1,13 @@
 //! Converts a run's recorded inputs to the observations that properties are checked against.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::environment::external::{
+    ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
+};
 use crate::environment::host_event::{ClaimChange, HostEvent};
 use crate::plan::HostOptions;
 use crate::plan::programs::{Lapse, ProgramSpec, without_escapes};
 use crate::run::RunOutcome;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
 use zabsim_properties::{Instance, Observed};
@@ -15,6 +17,7 @@ use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
 /// The changes of claims, each with its time and the index of its copy.
 type ClaimEvents = Vec<(Time, usize, ClaimChange)>;
 
+/// Collects the observations of a run. It copies the output lines only if `needs_output` is set.
 pub(super) fn observe<'a>(
     inputs: &RecordedInputs,
     outcome: &'a RunOutcome,
@@ -22,6 +25,10 @@ pub(super) fn observe<'a>(
 ) -> (Observed<'a>, ClaimEvents) {
     let (mut run, mut claims, mut begin) = (Observed::default(), Vec::new(), None);
     (run.end, run.log) = (inputs.end, outcome.log.as_ref());
+    run.wall_clock_start_us = WALL_CLOCK_START_US;
+    let plain = |text: &str| without_escapes(text).trim_end_matches('\r').to_string();
+    // The copies that a `restart` fault is stopping.
+    let mut terminating = BTreeSet::new();
     for (at, input) in inputs.inputs.iter().map(|(at, input)| (*at, input)) {
         let (index, event) = match input {
             ExternalInput::Program(id, event) => ((id.0 as usize).wrapping_sub(1), event),
@@ -40,20 +47,31 @@ pub(super) fn observe<'a>(
             (Some(HostEvent::AllReady), _) => begin = Some(at),
             (Some(HostEvent::Assertion(text)), _) => run.assertions.push(run.line(at, index, text)),
             (Some(HostEvent::Operation(text)), _) => run.operations.push(run.line(at, index, text)),
+            (Some(HostEvent::CutAssertion(text)), _) => {
+                run.assertions.push(run.line(at, index, text).cut_if(true))
+            }
+            (Some(HostEvent::UnfinishedLine { text, is_cut }), _) => run
+                .output
+                .push(run.line(at, index, plain(&text)).cut_if(is_cut)),
+            (Some(HostEvent::ClockFault), _) => run.instances[index].has_clock_fault = true,
+            (Some(HostEvent::Terminating), _) => _ = terminating.insert(index),
             (Some(HostEvent::Committed(zxid)), _) => run.commits.push((at, zxid)),
             (Some(HostEvent::Claim(change)), _) => claims.push((at, index, change)),
             (_, ProgramEvent::Prints(text) | ProgramEvent::PrintsError(text)) if needs_output => {
-                let plain = without_escapes(text).trim_end_matches('\r').to_string();
-                run.output.push(run.line(at, index, plain));
+                run.output.push(run.line(at, index, plain(text)));
             }
             (_, ProgramEvent::Starts(_)) => {
                 begin.get_or_insert(at);
                 run.instances[index].starts += 1;
                 run.instances[index].running_since = Some(at);
             }
-            (_, ProgramEvent::Stops(_) | ProgramEvent::Ends(_)) => {
-                run.instances[index].running_since = None;
-                run.instances[index].has_exited = matches!(event, ProgramEvent::Ends(_));
+            (_, ProgramEvent::Stops(end) | ProgramEvent::Ends(end)) => {
+                let copy = &mut run.instances[index];
+                copy.running_since = None;
+                copy.exited_at = matches!(event, ProgramEvent::Ends(_)).then_some(at);
+                if terminating.remove(&index) || *end != ProgramEnd::Exited(0) {
+                    copy.interrupted_starts.insert(copy.starts);
+                }
             }
             _ => {}
         }
@@ -71,12 +89,13 @@ pub(super) fn observe<'a>(
 }
 
 /// Builds the periods of claims. `history` shows when an exit or a session's end released them.
-pub(super) fn claims<'a>(
+pub(super) fn claim_periods<'a>(
     run: &'a Observed<'_>,
     events: ClaimEvents,
     (programs, hosts): (&[ProgramSpec], &'a [HostOptions]),
     history: &[HistoryEvent],
 ) -> Claims<'a> {
+    // The times of the history's claim events, by holder, resource and whether they acquire it.
     let mut recorded: BTreeMap<(&str, &str, bool), Vec<Time>> = BTreeMap::new();
     for event in history {
         if let HistoryKind::Claim(claim) = &event.kind {

@@ -59,6 +59,7 @@ impl Simulator {
         self.abandon_rolling_restarts();
         self.warn_of_file_races();
         for host in self.program_hosts() {
+            self.finish_output(host);
             let unit = self.unit(host);
             let unmet = match (unit.options.kind, unit.phase) {
                 (Some(ProgramKind::Service), phase)
@@ -181,9 +182,9 @@ impl Simulator {
         let now = self.now;
         while let Some(effect) = self.host(host).next_effect(now) {
             match effect {
-                Effect::Exit(end) => self.program_exited(host, end),
+                Effect::Exit(end) => self.flush_output_and_exit(host, end),
                 Effect::Output(Output::Text { stream, bytes }) => {
-                    self.program_prints(host, stream, &bytes)
+                    self.buffer_output(host, stream, &bytes)
                 }
                 Effect::Output(output) if self.intercept_client_port(host, &output) => {}
                 effect => {
@@ -264,10 +265,10 @@ impl Simulator {
         }
     }
 
-    fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
+    pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
         let unit = self.unit(host);
         if let Some(tap) = Tap::of(stream, &unit.options) {
-            return self.program_writes(host, tap, bytes);
+            return self.record_tapped_text(host, tap, bytes);
         }
         unit.lines += 1;
         if unit.lines > LINES_MAX {

@@ -4,9 +4,10 @@ use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::HostEvent;
 use crate::hosts::FLOODED;
 use crate::hosts::network::HostId;
-use crate::hosts::programs::{Phase, START_TIMEOUT_US, Tap, Unit};
-use crate::plan::{ProgramKind, Readiness};
+use crate::hosts::programs::{Phase, START_TIMEOUT_US, Tap, Unit, log_streams};
+use crate::plan::{Expectation, ProgramKind, Readiness};
 use crate::simulator::Simulator;
+use zabsim_properties::LINE_IDLE_US;
 use zabsim_properties::assertions::is_setup_complete;
 use zabsim_types::Time;
 
@@ -17,8 +18,106 @@ fn is_check(unit: &Unit) -> bool {
     unit.options.kind == Some(ProgramKind::Check)
 }
 
+fn ends_with_whole_character(bytes: &[u8]) -> bool {
+    !str::from_utf8(bytes).is_err_and(|error| error.error_len().is_none())
+}
+
+/// Decodes UTF-8, and reads invalid bytes as Latin-1 so that different values stay different.
+fn decode_history(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        text += chunk.valid();
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text
+}
+
 impl Simulator {
-    pub(super) fn program_writes(&mut self, host: HostId, tap: Tap, bytes: &[u8]) {
+    /// Handles a write to an output stream. Only the last of the `bytes` can be a newline.
+    pub(super) fn buffer_output(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
+        let (now, unit) = (self.now, self.unit(host));
+        let is_complete = match Tap::of(stream, &unit.options) {
+            // An entry needs the time of its own write, even if its newline comes later.
+            Some(Tap::History) => ends_with_whole_character,
+            _ => |bytes: &[u8]| bytes.ends_with(b"\n"),
+        };
+        if let Some(text) = unit.line_buffers.append(now, stream, bytes, is_complete) {
+            self.program_prints(host, stream, &text);
+        }
+    }
+
+    /// Handles a program's exit, which completes its last lines unless a fault caused the exit.
+    pub(super) fn flush_output_and_exit(&mut self, host: HostId, end: ProgramEnd) {
+        if !matches!(self.unit(host).phase, Phase::Stopping(_)) {
+            for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {
+                self.warn_of_unfinished_claim(host, written_at, &String::from_utf8_lossy(&bytes));
+                self.program_prints(host, stream, &bytes);
+                // A line over the output limit has already ended the program.
+                if !self.unit(host).has_process() {
+                    return;
+                }
+            }
+        }
+        self.program_exited(host, end);
+    }
+
+    /// Records the unfinished lines at the end of the run, and warns of missing output.
+    pub(super) fn finish_output(&mut self, host: HostId) {
+        let now = self.now;
+        self.record_unfinished_lines(host, |written_at| now.since(written_at) < LINE_IDLE_US);
+        let options = self.unit(host).options.clone();
+        let unit = self.unit(host);
+        let forbids_line = |expectation| matches!(expectation, &Expectation::NeverPrints(_));
+        if unit.has_process()
+            && unit.line_buffers.is_unused()
+            && options.expectations.iter().any(forbids_line)
+        {
+            let warning = "printed nothing; `never_prints` cannot see output that is not flushed";
+            self.warn(host, warning.into());
+        }
+        for (stream, path) in log_streams(&options) {
+            if !self.unit(host).line_buffers.was_written(stream) {
+                self.warn(host, format!("wrote nothing to its log file {path}"));
+            }
+        }
+    }
+
+    /// Records the unfinished lines of a program that is being stopped. Given the time of a line's
+    /// last write, `may_continue` returns whether the program may have had more to add.
+    pub(super) fn record_unfinished_lines(
+        &mut self,
+        host: HostId,
+        may_continue: impl Fn(Time) -> bool,
+    ) {
+        for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {
+            let text = String::from_utf8_lossy(&bytes).into_owned();
+            let is_cut = may_continue(written_at);
+            let event = match Tap::of(stream, &self.unit(host).options) {
+                Some(Tap::Assertions) if is_cut => HostEvent::CutAssertion(text),
+                Some(Tap::Assertions) => HostEvent::Assertion(text),
+                Some(Tap::History) => HostEvent::Operation(text),
+                Some(Tap::Poll(_)) => continue,
+                None => {
+                    self.warn_of_unfinished_claim(host, written_at, &text);
+                    HostEvent::UnfinishedLine { text, is_cut }
+                }
+            };
+            self.report(host, event);
+        }
+    }
+
+    /// Warns if a claim went unchecked, because a claim starts only when its line is complete.
+    fn warn_of_unfinished_claim(&mut self, host: HostId, written_at: Time, line: &str) {
+        if self.now.since(written_at) >= LINE_IDLE_US && self.unit(host).claims.starts_claim(line) {
+            self.warn(
+                host,
+                "a claim was not checked, because its line has no newline".into(),
+            );
+        }
+    }
+
+    /// Records a line of SDK output or of a poll result, or a write to the history.
+    pub(super) fn record_tapped_text(&mut self, host: HostId, tap: Tap, bytes: &[u8]) {
         let unit = self.unit(host);
         unit.tapped_lines += 1;
         if unit.tapped_lines > TAPPED_LINES_MAX {
@@ -37,7 +136,7 @@ impl Simulator {
                     self.on_program_ready(host);
                 }
             }
-            Tap::History => self.report(host, HostEvent::Operation(line)),
+            Tap::History => self.report(host, HostEvent::Operation(decode_history(bytes))),
             Tap::Poll(claim) => {
                 for event in unit.claims.read_polled(claim, &line) {
                     self.report(host, event);

@@ -230,6 +230,7 @@ impl Simulator {
             .stop_host(host, unsynced)
             .filter(|_| unsynced != Unsynced::Kept);
         self.close_ensemble_connections(host);
+        self.record_unfinished_lines(host, |_| true);
         let unit = self.unit(host);
         unit.is_ready = false;
         for event in unit.claims.forget() {
@@ -261,6 +262,10 @@ impl Simulator {
             HostOrder::Wipe => unit.is_set_up = false,
             HostOrder::NewAddress => self.move_host(host),
             HostOrder::Restart { injection } => self.queue_restart(injection, host),
+            HostOrder::MoveClock(_) | HostOrder::Drift { .. } if unit.options.history.is_some() => {
+                self.order_host(host, order);
+                self.report(host, HostEvent::ClockFault);
+            }
             order => self.order_host(host, order),
         }
         self.continue_rolling_restarts();

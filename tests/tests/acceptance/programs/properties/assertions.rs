@@ -2,7 +2,8 @@
 
 use super::support::{assert_result, fault, outcome, shell};
 
-fn write(record: &str) -> String {
+/// Returns a shell command that writes `record` as an SDK does.
+fn write_record(record: &str) -> String {
     format!("echo '{record}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; ")
 }
 
@@ -12,15 +13,18 @@ fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -
         "must_hit": must_hit, "hit": hit, "condition": condition,
         "location": { "file": "bank.py", "begin_line": 7 }, "details": { "balance": -5 },
     }});
-    write(&record.to_string())
+    write_record(&record.to_string())
 }
 
 #[test]
 fn only_a_false_always_or_a_reached_unreachable_fails() {
     let failed = Err("assertion-failed");
-    let of_go = "Go application under test compiled with CGO enabled";
+    let go_build_check = "Go application under test compiled with CGO enabled";
     for (script, expected) in [
-        (assertion("always", of_go, [true, true, false]), Ok(0)),
+        (
+            assertion("always", go_build_check, [true, true, false]),
+            Ok(0),
+        ),
         (assertion("always", "m", [true, true, true]), Ok(1)),
         (assertion("always", "m", [true, false, false]), Ok(0)),
         (assertion("always", "m", [false, true, false]), failed),
@@ -32,9 +36,12 @@ fn only_a_false_always_or_a_reached_unreachable_fails() {
         (assertion("reachability", "m", [true, true, true]), Ok(1)),
         (assertion("reachability", "m", [false, false, false]), Ok(0)),
         (assertion("reachability", "m", [false, true, false]), failed),
-        (write(r#"{"custom": {"a": 1}}"#), Ok(0)),
-        (write(r#"{"antithesis_assert": {}}"#), Err("unreadable")),
-        (write(&"[".repeat(50_000)), Err("unreadable")),
+        (write_record(r#"{"custom": {"a": 1}}"#), Ok(0)),
+        (
+            write_record(r#"{"antithesis_assert": {}}"#),
+            Err("unreadable"),
+        ),
+        (write_record(&"[".repeat(50_000)), Err("unreadable")),
     ] {
         let found = outcome(&shell("app", "", &script));
         assert_result(&found, "assertions", expected);
@@ -62,9 +69,29 @@ fn a_failure_survives_a_full_disk_and_explains_the_exit_that_follows() {
 fn setup_complete_starts_the_dependent_programs() {
     let script = format!(
         "sleep 3; {}",
-        write(r#"{"antithesis_setup": {"status": "complete"}}"#)
+        write_record(r#"{"antithesis_setup": {"status": "complete"}}"#)
     );
     let programs = shell("app", "ready = { sdk = true }", &script)
         + &shell("user", "after = ['app']", "date +%S");
     assert_eq!(outcome(&programs).printed("user"), "03");
+}
+
+#[test]
+fn a_record_needs_no_newline_and_only_a_crash_excuses_a_cut_one() {
+    let whole = assertion("always", "m", [true, true, false]).replace("echo", "echo -n");
+    let cut = whole.replace("}'", "'");
+    let crash = fault("2s", "crash = 'app'", "1s");
+    for (write, faults, expected) in [
+        (&whole, "", Err("assertion-failed")),
+        (&whole, &crash, Err("assertion-failed")),
+        (&cut, "", Err("unreadable")),
+        (&cut, &crash, Ok(0)),
+    ] {
+        let script = format!("[ -e ran ] && exit; : >ran; {write} sleep 99");
+        assert_result(
+            &outcome(&(shell("app", "", &script) + faults)),
+            "assertions",
+            expected,
+        );
+    }
 }

@@ -129,3 +129,13 @@ fn a_polled_handover_is_not_an_overlap() {
         );
     }
 }
+
+#[test]
+fn a_claim_without_a_newline_causes_a_warning() {
+    let found = outcome(&holder("app", 2, "holders = 1", "printf in; sleep 2"));
+    assert!(
+        found.text.contains("its line has no newline"),
+        "{}",
+        found.text
+    );
+}

@@ -11,7 +11,7 @@ fn app(expectation: &str, keys: &str, script: &str) -> String {
 }
 
 #[test]
-fn required_and_forbidden_lines() {
+fn required_and_forbidden_lines_match_output_and_logs() {
     for (expectation, check, expected) in [
         ("prints = '^app-2$'", "prints:app", Ok(1)),
         ("prints = '^app-3$'", "prints:app", Err("missing-line")),
@@ -122,4 +122,68 @@ fn a_check_command_sees_the_final_state() {
     assert_result(&check("grep done v/state"), "check:audit", Ok(1));
     assert_result(&check("grep other v/state"), "check:audit", Err("exited"));
     assert_result(&check("sleep 999"), "check:audit", Err("not-finished"));
+}
+
+#[test]
+fn an_unfinished_line_matches_unless_the_match_depends_on_a_crash() {
+    let crash = fault("2s", "crash = 'app'", "1s");
+    let restart = fault("2s", "restart = 'app'", "");
+    let forbidden = Err("forbidden-line");
+    for (pattern, print, faults, expected) in [
+        ("^FATAL$", "printf FATAL; exit", "", forbidden),
+        ("^FATAL$", "printf FATAL", "", forbidden),
+        ("^FATAL$", r"printf '\xef\xbb\xbfFATAL' >log", "", forbidden),
+        ("FATAL", "printf FATAL >&2", &crash, forbidden),
+        ("^count 1$", "printf 'count 1'", &crash, Ok(1)),
+        ("^count 1$", "printf 'count 1'", &restart, Ok(1)),
+    ] {
+        let script = format!("[ -e ran ] && exit; : >ran; {print}; sleep 99");
+        let program = app(
+            &format!("never_prints = '{pattern}'"),
+            "logs = ['log']",
+            &script,
+        );
+        let found = outcome(&(program + faults));
+        assert_result(&found, "never-prints:app", expected);
+        assert_eq!(
+            found.text.contains("wrote nothing to its log"),
+            !print.ends_with(">log")
+        );
+    }
+}
+
+#[test]
+fn a_copy_that_has_finished_need_not_keep_printing() {
+    let stalled = Err("no-progress");
+    for (keys, script, expected) in [
+        (
+            "",
+            "echo tick; [ {host.index} = 1 ] || while sleep 3; do echo tick; done",
+            Ok(15),
+        ),
+        ("", "echo tick; [ {host.index} = 1 ] || sleep 99", stalled),
+        (
+            "",
+            "[ {host.index} = 1 ] || while sleep 3; do echo tick; done",
+            Err("missing-line"),
+        ),
+        ("", "echo tick", stalled),
+        ("kind = 'job'", "echo tick", Ok(2)),
+    ] {
+        let program = app(
+            "prints = 'tick', every = '5s', each = true",
+            &format!("copies = 2\n{keys}"),
+            script,
+        );
+        assert_result(&outcome(&program), "prints:app", expected);
+    }
+}
+
+#[test]
+fn a_silent_program_gets_a_warning_only_if_its_output_may_be_buffered() {
+    for (script, is_warned) in [("sleep 99", true), ("true", false)] {
+        let found = outcome(&app("never_prints = 'a'", "", script));
+        assert_result(&found, "never-prints:app", Ok(0));
+        assert_eq!(found.text.contains("not flushed"), is_warned);
+    }
 }

@@ -57,7 +57,7 @@ fn an_operation_of_a_crashed_client_is_indeterminate() {
 }
 
 #[test]
-fn each_model_accepts_and_rejects() {
+fn each_model_accepts_a_legal_result_and_rejects_an_illegal_one() {
     let wrong = "not-linearizable";
     for (model, script, [good, bad], code) in [
         ("set", "op add 1 1; op read null", ["[1]", "[]"], wrong),
@@ -104,6 +104,8 @@ fn an_invalid_or_uninformative_history_does_not_pass_silently() {
         "log ok read 1",
         "op fly 1 1",
         "echo { >$ZABSIM_HISTORY",
+        "echo garbage >$ZABSIM_HISTORY",
+        "printf garbage >$ZABSIM_HISTORY; sleep 99",
         "seq 3 >$ZABSIM_HISTORY",
     ] {
         assert_result(
@@ -137,4 +139,35 @@ fn the_report_has_the_diagram_and_keeps_values_inert() {
     let page = fs::read_to_string(saved.join("report.html")).unwrap();
     assert!(page.contains("<svg") && page.contains("app/0") && page.contains("&lt;img&gt;"));
     assert!(!page.contains("<img>"));
+}
+
+#[test]
+fn single_entry_operations_are_checked_unless_a_clock_is_faulty() {
+    let format = "{:process 0, :f :%s, :value %s, :start %s, :end %s}";
+    let timed = |name, delay, operation| {
+        let script = format!("sleep {delay}; log {operation} $(date +%s%N; sleep 2; date +%s%N)");
+        client(name, "register", format, &script)
+    };
+    let jump = fault("1s", "clock_jump = 'reader', by = '1h'", "");
+    for (delay, faults, expected) in [
+        (1, "", Ok(2)),
+        (3, "", Err("not-linearizable")),
+        (3, &jump, Err("unreliable-times")),
+    ] {
+        let programs = timed("writer", 0, "write 1") + &timed("reader", delay, "read nil");
+        assert_result(&outcome(&(programs + faults)), "history:register", expected);
+    }
+}
+
+#[test]
+fn the_operations_of_etcd_robustness_tests_are_checked() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/data/histories/etcdops-2.json");
+    for (lines, expected) in [(2, Ok(2)), (3, Err("not-linearizable"))] {
+        let script = format!("head -n {lines} '{file}' >$ZABSIM_HISTORY");
+        assert_result(
+            &outcome(&client("app", "etcd", JSON, &script)),
+            "history:etcd",
+            expected,
+        );
+    }
 }

@@ -15,6 +15,14 @@ pub(super) fn assert_result(outcome: &Outcome, check: &str, expected: Result<u64
     let report = &outcome.report;
     let row = report.checks.iter().find(|row| row.name == check);
     let row = row.unwrap_or_else(|| panic!("{check} is missing: {}", outcome.text));
+    let kind = check.split(':').next();
+    let listed = zabsim_tests::zabsim(["list", "checks"]).out;
+    assert!(
+        listed
+            .lines()
+            .any(|line| line.split_whitespace().next() == kind),
+        "{check} is not listed"
+    );
     let found = report
         .cause()
         .map_or(Ok(row.examined), |cause| Err(cause.code));

@@ -1,0 +1,194 @@
+//! Merges the entries of all clients into one history, and describes its violations.
+//!
+//! Invocations and completions are ordered by the virtual time of their writes. An operation that
+//! is a single entry is written after it ends, so it is ordered by its own start and end times.
+//! Each start of a copy has its own process numbers, so an interrupted operation stays pending.
+
+use super::parse::Record;
+use crate::observed::Observed;
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_model::intake::bind::Object;
+use zabsim_model::intake::calls::{Calls, Fate, RawCall};
+use zabsim_model::intake::entries::Whole;
+use zabsim_model::intake::verdict::Counterexample;
+use zabsim_model::intake::{Fault, Pairs, part_keys};
+use zabsim_types::Time;
+use zabsim_types::cause::Diagnosis;
+use zabsim_types::presentation::ShownOperation;
+
+/// Maximum number of operations in a message and its diagram.
+const SHOWN_MAX: usize = 16;
+
+const SECOND_NS: i128 = 1_000_000_000;
+
+/// The start and end of an operation in nanoseconds of virtual time. A pending one has no end.
+type IntervalNs = (i128, Option<i128>);
+
+/// The history of all clients. A line number in it is a position among the records, from 1.
+#[derive(Default)]
+pub(super) struct Merged {
+    pub(super) calls: Calls,
+    /// A name such as `worker-2/0` for each process of the merged history.
+    clients: Vec<String>,
+    /// The virtual time at which each entry was written.
+    written_at: Vec<Time>,
+    /// The start and end of each single-entry operation in a diagram, by line.
+    single_entry_times: BTreeMap<u64, (Time, Time)>,
+}
+
+/// Converts an operation's Unix times, in seconds, milliseconds, microseconds or nanoseconds.
+/// Returns `None` if no unit puts them between the start of the run and `written_at`.
+fn virtual_interval(run: &Observed<'_>, operation: &Whole, written_at: Time) -> Option<IntervalNs> {
+    // A client may round a time up.
+    let plausible_ns = 0..=i128::from(written_at.0) * 1_000 + SECOND_NS;
+    let convert = |time: i128| {
+        [1, 1_000, 1_000_000, SECOND_NS]
+            .into_iter()
+            .map(|units_per_second| {
+                (time / units_per_second)
+                    .saturating_sub(i128::from(run.wall_clock_start_us) * 1_000)
+            })
+            .find(|ns| plausible_ns.contains(ns))
+    };
+    let end = match operation.end {
+        Some(end) => Some(convert(end)?),
+        None => None,
+    };
+    Some((convert(operation.call)?, end))
+}
+
+/// Returns the intervals of the single-entry operations, by line. The result is empty if one
+/// process wrote them all with a clock other than Unix time, because its times need no conversion.
+fn virtual_intervals(
+    run: &Observed<'_>,
+    records: &[Record<'_>],
+) -> Result<BTreeMap<u64, IntervalNs>, Fault> {
+    let writers: BTreeSet<_> = records
+        .iter()
+        .map(|record| (record.write.instance, record.write.start))
+        .collect();
+    let (mut intervals, mut resolutions_ns) = (Vec::new(), BTreeMap::new());
+    for (line, Record { entry, write }) in (1..).zip(records) {
+        let Some(operation) = &entry.whole else {
+            continue;
+        };
+        let Some((start, end)) = virtual_interval(run, operation, write.at) else {
+            let problem = "start and end times must be Unix times if several processes write them";
+            return match writers.len() {
+                1 => Ok(BTreeMap::new()),
+                _ => Err(Fault::new(line, problem)),
+            };
+        };
+        let program = &run.author(write).program;
+        let resolution_ns = resolutions_ns.entry(program).or_insert(SECOND_NS);
+        while start % *resolution_ns != 0 || end.unwrap_or(0) % *resolution_ns != 0 {
+            *resolution_ns /= 10;
+        }
+        intervals.push((line, program, start, end));
+    }
+    // A clock reading is truncated, so the operation may have ended at any time in that tick.
+    let widened = intervals.into_iter().map(|(line, program, start, end)| {
+        (
+            line,
+            (
+                start,
+                end.map(|end| end.max(start) + resolutions_ns[program] - 1),
+            ),
+        )
+    });
+    Ok(widened.collect())
+}
+
+impl Merged {
+    pub(super) fn new(
+        run: &Observed<'_>,
+        records: &[Record<'_>],
+        object: Object,
+    ) -> Result<Merged, Fault> {
+        let intervals = virtual_intervals(run, records)?;
+        let (mut merged, mut pairs) = (Merged::default(), Pairs::new(Some(object)));
+        let mut process_numbers = BTreeMap::new();
+        for (line, Record { entry, write }) in (1..).zip(records) {
+            // The reader validates only the entries of numbered processes.
+            let Some(process @ 0..) = entry.process.as_i64() else {
+                return Err(Fault::new(line, "`process` must be a non-negative integer"));
+            };
+            let number = process_numbers
+                .entry((write.instance, write.start, process))
+                .or_insert_with(|| {
+                    merged
+                        .clients
+                        .push(format!("{}/{process}", run.author(write).name));
+                    merged.clients.len() - 1
+                });
+            let mut entry = entry.clone();
+            (entry.line, entry.index, entry.process) = (line, None, (*number).into());
+            if let Some(operation) = &mut entry.whole {
+                let mut shown = (write.at, write.at);
+                if let Some(&(start, end)) = intervals.get(&line) {
+                    (operation.call, operation.end) = (start, end);
+                    let time = |ns: i128| write.at.min(Time((ns / 1_000) as u64));
+                    shown = (time(start), end.map_or(write.at, time));
+                }
+                merged.single_entry_times.insert(line, shown);
+            }
+            merged.written_at.push(write.at);
+            pairs.push(&mut merged.calls, entry)?;
+        }
+        pairs.finish(&mut merged.calls)?;
+        part_keys(&mut merged.calls, object)?;
+        Ok(merged)
+    }
+
+    /// Returns the virtual start and end of a call. An indeterminate call has no end.
+    fn times_of(&self, call: &RawCall) -> (Time, Option<Time>) {
+        match self.single_entry_times.get(&call.line) {
+            Some(&(start, end)) => (start, (call.fate != Fate::Unknown).then_some(end)),
+            None => (
+                self.written_at[call.call as usize - 1],
+                self.written_at.get(call.ret as usize - 1).copied(),
+            ),
+        }
+    }
+
+    /// Describes a counterexample, and returns the time at which its last operation ended.
+    pub(super) fn explain(&self, example: &Counterexample) -> (Time, Diagnosis) {
+        let indices: BTreeSet<&u32> = example
+            .shown
+            .iter()
+            .chain(&example.named)
+            .take(SHOWN_MAX)
+            .collect();
+        let mut message = format!("not linearizable: {}", example.reason);
+        for step in example.steps.iter().take(SHOWN_MAX) {
+            message += &format!("; {step}");
+        }
+        let (mut at, mut operations, mut is_buffered) = (Time::ZERO, Vec::new(), false);
+        for index in indices {
+            let call = &self.calls.calls[*index as usize];
+            let (from, until) = self.times_of(call);
+            let mut shown = ShownOperation::default();
+            shown
+                .client
+                .clone_from(&self.clients[call.process as usize]);
+            (shown.text, shown.from, shown.until) = (call.words(), from, until);
+            shown.place = format!("process {}, line {}", call.process, call.line);
+            shown.conflicts = example.shown.contains(index);
+            message += &format!(
+                "; line {} is {} by process {} ({}) at {from}",
+                call.line, shown.text, call.process, shown.client
+            );
+            at = at.max(until.unwrap_or(from));
+            is_buffered |= until == Some(from);
+            operations.push(shown);
+        }
+        if is_buffered && self.single_entry_times.is_empty() {
+            message += "; an operation took no time, so check that the client flushes each line";
+        }
+        let found = Diagnosis::new("not-linearizable", message);
+        (
+            at,
+            found.with_presentation(|shown| shown.operations = operations),
+        )
+    }
+}
