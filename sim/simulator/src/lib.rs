@@ -27,6 +27,8 @@
 )]
 
 mod directed;
+#[doc(hidden)]
+pub mod divergence;
 mod environment;
 mod faults;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

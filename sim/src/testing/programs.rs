@@ -328,9 +328,9 @@ impl Programs {
                 seeds.len() as u64
             }
             Seeds::Search { seeds, time } => search(seeds, time, &reporter, |seed| {
-                let unexercised = &unexercised;
+                let (unexercised, reporter) = (&unexercised, &reporter);
                 Box::new(move || {
-                    let outcome = self.outcome(seed);
+                    let outcome = reporter.run_with_hosts(seed, || self.outcome(seed));
                     let mut unexercised = unexercised.lock().expect("the mutex is not poisoned");
                     unexercised.see(&outcome);
                     outcome
@@ -380,7 +380,7 @@ impl Programs {
                         let Some(seed) = seeds.get(call_index) else {
                             return;
                         };
-                        let outcome = self.outcome(*seed);
+                        let outcome = reporter.run_with_hosts(*seed, || self.outcome(*seed));
                         if outcome.report.verdict == Verdict::Pass {
                             reporter.warn_once(&outcome);
                             let mut unexercised =

@@ -1,7 +1,8 @@
 //! A test's output: failure messages, saved runs, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
-use std::collections::BTreeSet;
+use super::seeds::{SEED, variable};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::panic::Location;
@@ -10,7 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use zabsim_model::znode;
 use zabsim_simulator::plan::Hint;
-use zabsim_simulator::{PICTURE, RunOutcome, parse_seed, short_seed, unjudged_lock};
+use zabsim_simulator::plan::limits::{Capture, HostActivity};
+use zabsim_simulator::{PICTURE, RunOutcome, divergence, parse_seed, short_seed, unjudged_lock};
 use zabsim_types::run::{RunReport, TimelineEntry, Verdict};
 use zabsim_types::text::by_name;
 
@@ -29,6 +31,8 @@ pub(super) struct Reporter {
     has_warned: AtomicBool,
     /// The hints that have been printed.
     hinted: Mutex<BTreeSet<Hint>>,
+    /// The activity of the hosts in failed runs that have not been saved yet, by seed.
+    unsaved_activity: Mutex<BTreeMap<u64, HostActivity>>,
 }
 
 /// A run that failed.
@@ -62,6 +66,7 @@ impl Reporter {
             filter: Box::new(filter),
             has_warned: AtomicBool::new(false),
             hinted: Mutex::default(),
+            unsaved_activity: Mutex::default(),
         }
     }
 
@@ -132,9 +137,55 @@ impl Reporter {
         }
     }
 
-    /// Saves a run in `target/zabsim`. Returns `None` if the executable is not in Cargo's target
-    /// directory, as for a doctest.
-    fn save(&self, outcome: &RunOutcome, seed: u64, again: &str) -> Option<io::Result<PathBuf>> {
+    /// Executes a run with programs, and keeps the activity of its hosts if it fails. If
+    /// `ZABSIM_SEED` asks to reproduce a saved run and this run differs, prints why.
+    pub(super) fn run_with_hosts(&self, seed: u64, run: impl FnOnce() -> RunOutcome) -> RunOutcome {
+        let (outcome, captured) = Capture::default().host_activity().during(run);
+        let activity = captured.host_activity;
+        if variable(SEED).is_some()
+            && let Some(why) = self.explain_divergence(seed, &outcome.report, &activity)
+        {
+            self.warn(why.trim_end());
+        }
+        if outcome.report.verdict != Verdict::Pass {
+            let unsaved = self.unsaved_activity.lock();
+            unsaved
+                .expect("the mutex is not poisoned")
+                .insert(seed, activity);
+        }
+        outcome
+    }
+
+    /// Removes and returns the activity that [`Self::run_with_hosts`] kept for `seed`.
+    pub(super) fn take_activity(&self, seed: u64) -> Option<HostActivity> {
+        let unsaved = self.unsaved_activity.lock();
+        unsaved.expect("the mutex is not poisoned").remove(&seed)
+    }
+
+    /// Describes how a run differs from the saved run of the same seed. Returns `None` if their
+    /// trace hashes are equal, or if no saved run can be read.
+    fn explain_divergence(
+        &self,
+        seed: u64,
+        report: &RunReport,
+        activity: &HostActivity,
+    ) -> Option<String> {
+        let location = self.run_directory(seed)?;
+        let read = |name| fs::read_to_string(location.join(name)).ok();
+        let saved: RunReport = serde_json::from_str(&read("run.json")?).ok()?;
+        if saved.trace_hash == report.trace_hash {
+            return None;
+        }
+        let changes = divergence::compare(&read(divergence::FILE)?, activity).ok()?;
+        Some(format!(
+            "this run differs from the one saved in {}\n{changes}",
+            short(&location).display()
+        ))
+    }
+
+    /// Returns the directory in `target/zabsim` for a failed run. Returns `None` if the executable
+    /// is not in Cargo's target directory, as for a doctest.
+    fn run_directory(&self, seed: u64) -> Option<PathBuf> {
         let program = std::env::current_exe().ok()?;
         let deps_dir = program.parent().filter(|dir| dir.ends_with("deps"))?;
         let built = deps_dir.parent()?.parent()?;
@@ -142,16 +193,24 @@ impl Reporter {
             .name()
             .replace("::", "-")
             .replace([' ', '/', '\\'], "-");
-        let location = built
-            .join("zabsim")
-            .join(format!("{name}-{}", short_seed(seed)));
+        Some(
+            built
+                .join("zabsim")
+                .join(format!("{name}-{}", short_seed(seed))),
+        )
+    }
+
+    /// Saves a run and returns its directory, or `None` if there is no [`Self::run_directory`].
+    fn save(&self, outcome: &RunOutcome, seed: u64, again: &str) -> Option<io::Result<PathBuf>> {
+        let location = self.run_directory(seed)?;
         let report = RunReport {
             scenario: self.name().to_string(),
             about: "A test".to_string(),
             reproduce: again.to_string(),
             ..outcome.report.clone()
         };
-        Some(save_into(&location, &report, outcome).map(|()| short(&location)))
+        let activity = self.take_activity(seed);
+        Some(save_into(&location, &report, outcome, activity).map(|()| short(&location)))
     }
 
     /// Prints the number of runs of a search that passed. `--show-output` displays it.
@@ -224,12 +283,20 @@ fn short(location: &Path) -> PathBuf {
     short.unwrap_or_else(|| location.to_path_buf())
 }
 
-fn save_into(location: &Path, report: &RunReport, outcome: &RunOutcome) -> io::Result<()> {
+fn save_into(
+    location: &Path,
+    report: &RunReport,
+    outcome: &RunOutcome,
+    activity: Option<HostActivity>,
+) -> io::Result<()> {
     // Files from an earlier build belong to a different run.
     if location.exists() {
         fs::remove_dir_all(location)?;
     }
     fs::create_dir_all(location)?;
+    if let Some(json) = activity.and_then(divergence::to_json) {
+        fs::write(location.join(divergence::FILE), json)?;
+    }
     let mut file = BufWriter::new(File::create(location.join("history.jsonl"))?);
     znode::write(
         &mut file,
@@ -285,6 +352,45 @@ mod tests {
         drop(held);
         one.close().await.expect("closes");
         second.await;
+    }
+
+    #[test]
+    #[ignore = "runs as a child process of the next test"]
+    fn a_program_searches_its_input() {
+        let input = variable("INPUT").expect("the parent sets INPUT");
+        crate::programs()
+            .without_zookeeper()
+            .faults("calm", std::time::Duration::from_secs(1))
+            .start("app", 1, ["grep", "new", &input])
+            .run();
+    }
+
+    #[test]
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+    fn reproducing_a_saved_run_names_the_changed_file() {
+        let program = std::env::current_exe().expect("the test has a path");
+        let input = program.with_extension("input");
+        let test = "testing::reporter::tests::a_program_searches_its_input";
+        let warnings_with = |contents: &str| {
+            fs::write(&input, contents).expect("the directory is writable");
+            let output = std::process::Command::new(&program)
+                .args(["--exact", "--ignored", test])
+                .env(SEED, "1")
+                .env("INPUT", &input)
+                .output()
+                .expect("the test starts");
+            assert_eq!(output.status.success(), contents == "new", "{output:?}");
+            String::from_utf8_lossy(&output.stderr).into_owned()
+        };
+        warnings_with("old");
+        assert!(!warnings_with("old").contains("differs"));
+        let warnings = warnings_with("new");
+        for part in [
+            &format!("changed file: {input:?}"),
+            "difference on host app",
+        ] {
+            assert!(warnings.contains(part), "{part}: {warnings}");
+        }
     }
 
     #[test]

@@ -54,6 +54,8 @@ pub(super) fn search<'a>(
                     let outcome = job();
                     let mut found = found.lock().unwrap_or_else(PoisonError::into_inner);
                     found.take(seed, &outcome, reporter);
+                    // A repeated failure is not saved, so free its activity here.
+                    reporter.take_activity(seed);
                 }
             });
         }

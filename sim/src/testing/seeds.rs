@@ -6,7 +6,7 @@ use zabsim_simulator::{parse_seed, parse_seeds};
 use zabsim_types::text::parse_duration;
 
 /// Selects a single seed.
-const SEED: &str = "ZABSIM_SEED";
+pub(super) const SEED: &str = "ZABSIM_SEED";
 /// Selects a range of seeds to search.
 const SEEDS: &str = "ZABSIM_SEEDS";
 /// Limits the wall-clock duration of a search.

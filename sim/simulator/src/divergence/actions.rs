@@ -1,7 +1,7 @@
 //! Finds the first action in which two executions of a run differ.
 
+use crate::plan::limits::HostAction;
 use std::collections::BTreeMap;
-use zabsim_simulator::plan::limits::HostAction;
 
 /// Describes the earliest difference, or returns `None` if there is none. Hosts are compared
 /// separately, because each runs ahead of the others by a varying amount.

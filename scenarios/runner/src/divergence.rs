@@ -1,0 +1,30 @@
+//! Saves and reads `hosts.json`, which explains why a run with real processes did not reproduce.
+
+use crate::run::Finished;
+use std::path::Path;
+use zabsim_format::library::read_bounded;
+use zabsim_reports::RUN_BYTES_MAX;
+use zabsim_simulator::divergence::{compare, to_json};
+use zabsim_simulator::plan::limits::{Capture, Captured, HostActivity};
+
+pub use zabsim_simulator::divergence::FILE;
+
+/// Calls `run` under `capture`, and adds [`FILE`] to the run's files if it had real processes.
+pub fn record(capture: Capture, run: impl FnOnce() -> Finished) -> (Finished, Captured) {
+    let (mut finished, mut captured) = capture.host_activity().during(run);
+    if let Some(json) = to_json(std::mem::take(&mut captured.host_activity)) {
+        finished.left.insert(FILE.to_string(), json);
+    }
+    (finished, captured)
+}
+
+/// Describes how the activity of a replay differs from the saved `file`. The text is empty if
+/// nothing differs, or if the run was saved without `file`.
+pub fn explain(file: &Path, replay: &HostActivity) -> String {
+    if !file.exists() || *replay == HostActivity::default() {
+        return String::new();
+    }
+    read_bounded(file, RUN_BYTES_MAX, "record of hosts")
+        .and_then(|saved| compare(&saved, replay).map_err(|error| error.to_string()))
+        .unwrap_or_else(|why| format!("cannot compare the hosts: {}: {why}\n", file.display()))
+}

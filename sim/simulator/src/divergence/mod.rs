@@ -1,0 +1,56 @@
+//! Explains why a run with programs or real servers did not reproduce.
+//!
+//! A saved run has a `hosts.json` with digests of the files that its hosts read, and with their
+//! actions. A replay collects the same data and compares the two.
+
+mod actions;
+mod files;
+
+use crate::plan::limits::{HostAction, HostActivity};
+use serde::de::Error as _;
+use serde::{Deserialize, Serialize};
+
+/// The file's name in the directory of a run.
+pub const FILE: &str = "hosts.json";
+
+/// The version of the file's format.
+const SCHEMA: u32 = 1;
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    schema: u32,
+    files: files::Versions,
+    listings: files::Listings,
+    actions: Vec<HostAction>,
+}
+
+/// Returns the contents of [`FILE`], or `None` if the run had no real processes.
+pub fn to_json(activity: HostActivity) -> Option<Vec<u8>> {
+    if activity == HostActivity::default() {
+        return None;
+    }
+    let record = Record {
+        schema: SCHEMA,
+        files: files::versions(&activity.files),
+        listings: activity.listings,
+        actions: activity.actions,
+    };
+    Some(serde_json::to_vec(&record).expect("all keys are strings"))
+}
+
+/// Compares the activity of a replay with the contents of a saved [`FILE`]. Returns one line for
+/// each changed file, followed by the first differing action. The text is empty if nothing differs.
+pub fn compare(saved_json: &str, replay: &HostActivity) -> serde_json::Result<String> {
+    let saved: Record = serde_json::from_str(saved_json)?;
+    if saved.schema != SCHEMA {
+        return Err(serde_json::Error::custom(format!(
+            "saved with schema {}; this build reads schema {SCHEMA}",
+            saved.schema
+        )));
+    }
+    Ok(
+        files::changes(&saved.files, &files::versions(&replay.files))
+            + &files::changed_listings(&saved.listings, &replay.listings)
+            + &actions::first_difference(&saved.actions, &replay.actions).unwrap_or_default(),
+    )
+}
