@@ -381,6 +381,12 @@ fn verdict(report: &RunReport) -> String {
         Verdict::Undecided if is_unrecorded => {
             "undecided: the recorded part passed, and the rest was not checked"
         }
+        Verdict::Undecided
+            if (report.violation.as_ref())
+                .is_some_and(|violation| violation.check == zabsim_types::run::LIMITATION) =>
+        {
+            "undecided: a limitation of zabsim stopped the run"
+        }
         Verdict::Undecided => "undecided: a check reached its effort limit",
     };
     let mut text = if report.as_expected && report.verdict != Verdict::Pass {

@@ -11,6 +11,9 @@ use timeline::{HoldKind, StoredEntry, TimelineEvent};
 /// The version of `RunReport`'s shape that this build writes and reads.
 pub const RUN_SCHEMA: u32 = 3;
 
+/// The check name in the violation of a run that a limitation of zabsim left undecided.
+pub const LIMITATION: &str = "limitation";
+
 /// How a run ended.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

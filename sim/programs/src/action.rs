@@ -57,7 +57,7 @@ fn describe_output(output: &Output) -> Option<String> {
         }
         Output::Exited { code } => format!("exits with code {code}"),
         Output::Killed { signal } => format!("is killed by signal {signal}"),
-        Output::Unknown { call } => format!("cannot continue after {call}"),
+        Output::Unknown { call } => format!("cannot continue: {call}"),
         Output::Hung { thread } => format!("exceeds the CPU time limit in thread {thread:?}"),
         Output::Busy { thread } => format!("never blocks in thread {thread:?}"),
         Output::Wrote { at, length, .. } => format!("writes {length} bytes at file offset {at}"),

@@ -1,11 +1,13 @@
 //! Errors in starting or stepping a program.
 
+use rustix::io::Errno;
+use std::path::Path;
 use std::{fmt, io};
 
 /// The reason why a program cannot run.
 #[derive(Debug)]
 pub enum Error {
-    /// The platform or the executable is not supported.
+    /// The platform or the executable is not supported, or the machine lacks a resource.
     Unfit(String),
     /// The command was not found. The fields are its name and the search path.
     Missing(String, String),
@@ -15,6 +17,22 @@ pub enum Error {
     Over,
     /// The shim sent an invalid message.
     Garbled,
+}
+
+impl Error {
+    /// Attributes a failure to start `executable` to either the machine or the executable.
+    pub(crate) fn from_spawn(executable: &Path, error: io::Error) -> Self {
+        let name = executable.display().to_string();
+        let lacks_resource = matches!(
+            Errno::from_io_error(&error),
+            Some(Errno::AGAIN | Errno::MFILE | Errno::NFILE | Errno::NOMEM | Errno::NOSPC)
+        );
+        if lacks_resource || error.kind() == io::ErrorKind::Unsupported {
+            Self::Unfit(format!("this machine cannot start {name}: {error}"))
+        } else {
+            Self::Start(name, error)
+        }
+    }
 }
 
 impl fmt::Display for Error {

@@ -9,7 +9,7 @@ pub enum End {
     Exited(i32),
     /// The first process was killed by this signal.
     Killed(i32),
-    /// The shim could not perform this operation. This is not a failure of the program.
+    /// The shim could not continue, for this reason. This is not a failure of the program.
     Unknown(String),
     /// A thread exceeded the CPU time limit without making a system call.
     Hung {

@@ -7,8 +7,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
+use zabsim_shim::protocol::HEAP_BYTES;
 use zabsim_shim::protocol::watch::{
-    CALLS, FILE, HUNG, LOST, PROCESS, STALLED_AT, STALLED_MS, THREAD,
+    CALLS, FILE, HEAP_FULL, HEAP_UNMAPPED, HUNG, LOST, PROCESS, STALLED_AT, STALLED_MS, THREAD,
 };
 
 /// The time between checks while the program sends nothing.
@@ -76,6 +77,22 @@ impl Watchdog {
             .as_ref()?
             .write_all_at(&value.to_le_bytes(), offset as u64)
             .ok()
+    }
+
+    /// Explains why a native signal killed a process. The program's own signals and crashes are
+    /// emulated, so the cause is the shim or the machine.
+    pub fn explain_native_kill(&self, signal: i32) -> End {
+        let heap = format!("the shim's {} MiB heap", HEAP_BYTES >> 20);
+        End::Unknown(if self.read(HEAP_FULL) == Some(1) {
+            format!("{heap}, which holds unread pipe and socket data, is full")
+        } else if self.read(HEAP_UNMAPPED) == Some(1) {
+            format!("a process cannot map {heap}; raise its `ulimit -v`")
+        } else {
+            format!(
+                "signal {signal} killed a process outside the simulation; \
+                 check the machine's free memory and seccomp policy"
+            )
+        })
     }
 
     /// Handles the end of a native process other than the first. If the shim still considers it to

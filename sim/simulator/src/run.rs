@@ -312,10 +312,13 @@ fn run_while(
     true
 }
 
-/// Returns the ending if a violation, panic or livelock has halted the run.
+/// Returns the ending if a violation, limitation, panic or livelock has halted the run.
 fn ended_early(simulator: &Simulator) -> Option<Ending> {
     if simulator.violated {
         return Some(Ending::Violated);
+    }
+    if simulator.limitation.is_some() {
+        return Some(Ending::LivenessWaived("the run ended early".to_string()));
     }
     let panicked = simulator.panicked.clone().map(Ending::Panicked);
     panicked.or_else(|| simulator.livelock.clone().map(Ending::Stuck))

@@ -176,6 +176,22 @@ fn a_missing_command_is_an_error() {
     assert!(matches!(missing, Error::Missing(..)), "{missing}");
 }
 
+#[test]
+fn a_kill_by_the_machine_is_not_a_crash_of_the_program() {
+    use rustix::process::{Pid, Signal, kill_process};
+    let (step, mut program) = run("nap");
+    let process = Pid::from_raw(program.group()).expect("the ID is positive");
+    kill_process(process, Signal::KILL).expect("the program is running");
+    let end = program
+        .step(step.now, u64::MAX, &[])
+        .expect("the step succeeds")
+        .end;
+    assert!(
+        matches!(&end, Some(End::Unknown(why)) if why.contains("signal 9")),
+        "{end:?}"
+    );
+}
+
 /// Counts the live processes in a native process group.
 fn alive(group: i32) -> usize {
     let all = std::fs::read_dir("/proc")

@@ -51,6 +51,8 @@ pub enum HostEvent {
     },
     /// The scenario probably does not test what its author intended.
     Warning(String),
+    /// zabsim cannot simulate the host further, for this reason. The run ends as undecided.
+    Limitation(String),
     /// The program did not become ready within its start timeout.
     NeverReady,
     /// The service was not running and ready at the end.

@@ -6,17 +6,17 @@ use zabsim_programs::End;
 /// The reason for ending a program that prints too much.
 pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
 
+/// Converts the end of a program. Fails with the reason if a limitation of zabsim ended it.
+///
 /// These texts enter fingerprints. To reword one, update `FINGERPRINT_TEXTS` too.
-pub(super) fn program_end(end: End) -> ProgramEnd {
-    match end {
+pub(super) fn program_end(end: End) -> Result<ProgramEnd, String> {
+    Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),
         End::Killed(signal) => ProgramEnd::Killed(signal),
-        End::Unknown(call) => ProgramEnd::Failed(format!(
-            "cannot continue: it made a system call that is not simulated, {call}"
-        )),
+        End::Unknown(why) => return Err(why),
         End::Flooded => ProgramEnd::Failed(FLOODED.to_string()),
         End::Blocked(call) => {
-            ProgramEnd::Hung(format!("is blocked outside the simulation, in {call}"))
+            return Err(format!("{call} blocked outside the simulation"));
         }
         End::Hung { thread, stack } => ProgramEnd::Hung(format!(
             "exceeded the CPU watchdog: its thread {thread} makes no system calls{}",
@@ -26,7 +26,7 @@ pub(super) fn program_end(end: End) -> ProgramEnd {
             "never blocks: its thread {thread} is in a busy loop{}",
             functions(&stack)
         )),
-    }
+    })
 }
 
 /// Formats the function names of a stack trace on one line, without source locations. Returns an

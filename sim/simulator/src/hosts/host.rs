@@ -31,6 +31,8 @@ pub(crate) enum Effect {
     Output(Output),
     Event(Event),
     Exit(ProgramEnd),
+    /// The processes ended because zabsim cannot simulate them further, for this reason.
+    Limitation(String),
 }
 
 pub(crate) struct Host {
@@ -128,7 +130,7 @@ impl Host {
             .drain(..)
             .filter_map(|(_, effect)| match effect {
                 Effect::Output(output) => Some(output),
-                Effect::Event(_) | Effect::Exit(_) => None,
+                Effect::Event(_) | Effect::Exit(_) | Effect::Limitation(_) => None,
             });
         self.disk.roll_back(ahead.collect())?;
         if let Some(scratch) = self
@@ -315,10 +317,7 @@ impl Host {
         // Round up, so that no effect appears early.
         let time = |ns: u64| self.clock.time_of_reading(ns.div_ceil(1_000), start);
         let (at, end) = match process.program.wait() {
-            Err(error) => (
-                start,
-                ProgramEnd::Failed(format!("cannot continue: {error}")),
-            ),
+            Err(error) => (start, Err(error.to_string())),
             Ok(step) => {
                 let (name, program) = (&self.launch.host, &mut process.program);
                 let events = record_step(
@@ -348,7 +347,8 @@ impl Host {
                 }
             }
         };
-        self.effects.push_back((at, Effect::Exit(end)));
+        self.effects
+            .push_back((at, end.map_or_else(Effect::Limitation, Effect::Exit)));
         self.process = None;
         None
     }

@@ -65,7 +65,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
     if let Err(why) = live.simulator.add_programs(programs) {
-        let failed = ProgramEvent::Ends(ProgramEnd::Failed(why));
+        let failed = HostEvent::Limitation(format!("it {why}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
     }

@@ -73,9 +73,12 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let checks_time = checks_started.elapsed() + Duration::from_nanos(simulator.checks_ns());
     checks.push(liveness_report(&simulator, &ending));
     let at_ms = simulator.now.as_ms();
+    let limitation = simulator.limitation.take();
+    let limitation = limitation.map(|why| violation_of(zabsim_types::run::LIMITATION, at_ms, why));
     let (verdict, found) = match (violation, ending) {
         (_, Ending::Panicked(why)) => (Verdict::Crashed, Some(violation_of("panic", at_ms, why))),
         (Some(violation), _) => (Verdict::Fail, Some(violation)),
+        (None, _) if limitation.is_some() => (Verdict::Undecided, limitation),
         (None, Ending::Stuck(why)) => (Verdict::Stuck, Some(violation_of("liveness", at_ms, why))),
         (None, Ending::Finished { .. } | Ending::LivenessWaived(_)) => {
             match simulator

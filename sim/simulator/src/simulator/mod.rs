@@ -133,6 +133,8 @@ pub(crate) struct Simulator {
     pub(crate) violated: bool,
     /// The message of a panic or fatal simulation error, if there was one.
     pub(crate) panicked: Option<Diagnosis>,
+    /// The limitation of zabsim that stopped the run, if one did.
+    pub(crate) limitation: Option<Diagnosis>,
     /// A description of a loop that keeps virtual time from advancing, if one was detected.
     pub(crate) livelock: Option<Diagnosis>,
     /// The step counter, which advances with each event.
@@ -238,6 +240,7 @@ impl Simulator {
             stepping: None,
             violated: false,
             panicked: None,
+            limitation: None,
             livelock: None,
             step_counter: StepCounter::default(),
             events_at_instant: 0,
@@ -397,9 +400,12 @@ impl Simulator {
         true
     }
 
-    /// Whether a violation, panic or endless loop has stopped the run.
+    /// Whether a violation, panic, endless loop or limitation has stopped the run.
     pub(crate) fn halted(&self) -> bool {
-        self.violated || self.panicked.is_some() || self.livelock.is_some()
+        self.violated
+            || self.panicked.is_some()
+            || self.livelock.is_some()
+            || self.limitation.is_some()
     }
 
     /// Whether the run accepts no more external input.

@@ -199,6 +199,13 @@ impl Simulator {
         self.nemesis.origin()
     }
 
+    /// Halts the run because of a limitation of zabsim or the machine. The host is not at fault.
+    pub(super) fn halt_at_limitation(&mut self, host: &str, why: &str) {
+        let message = format!("zabsim cannot simulate {host}: {why}");
+        self.limitation
+            .get_or_insert(Diagnosis::new("not-simulated", message).with_error(why));
+    }
+
     fn host_event(&mut self, id: ProgramId, event: HostEvent, recorded: &ProgramEvent) {
         if let HostEvent::Declared {
             name,
@@ -225,7 +232,8 @@ impl Simulator {
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
-            // These two are prose, which stays out of the trace hash.
+            // These three are prose, which stays out of the trace hash.
+            HostEvent::Limitation(why) => return self.halt_at_limitation(&name, &why),
             HostEvent::Warning(summary) => {
                 return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
             }

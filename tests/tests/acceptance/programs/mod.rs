@@ -9,6 +9,7 @@ mod data_loss;
 mod divergence;
 mod hints;
 mod init;
+mod limitations;
 mod power_loss;
 mod properties;
 mod protocol;

@@ -147,7 +147,7 @@ pub enum Output {
     },
     /// The shim cannot continue, because of a limitation of zabsim or of the machine.
     Unknown {
-        /// The operation that failed.
+        /// The reason.
         call: String,
     },
     /// A thread exceeded the CPU time limit without making a system call.

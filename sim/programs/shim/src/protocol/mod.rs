@@ -44,6 +44,10 @@ pub mod watch {
     pub const HUNG: usize = 20;
     /// Set by the watchdog to the CPU time of the stall, in milliseconds.
     pub const STALLED_MS: usize = 24;
+    /// Set by the shim to 1 if its heap is full. It then cannot allocate a report.
+    pub const HEAP_FULL: usize = 28;
+    /// Set by the shim to 1 if a process cannot map the heap.
+    pub const HEAP_UNMAPPED: usize = 32;
     /// The descriptor of the shared memory in every process.
     pub const FILE: i32 = 4093;
 }

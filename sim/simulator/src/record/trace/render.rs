@@ -78,6 +78,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Traffic { bytes, digest } => {
             format!("sent {bytes} bytes to other hosts, with hash {digest:08x}")
         }
+        HostEvent::Limitation(why) => format!("cannot be simulated: {why}"),
         HostEvent::Warning(text) => format!("warning: {text}"),
         HostEvent::Assertion(line) | HostEvent::CutAssertion(line) => {
             format!("reports through its SDK: {line}")

@@ -230,6 +230,8 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
     let Some((name, first)) = first else { return };
     let takes_precedence = match (&report.violation, first.verdict) {
         (None, _) => true,
+        // The programs were stopped before they could meet their expectations.
+        (Some(known), _) if known.check == zabsim_types::run::LIMITATION => false,
         // A program often exits because of the violation that it has just reported.
         (Some(known), Verdict::Fail) if known.check == "program" => first.at.as_ms() <= known.at_ms,
         (Some(_), verdict) => verdict == Verdict::Fail && report.verdict == Verdict::Undecided,

@@ -24,7 +24,7 @@ pub(super) use servers::accepts_client;
 
 use super::Simulator;
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::{HostOrder, Impairment};
+use crate::environment::host_event::{HostEvent, HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::hosts::launch::min_latency_us;
 use crate::hosts::network::{Delivery, HostId, Network, Timeouts};
@@ -33,7 +33,7 @@ use crate::hosts::{Effect, Host, Loss};
 use crate::plan::Unsynced;
 use std::io;
 use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
-use zabsim_types::{Time, diagnosis};
+use zabsim_types::Time;
 
 /// A service that fails this often after all faults have ended is in a crash loop.
 const CRASH_LOOP_FAILURES: u32 = 3;
@@ -174,6 +174,7 @@ impl Simulator {
         match effect {
             Effect::Output(output) => self.perform_output(host, output),
             Effect::Event(event) => self.perform_event(host, event),
+            Effect::Limitation(why) => self.report_limitation(host, why),
             Effect::Exit(_) => unreachable!("supervisors handle exits"),
         }
     }
@@ -260,7 +261,11 @@ impl Simulator {
         let capture = self.trace.capture.clone();
         let machine = self.host(host);
         (machine.launch.address, machine.launch.names) = (address, names);
-        machine.start(now.plus(delay_us), capture)?;
+        let started = machine.start(now.plus(delay_us), capture);
+        if let Err(Error::Unfit(why)) = &started {
+            self.report_limitation(host, why.clone());
+        }
+        started?;
         self.schedule_host(host);
         Ok(())
     }
@@ -275,15 +280,20 @@ impl Simulator {
         self.check_disk_io(host, loss)
     }
 
+    /// Halts the run because zabsim cannot simulate `host` further.
+    fn report_limitation(&mut self, host: HostId, why: String) {
+        if self.is_server(host) {
+            let name = self.hosts().names[host].clone();
+            self.halt_at_limitation(&name, &why);
+        } else {
+            self.report(host, HostEvent::Limitation(why));
+        }
+    }
+
     /// Halts the run if an operation on the host's real files failed.
     fn check_disk_io<T>(&mut self, host: HostId, result: io::Result<T>) -> Option<T> {
         if let Err(error) = &result {
-            let name = &self.hosts().names[host];
-            let why = diagnosis!(
-                "disk-not-simulated",
-                "the disk of {name} cannot be simulated: {error}"
-            );
-            self.panicked.get_or_insert(why.with_error(error));
+            self.report_limitation(host, format!("its disk cannot be updated: {error}"));
         }
         result.ok()
     }

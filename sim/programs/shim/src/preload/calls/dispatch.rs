@@ -55,7 +55,7 @@ impl Task {
             }
         }
         if matches!(call, tgkill) && context.interrupted_shim() {
-            self.fail("an operation that made the shim panic or run out of memory");
+            self.fail("the shim panicked");
         }
         // The dynamic linker compares inodes with those that it saw before the shim started.
         let is_fstat = call == fstat || (call == newfstatat && a[3] & AT_EMPTY_PATH != 0);
@@ -69,7 +69,12 @@ impl Task {
         } else if let Err(EFBIG) = result
             && !matches!(call, semop | semtimedop)
         {
+            if self.process().attributes.limits[RLIMIT_FSIZE][0] == self.setup.file_bytes {
+                self.warn_of_limit("zabsim's limit on the size of a file");
+            }
             self.raise(SIGXFSZ);
+        } else if result == Err(EMFILE) && self.descriptor_limit() == reserved::FIRST {
+            self.warn_of_limit("zabsim's limit on open files");
         }
         result
     }

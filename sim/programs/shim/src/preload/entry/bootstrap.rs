@@ -27,13 +27,13 @@ pub fn run() -> ! {
     link::send(&prepared.err().map_or(0, |error| error.0));
     if prepared.is_ok() {
         let Errno(error) = task.commit_exec();
-        task.fail(&format!("execve, which failed with error {error}"));
+        task.fail(&format!("the native execve failed (errno {error})"));
     }
     exit()
 }
 
 /// Exits before the program's code can run without interception.
-pub fn exit() -> ! {
+fn exit() -> ! {
     const CANNOT_RUN: usize = 125;
     loop {
         let _ = native!(exit_group, CANNOT_RUN);

@@ -57,8 +57,11 @@ extern "C" fn start_as_executable(stack: usize) -> ! {
     let (task, argument_count) = attach(stack);
     match loader::load(task, stack, argument_count) {
         Ok((entry, stack)) => arch::start_program(entry, stack),
-        // Linux also kills a process whose `execve` fails this late.
-        Err(_) => task.exit_process(SIGSEGV),
+        // Linux also kills a process whose executable turns out to be malformed this late.
+        Err(ENOEXEC) => task.exit_process(SIGSEGV),
+        Err(Errno(error)) => task.fail(&format!(
+            "the shim cannot load an executable (errno {error})"
+        )),
     }
 }
 
@@ -70,14 +73,14 @@ extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize)
     unsafe { setvbuf(stdout, std::ptr::null_mut(), LINE_BUFFERED, 0) };
     let (task, _) = attach(arguments - 8);
     if adopt_glibc(task, environment).is_err() {
-        task.fail("preloading into this version of glibc");
+        task.fail("the shim does not support this version of glibc");
     }
 }
 
 /// Connects the process to the kernel and starts interception. Returns the number of arguments.
 fn attach(stack: usize) -> (Task, usize) {
     if heap::map().is_err() {
-        bootstrap::exit();
+        heap::abort_with_flag(crate::protocol::watch::HEAP_UNMAPPED);
     }
     let mut task = Task;
     if !task.link.started {
@@ -87,10 +90,10 @@ fn attach(stack: usize) -> (Task, usize) {
     let argument_count = task.finish_exec();
     task.process().image.stack_start = stack;
     if traps::install(task).is_err() {
-        task.fail("syscall user dispatch, which requires Linux 5.11 or newer");
+        task.fail("syscall user dispatch is unavailable; it requires Linux 5.11 or newer");
     }
     if vdso::patch(getauxval(AT_SYSINFO_EHDR)).is_err() {
-        task.fail("patching the vDSO, which this kernel seals");
+        task.fail("the shim cannot patch the vDSO, which this kernel seals");
     }
     if arch::trap_rdtsc(true).is_err() {
         let message = "PR_SET_TSC is blocked; a program that uses rdtsc may not reproduce".into();

@@ -87,9 +87,7 @@ extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
         return resume(context, None);
     }
     if context.interrupted_shim() {
-        Task.fail(&format!(
-            "an operation that crashed the shim with signal {signal}"
-        ));
+        Task.fail(&format!("the shim crashed with signal {signal}"));
     }
     Task.deliver_fault(context, *info);
 }

@@ -2,6 +2,7 @@
 
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
+use crate::preload::sys::kill_program;
 use crate::protocol::{Control, Field, Input, Report, Resume, frame};
 use std::collections::BTreeSet;
 use std::mem::take;
@@ -55,13 +56,6 @@ pub fn receive<T: Field>() -> T {
     let mut bytes = vec![0u8; length as usize];
     transfer(nr::recvfrom, bytes.as_mut_ptr() as usize, bytes.len());
     T::take(&mut bytes.as_slice()).unwrap_or_else(|| kill_program())
-}
-
-/// Kills the program's native process group, because the simulator is gone.
-fn kill_program() -> ! {
-    loop {
-        let _ = native!(kill, 0, SIGKILL);
-    }
 }
 
 impl Task {
@@ -152,7 +146,13 @@ impl Task {
         }
     }
 
-    /// Ends the program because the shim cannot continue.
+    /// Warns that a call fails because of `limit`, which a real host might not have.
+    pub fn warn_of_limit(self, limit: &str) {
+        let message = format!("a system call failed because of {limit}");
+        self.event_once(Event::Warning { message });
+    }
+
+    /// Ends the program because the shim cannot continue. `reason` is a complete clause.
     pub fn fail(self, reason: &str) -> ! {
         self.finish(Output::Unknown {
             call: reason.into(),

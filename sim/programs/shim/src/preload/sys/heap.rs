@@ -48,7 +48,7 @@ unsafe impl GlobalAlloc for SharedHeap {
         let size = 1 << class;
         let offset = state.used.max(PAGE).next_multiple_of(size);
         if offset.saturating_add(size) > SIZE {
-            return std::ptr::null_mut();
+            abort_with_flag(crate::protocol::watch::HEAP_FULL);
         }
         state.used = offset + size;
         (START + offset) as *mut u8
@@ -81,6 +81,14 @@ pub fn map() -> SysResult {
         flags,
         reserved::HEAP
     )
+}
+
+/// Sets a word from [`crate::protocol::watch`] to 1 and kills the program. This reports a failure
+/// to the simulator even if the heap is full or not mapped.
+pub fn abort_with_flag(offset: usize) -> ! {
+    let flag = 1i32;
+    let _ = native!(pwrite64, reserved::HEAP, &raw const flag, 4, offset);
+    super::kill_program()
 }
 
 /// Returns the word at an offset from [`crate::protocol::watch`].

@@ -30,6 +30,13 @@ macro_rules! native {
 }
 pub(crate) use native;
 
+/// Kills the program's native process group.
+pub fn kill_program() -> ! {
+    loop {
+        let _ = native!(kill, 0, crate::abi::SIGKILL);
+    }
+}
+
 /// The descriptors that the shim keeps open in every process.
 pub mod reserved {
     pub const FIRST: i32 = 4089;

@@ -65,9 +65,13 @@ impl Task {
             return self.unsupported("clone with partly shared resources", EINVAL);
         }
         let alive = self.select_processes(|_, process| !process.zombie).len();
-        if self.threads.len() as u64 >= self.process().attributes.limits[RLIMIT_NPROC][0]
+        if self.threads.len() >= self.setup.threads as usize
             || (!is_thread && alive >= self.setup.processes as usize)
         {
+            self.warn_of_limit("zabsim's limit on processes and threads");
+            return Err(EAGAIN);
+        }
+        if self.threads.len() as u64 >= self.process().attributes.limits[RLIMIT_NPROC][0] {
             return Err(EAGAIN);
         }
         let shim_stack = if is_thread {
@@ -184,6 +188,9 @@ impl Task {
             Record::release(address);
             self.set_running(record.parent.0);
             self.thread().wake(Woken::Event);
+            if result == Err(EAGAIN) {
+                self.warn_of_limit("the machine's limit on processes and threads");
+            }
             self.threads.remove(&child);
             self.timers.retain(|(pid, _), _| *pid != child);
             for file in self

@@ -1,0 +1,44 @@
+//! Tests that a limitation of zabsim is not reported as the failure of a program.
+
+use super::cluster::{Outcome, python, shell};
+
+#[test]
+fn a_failure_of_the_shim_leaves_the_run_undecided() {
+    let fill_pipes = "import fcntl
+while True:
+    _, pipe = os.pipe(); fcntl.fcntl(pipe, 1031, 1 << 20); os.write(pipe, bytes(1 << 20))";
+    let (in_first, in_child) = (
+        "ulimit -v 99999; exec true",
+        "sleep 1; ulimit -v 99999; env; :",
+    );
+    for (scenario, reason) in [
+        (python("app", "", fill_pipes), "socket data, is full"),
+        (shell("app", "", in_first), "ulimit -v"),
+        (shell("app", "ready = { port = 80 }", in_first), "ulimit -v"),
+        (shell("app", "restart = '1s'", in_child), "ulimit -v"),
+    ] {
+        let Outcome { code, text, report } = Outcome::of(&scenario);
+        assert_eq!(code, 6, "{text}");
+        assert!(text.contains("a limitation of zabsim"), "{text}");
+        let message = report.violation.expect("the report has a reason").message;
+        assert!(
+            message.starts_with("zabsim cannot simulate app: ") && message.contains(reason),
+            "{message}"
+        );
+    }
+}
+
+#[test]
+fn a_limit_that_fails_a_system_call_is_named() {
+    for (script, limit) in [
+        ("while True: os.dup(0)", "open files"),
+        ("while True: os.fork() or time.sleep(99)", "processes"),
+        ("open('f', 'w').truncate(2 << 30)", "the size of a file"),
+    ] {
+        let text = Outcome::of(&python("app", "", script)).text;
+        assert!(
+            text.contains(&format!("zabsim's limit on {limit}")),
+            "{text}"
+        );
+    }
+}
