@@ -26,6 +26,8 @@ const SECTOR: u64 = 512;
 pub(crate) struct Disk {
     directory: PathBuf,
     kept: PathBuf,
+    /// Contains the temporary directories, from which files can be renamed or linked onto the disk.
+    scratch: PathBuf,
     /// The unsynced writes by inode, and the unsynced directory changes. Each has a sequence
     /// number.
     writes: Lookup<u64, Vec<(u64, Output)>>,
@@ -62,12 +64,14 @@ impl Disk {
     pub(crate) fn new(
         directory: PathBuf,
         kept: PathBuf,
+        scratch: PathBuf,
         crash_stream: Stream,
         directory_sync: bool,
     ) -> Disk {
         Disk {
             directory,
             kept,
+            scratch,
             writes: Lookup::new(),
             names: Vec::new(),
             changes: 0,
@@ -156,7 +160,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Applies a crash by rolling back the unsynced changes that do not survive.
+    /// Applies a crash by rolling back the unsynced changes that do not survive. A machine crash
+    /// also removes all temporary files.
     pub(crate) fn crash(&mut self, unsynced: Unsynced) -> io::Result<Loss> {
         let mut loss = Loss::default();
         if unsynced == Unsynced::Kept {
@@ -208,6 +213,14 @@ impl Disk {
                 _ => loss.kept += 1,
             }
         }
+        // The temporary directories themselves remain, because symbolic links may point to them.
+        for entry in fs::read_dir(&self.scratch)? {
+            let temporary = entry?;
+            if temporary.file_type()?.is_dir() {
+                fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o755))?;
+                super::directory::empty(&temporary.path())?;
+            }
+        }
         Ok(loss)
     }
 
@@ -216,7 +229,7 @@ impl Disk {
         let (mut changes, mut inodes) = (std::mem::take(&mut self.names), InodeIndex::default());
         changes.retain(|(_, change)| self.has_paths_of(change));
         for (inode, writes) in std::mem::take(&mut self.writes).into_any_order() {
-            if inodes.of(inode, &self.directory, &self.kept)?.is_some() {
+            if inodes.of(inode, self)?.is_some() {
                 changes.extend(writes);
             }
         }
@@ -224,7 +237,8 @@ impl Disk {
         Ok(changes.into_iter().map(|(_, change)| change).collect())
     }
 
-    /// Whether all paths in `change` are on this disk, after following links.
+    /// Whether all paths in `change` are on this disk, after following links. The source of a
+    /// rename may also be a temporary file.
     fn has_paths_of(&self, change: &Output) -> bool {
         let has = |path: &[u8]| {
             let path = self.path(path);
@@ -236,7 +250,9 @@ impl Disk {
         };
         match change {
             Output::Made { path } | Output::Removed { path, .. } => has(path),
-            Output::Moved { from, to, .. } => has(from) && has(to),
+            Output::Moved { from, to, .. } => {
+                (has(from) || self.path(from).starts_with(&self.scratch)) && has(to)
+            }
             _ => true,
         }
     }
@@ -251,7 +267,7 @@ impl Disk {
                 size,
                 old,
             } => {
-                let Some(path) = inodes.of(*file, &self.directory, &self.kept)? else {
+                let Some(path) = inodes.of(*file, self)? else {
                     return Ok(());
                 };
                 // The program may have made the file read-only since.
@@ -370,11 +386,27 @@ fn ignore_settled(result: io::Result<()>) -> io::Result<()> {
 struct InodeIndex(Option<Lookup<u64, (PathBuf, u64)>>);
 
 impl InodeIndex {
-    fn of(&mut self, inode: u64, directory: &Path, kept: &Path) -> io::Result<Option<PathBuf>> {
+    fn of(&mut self, inode: u64, disk: &Disk) -> io::Result<Option<PathBuf>> {
         if self.0.is_none() {
-            let mut found = Lookup::new();
-            for directory in [kept, directory] {
-                index_files(directory, &mut found)?;
+            let mut found: Lookup<u64, (PathBuf, u64)> = Lookup::new();
+            for directory in [&disk.kept, &disk.directory] {
+                visit_files(directory, &mut |path, metadata| {
+                    let (_, elsewhere) = found
+                        .entry(metadata.ino())
+                        .or_insert((path, metadata.nlink()));
+                    *elsewhere = elsewhere.saturating_sub(1);
+                })?;
+            }
+            if found
+                .in_any_order()
+                .any(|(_, (_, elsewhere))| *elsewhere > 0)
+            {
+                // Links in the temporary directories do not belong to the user.
+                visit_files(&disk.scratch, &mut |_, metadata| {
+                    if let Some((_, elsewhere)) = found.get_mut(&metadata.ino()) {
+                        *elsewhere = elsewhere.saturating_sub(1);
+                    }
+                })?;
             }
             self.0 = Some(found);
         }
@@ -391,196 +423,18 @@ impl InodeIndex {
     }
 }
 
-fn index_files(directory: &Path, found: &mut Lookup<u64, (PathBuf, u64)>) -> io::Result<()> {
+/// Calls `visit` for each file in a tree, except symbolic links.
+fn visit_files(directory: &Path, visit: &mut dyn FnMut(PathBuf, fs::Metadata)) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         match entry.file_type()?.is_dir() {
-            true => index_files(&entry.path(), found)?,
+            true => visit_files(&entry.path(), visit)?,
             false if entry.file_type()?.is_symlink() => {}
-            false => {
-                let metadata = entry.metadata()?;
-                let (_, elsewhere) = found
-                    .entry(metadata.ino())
-                    .or_insert((entry.path(), metadata.nlink()));
-                *elsewhere = elsewhere.saturating_sub(1);
-            }
+            false => visit(entry.path(), entry.metadata()?),
         }
     }
     Ok(())
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::hosts::directory::RunDirectory;
-
-    struct Bench {
-        directory: RunDirectory,
-        disk: Disk,
-    }
-
-    impl Bench {
-        fn new() -> Bench {
-            let directory = RunDirectory::take().unwrap();
-            let [data, kept] = ["s1", "kept"].map(|name| directory.path().join(name));
-            fs::create_dir_all(data.join("data")).unwrap();
-            fs::create_dir(&kept).unwrap();
-            let disk = Disk::new(data, kept, Stream::new(1, "test", 0), false);
-            Bench { directory, disk }
-        }
-
-        fn path(&self, name: &str) -> PathBuf {
-            self.directory.path().join("s1/data").join(name)
-        }
-
-        fn inode(&self, name: &str) -> u64 {
-            fs::metadata(self.path(name)).unwrap().ino()
-        }
-
-        /// Appends to a file and reports the change as the shim would.
-        fn append(&mut self, name: &str, text: &str) {
-            let old = fs::read(self.path(name)).unwrap_or_default();
-            if !self.path(name).exists() {
-                let path = format!("data/{name}").into_bytes();
-                self.disk.record(Output::Made { path });
-            }
-            fs::write(self.path(name), [&old, text.as_bytes()].concat()).unwrap();
-            self.disk.record(Output::Wrote {
-                file: self.inode(name),
-                at: old.len() as u64,
-                length: text.len() as u64,
-                size: old.len() as u64,
-                old: Vec::new(),
-            });
-        }
-
-        fn sync(&mut self, name: &str) {
-            let path = self.path(name).canonicalize().unwrap();
-            if path.is_dir() {
-                self.disk.sync_directory(path.as_os_str().as_bytes());
-            }
-            let (file, name) = (self.inode(name), name.to_string());
-            self.disk.record(Output::Synced { file, name });
-        }
-
-        fn read(&self, name: &str) -> Option<String> {
-            fs::read_to_string(self.path(name)).ok()
-        }
-    }
-
-    #[test]
-    fn a_crash_leaves_files_outside_the_disk_alone() {
-        let mut bench = Bench::new();
-        std::os::unix::fs::symlink(bench.directory.path(), bench.path("link")).unwrap();
-        for name in ["../../outside", "link/linked"] {
-            bench.append(name, "one");
-            assert_eq!(bench.disk.crash(Unsynced::Lost).unwrap(), Loss::default());
-            assert_eq!(bench.read(name).as_deref(), Some("one"));
-        }
-    }
-
-    #[test]
-    fn a_crash_leaves_a_file_with_a_hard_link_outside_the_disk_alone() {
-        let mut bench = Bench::new();
-        bench.append("log", "one ");
-        bench.sync("log");
-        fs::hard_link(bench.path("log"), bench.path("../../outside")).unwrap();
-        bench.append("log", "two");
-        bench.disk.crash(Unsynced::Lost).unwrap();
-        assert_eq!(bench.read("../../outside").as_deref(), Some("one two"));
-    }
-
-    #[test]
-    fn a_power_loss_drops_unsynced_writes() {
-        let mut bench = Bench::new();
-        bench.append("log", "one ");
-        bench.sync("log");
-        bench.append("log", "two ");
-        bench.append("log", "three");
-        bench.append("new", "x");
-        let loss = bench.disk.crash(Unsynced::Lost).unwrap();
-        assert_eq!((loss.lost, loss.kept), (4, 0));
-        assert_eq!(bench.read("log").as_deref(), Some("one "));
-        assert_eq!(bench.read("new"), None);
-        bench.append("log", "two");
-        assert_eq!(bench.disk.crash(Unsynced::Kept).unwrap().kept, 1);
-        assert_eq!(bench.read("log").as_deref(), Some("one two"));
-        bench.disk.crash(Unsynced::Lost).unwrap();
-        assert_eq!(bench.read("log").as_deref(), Some("one "));
-    }
-
-    #[test]
-    fn a_lost_rename_restores_the_replaced_file() {
-        let mut bench = Bench::new();
-        bench.append("epoch", "1");
-        bench.sync("epoch");
-        bench.append("epoch.tmp", "2");
-        bench.sync("epoch.tmp");
-        fs::hard_link(bench.path("epoch"), bench.directory.path().join("kept/1")).unwrap();
-        fs::rename(bench.path("epoch.tmp"), bench.path("epoch")).unwrap();
-        let moved = Output::Moved {
-            from: b"data/epoch.tmp".to_vec(),
-            to: b"data/epoch".to_vec(),
-            kept: 1,
-        };
-        bench.disk.record(moved);
-        bench.disk.crash(Unsynced::Lost).unwrap();
-        assert_eq!(bench.read("epoch").as_deref(), Some("1"));
-        assert_eq!(bench.read("epoch.tmp").as_deref(), Some("2"));
-    }
-
-    #[test]
-    fn writes_ahead_of_the_simulator_are_rolled_back() {
-        let mut bench = Bench::new();
-        bench.append("log", "one ");
-        let size = 4;
-        fs::write(bench.path("log"), "one two").unwrap();
-        let ahead = Output::Wrote {
-            file: bench.inode("log"),
-            at: size,
-            length: 3,
-            size,
-            old: Vec::new(),
-        };
-        bench.disk.roll_back(vec![ahead]).unwrap();
-        assert_eq!(bench.read("log").as_deref(), Some("one "));
-    }
-
-    #[test]
-    fn a_new_file_may_need_the_sync_of_its_own_directory() {
-        for (directory_sync, synced, is_there) in [
-            (false, "log", true),
-            (true, "log", false),
-            (true, "..", false),
-            (true, ".", true),
-        ] {
-            let mut bench = Bench::new();
-            bench.disk.directory_sync = directory_sync;
-            bench.append("log", "one");
-            bench.sync("log");
-            bench.sync(synced);
-            bench.disk.crash(Unsynced::Lost).unwrap();
-            let expected = is_there.then_some("one");
-            assert_eq!(bench.read("log").as_deref(), expected, "{synced}");
-        }
-    }
-
-    #[test]
-    fn a_renamed_log_does_not_overwrite_its_synced_successor() {
-        let mut bench = Bench::new();
-        bench.disk.directory_sync = true;
-        bench.append("log", "old");
-        bench.disk.flush();
-        fs::rename(bench.path("log"), bench.path("../aside")).unwrap();
-        bench.disk.record(Output::Moved {
-            from: b"data/log".to_vec(),
-            to: b"aside".to_vec(),
-            kept: 0,
-        });
-        bench.append("log", "new");
-        bench.sync("log");
-        bench.sync(".");
-        bench.disk.crash(Unsynced::Lost).unwrap();
-        assert_eq!(bench.read("log").as_deref(), Some("new"));
-    }
-}
+mod tests;

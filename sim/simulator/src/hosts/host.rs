@@ -133,14 +133,6 @@ impl Host {
                 Effect::Event(_) | Effect::Exit(_) | Effect::Limitation(_) => None,
             });
         self.disk.roll_back(ahead.collect())?;
-        if let Some(scratch) = self
-            .options
-            .scratch_directory
-            .as_ref()
-            .filter(|_| unsynced != Unsynced::Kept)
-        {
-            super::directory::empty(scratch)?;
-        }
         self.disk.crash(unsynced)
     }
 

@@ -110,3 +110,72 @@ fn a_result_can_be_renamed_out_of_the_simulation() {
     Outcome::passing(&python("store", "", &script));
     assert!(result.exists());
 }
+
+/// Runs Python `steps` with a durable file `f` that contains "old", and a descriptor `t` for
+/// the file `T` in the temporary directory `D`, which contains an unsynced "new". Returns the
+/// nonempty files and their contents after `crash`.
+fn files_after(steps: &str, crash: &str) -> String {
+    let script = format!(
+        "from os import *
+if path.exists('ran'): system('grep -rs ^ . /tmp/*/t'); time.sleep(99)
+mkdir('ran'); write(open('f', O_CREAT | O_WRONLY), b'old'); sync(); home = open('.', 0)
+D = path.join('/tmp', 'd'); mkdir(D); T = D + '/t'
+t = open(T, O_CREAT | O_WRONLY); write(t, b'new')
+{steps}; time.sleep(99)"
+    );
+    let store = python("store", "", &script);
+    Outcome::passing(&format!("servers = 0\n{store}{crash}")).printed("store")
+}
+
+#[test]
+fn a_file_renamed_or_linked_from_tmp_is_as_durable_as_its_fsyncs() {
+    for (steps, after) in [
+        ("replace(T, 'f')", "./f:old"),
+        ("fsync(t); replace(T, 'f')", "./f:old"),
+        ("replace(T, 'f'); fsync(home)", ""),
+        ("replace(T, 'f'); fsync(t)", "./f:new"),
+        ("sync(); replace(T, 'f'); fsync(home)", "./f:new"),
+        (
+            "fsync(t); write(t, b'er'); replace(T, 'f'); fsync(home)",
+            "./f:new",
+        ),
+        ("fsync(t); rename(D, 'g')", "./f:old"),
+        ("fsync(t); rename(D, 'g'); fsync(home)", "./f:old|./g/t:new"),
+        ("link(T, 'g'); fsync(home)", "./f:old"),
+        ("link(T, 'g'); fsync(t); write(t, b'er')", "./f:old|./g:new"),
+        ("replace('f', T); truncate(T, 1); remove(T)", "./f:old"),
+        ("replace('f', T); fsync(home)", ""),
+    ] {
+        assert_eq!(
+            files_after(steps, &fault("1s", POWER_LOSS, "")),
+            after,
+            "{steps}"
+        );
+    }
+}
+
+#[test]
+fn a_rename_from_tmp_ahead_of_a_kill_is_rolled_back() {
+    // A host that does not use the network runs up to 100 ms ahead of the simulator.
+    let steps = "time.sleep(1 - time.time() % 1); time.sleep(0.08); replace(T, 'f')";
+    for (at, after) in [("1040ms", "./f:old|/tmp/d/t:new"), ("2s", "./f:new")] {
+        let kill = fault(at, "crash = 'store', unsynced = 'kept'", "");
+        assert_eq!(files_after(steps, &kill), after);
+    }
+}
+
+#[test]
+fn files_can_be_renamed_and_linked_to_and_from_the_machine() {
+    let temp = tempfile::tempdir().unwrap();
+    let script = format!(
+        "os.chdir('/tmp'); out = {:?}; open('t', 'w').close()
+os.link('t', out + '/a'); os.replace('t', out + '/b')
+os.rename(out + '/a', '/host/a'); os.link('/host/a', out + '/c')",
+        temp.path()
+    );
+    Outcome::passing(&python("store", "", &script));
+    assert_eq!(
+        ["a", "b", "c"].map(|name| temp.path().join(name).exists()),
+        [false, true, true]
+    );
+}

@@ -57,12 +57,12 @@ pub(super) fn new_host(
     };
     let mut options = Options::default();
     options.visible_directory = Some(HOST_DIRECTORY.into());
-    options.scratch_directory = Some(scratch);
+    options.scratch_directory = Some(scratch.clone());
     options.shared_directories.extend(env::current_dir());
     Ok(Host::new(
         launch,
         options,
-        Disk::new(directory, kept, crash_stream, directory_sync),
+        Disk::new(directory, kept, scratch, crash_stream, directory_sync),
     ))
 }
 

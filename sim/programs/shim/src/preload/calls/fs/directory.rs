@@ -52,6 +52,27 @@ fn native_entries(fd: i32) -> SysResult<Vec<Entry>> {
     Ok(entries)
 }
 
+/// Lists the file at a native path, or the files of the tree there, in a fixed order. Symbolic
+/// links are not followed, and unreadable directories are skipped.
+pub fn files_below(native: &[u8]) -> Vec<(Vec<u8>, fs::Stat)> {
+    let (mut pending, mut files) = (vec![native.to_vec()], Vec::new());
+    while let Some(path) = pending.pop() {
+        match fs::stat_at(AT_FDCWD, &path, AT_SYMLINK_NOFOLLOW) {
+            Ok(stat) if stat.is(S_IFDIR) => {
+                let entries = fs::open(&path, O_RDONLY).and_then(|fd| native_entries(fd.0));
+                for Entry { name, .. } in entries.unwrap_or_default() {
+                    if !matches!(&name[..], b"." | b"..") {
+                        pending.push(join(&path, &name));
+                    }
+                }
+            }
+            Ok(stat) => files.push((path, stat)),
+            Err(_) => {}
+        }
+    }
+    files
+}
+
 fn is_saved_run(parent: i32, entry: &Entry) -> bool {
     let has =
         |file: &&str| fs::stat_at(parent, &[&entry.name, file.as_bytes()].concat(), 0).is_ok();

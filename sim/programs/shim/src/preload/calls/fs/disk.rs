@@ -4,7 +4,7 @@
 //! changes after a crash. Writes through a shared mapping are not seen.
 
 use super::inodes::Identity;
-use super::path::{Area, Path, below, file_name};
+use super::path::{Area, Path, Storage, file_name};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::preload::sys::user::Buffers;
@@ -44,6 +44,16 @@ fn old_contents(fd: i32, at: usize, length: usize) -> Vec<u8> {
 impl Task {
     pub(super) fn is_on_disk(self, file: &Identity) -> bool {
         self.setup.disk.is_some() && !matches!(file.area, Area::Temporary | Area::System)
+    }
+
+    /// Whether writes to `file` are reported, and are subject to the disk's latency and faults.
+    fn tracks_writes(self, file: &Identity) -> bool {
+        self.is_on_disk(file)
+            || self
+                .fs
+                .inodes
+                .get(&file.key)
+                .is_some_and(|inode| inode.is_tracked)
     }
 
     fn report_write(self, file: &Identity, at: usize, length: usize, size: usize, old: Vec<u8>) {
@@ -94,8 +104,13 @@ impl Task {
         if file.file_type != S_IFREG || buffers.length == 0 {
             return write();
         }
-        if !self.is_on_disk(&file) {
+        let is_synchronous = mode & O_DSYNC != 0 || flags & (RWF_SYNC | RWF_DSYNC) != 0;
+        if !self.tracks_writes(&file) {
+            self.mark_unsynced(fd, &file, u64::MAX)?;
             let length = write()?;
+            if is_synchronous {
+                self.fsync(fd)?;
+            }
             self.contents_changed(fd, &file);
             return self.report_text(&file, buffers, length);
         }
@@ -120,7 +135,7 @@ impl Task {
         self.report_write(&file, at, length, size, old);
         self.report_text(&file, buffers, length)?;
         self.contents_changed(fd, &file);
-        if mode & O_DSYNC != 0 || flags & (RWF_SYNC | RWF_DSYNC) != 0 {
+        if is_synchronous {
             self.fsync(fd)?;
         }
         Ok(length)
@@ -132,9 +147,10 @@ impl Task {
     }
 
     pub(super) fn resize(self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
-        let mut size = if self.is_on_disk(file) {
+        let mut size = if self.tracks_writes(file) {
             fs::fstat(fd)?.size as usize
         } else {
+            self.mark_unsynced(fd, file, new_size as u64)?;
             new_size
         };
         loop {
@@ -178,14 +194,17 @@ impl Task {
         }
     }
 
-    pub fn fsync(self, fd: i32) -> SysResult {
+    pub fn fsync(mut self, fd: i32) -> SysResult {
         let file = self.native_file(fd, EINVAL)?;
+        if let Some(inode) = self.fs.inodes.get_mut(&file.key) {
+            inode.unsynced_from = None;
+        }
         match file.file_type {
-            S_IFREG | S_IFDIR if self.is_on_disk(&file) => {
+            S_IFREG | S_IFDIR if self.tracks_writes(&file) => {
                 let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
                 self.wait_for_sync(file.key.1)?;
                 // Syncing another file system does not commit the journal of the host's disk.
-                if self.is_in_own_directory(&path) {
+                if matches!(self.storage_of(&path), Storage::Disk | Storage::Temporary) {
                     self.report_sync(file.key.1, file_name(&file.path));
                     if file.file_type == S_IFDIR {
                         self.event(Event::DirectorySynced { path });
@@ -198,19 +217,15 @@ impl Task {
         }
     }
 
-    pub fn sync_all(self) -> SysResult {
+    pub fn sync_all(mut self) -> SysResult {
         if self.setup.disk.is_some() {
             self.wait_for_sync(0)?;
             self.report_sync(0, b"");
+            for inode in self.fs.inodes.values_mut() {
+                inode.unsynced_from = None;
+            }
         }
         Ok(0)
-    }
-
-    /// The host's own directory is the only private one that is also visible at its native path.
-    fn is_in_own_directory(self, native: &[u8]) -> bool {
-        self.setup.mounts.iter().any(|mount| {
-            mount.private && mount.visible == mount.native && below(native, &mount.native).is_some()
-        })
     }
 
     fn wait_for_sync(mut self, file: u64) -> SysResult {
@@ -240,34 +255,34 @@ impl Task {
     /// Runs `remove` after giving the file a second name, so that the simulator can restore it.
     /// Returns the number in that name, or 0 if the file is not preserved.
     pub(super) fn preserving(
-        mut self,
+        self,
         path: &Path,
         file: &Identity,
         remove: impl FnOnce() -> SysResult,
     ) -> SysResult<u32> {
-        while self.is_on_disk(file)
-            && let Some(setup) = &self.setup.disk
+        if self.is_on_disk(file)
+            && let Some((number, name)) = self.preserve(path.directory, path.native())
         {
-            let number = self.fs.disk.last_preserved + 1;
-            let name = format!("{}/{number}\0", setup.kept);
-            self.fs.disk.last_preserved = number;
-            match native!(
-                linkat,
-                path.directory,
-                path.pointer(),
-                AT_FDCWD,
-                name.as_ptr()
-            ) {
-                Ok(_) => {
-                    remove().inspect_err(|_| _ = native!(unlink, name.as_ptr()))?;
-
-                    return Ok(number);
-                }
-                // The number was used before the host restarted.
-                Err(EEXIST) => {}
-                Err(_) => break,
-            }
+            remove().inspect_err(|_| _ = native!(unlink, name.as_ptr()))?;
+            return Ok(number);
         }
         remove().and(Ok(0))
+    }
+
+    /// Links a file into the directory of preserved files. Returns its number and its path there as
+    /// a C string, or `None` if it cannot be linked.
+    pub(super) fn preserve(mut self, directory: i32, native: &[u8]) -> Option<(u32, String)> {
+        let source = fs::terminated(native);
+        loop {
+            self.fs.disk.last_preserved += 1;
+            let number = self.fs.disk.last_preserved;
+            let name = format!("{}/{number}\0", self.setup.disk.as_ref()?.kept);
+            match native!(linkat, directory, source.as_ptr(), AT_FDCWD, name.as_ptr()) {
+                Ok(_) => return Some((number, name)),
+                // The number was used before the host restarted.
+                Err(EEXIST) => {}
+                Err(_) => return None,
+            }
+        }
     }
 }

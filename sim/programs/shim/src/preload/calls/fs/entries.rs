@@ -1,7 +1,7 @@
 //! Creates, removes and renames directory entries.
 
 use super::inodes::Identity;
-use super::path::{Area, Path, below, file_name, join, parent};
+use super::path::{Path, Storage, below, file_name, join, parent};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 
@@ -73,51 +73,13 @@ impl Task {
         })
     }
 
-    /// Returns the native root of the simulated disk or the volume that contains a file, if any.
-    fn disk_of(self, file: &fs::OwnedFd) -> SysResult<Option<Vec<u8>>> {
-        let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(file.0))?;
-        let mounts = self.setup.mounts.iter();
-        let mount = mounts
-            .filter(|mount| mount.private && below(&path, &mount.native).is_some())
-            .max_by_key(|mount| mount.native.len());
-        Ok(mount
-            .filter(|mount| !mount.volatile)
-            .map(|mount| mount.native.clone()))
-    }
-
-    /// Fails with `EXDEV` if a rename or a link would enter or leave the simulated disk or a volume.
-    /// A crash could not undo that, so the file would be durable without an fsync. `flags` may
-    /// contain `AT_SYMLINK_FOLLOW`.
-    fn check_same_disk(self, from: &Path, to: &Path, flags: usize) -> SysResult<()> {
-        if self.setup.disk.is_none() {
-            return Ok(());
-        }
-        // Linux resolves both paths, because symbolic links can lead to another mount.
-        let no_follow = if flags & AT_SYMLINK_FOLLOW == 0 {
-            O_NOFOLLOW
-        } else {
-            0
-        };
-        let source = self.disk_of(&from.open(O_PATH | no_follow, 0)?)?;
-        let mut directory = to.standalone();
-        while directory.len() > 1 && directory.ends_with(b"/") {
-            directory.pop();
-        }
-        directory.truncate(directory.len() - file_name(&directory).len());
-        directory.push(b'.');
-        match source == self.disk_of(&fs::open(&directory, O_PATH)?)? {
-            true => Ok(()),
-            false => Err(EXDEV),
-        }
-    }
-
     pub fn hard_link(self, from: &Path, to: &Path, flags: usize) -> SysResult {
         let flags = if flags & AT_EMPTY_PATH != 0 {
             AT_SYMLINK_FOLLOW
         } else {
             flags
         };
-        self.check_same_disk(from, to, flags)?;
+        let crossing = self.check_crossing(from, to, flags)?;
         self.modify(to, || {
             native!(
                 linkat,
@@ -128,6 +90,9 @@ impl Task {
                 flags
             )
         })?;
+        if crossing.contains(&Storage::Temporary) && crossing.contains(&Storage::Disk) {
+            self.track_on_disk(&self.resolved_path(&to.visible));
+        }
         self.entry_added(&self.entry(to)?.0);
         Ok(0)
     }
@@ -155,10 +120,7 @@ impl Task {
             return self.unsupported("renameat2 with RENAME_EXCHANGE or RENAME_WHITEOUT", EINVAL);
         }
         let (old, _) = self.entry(from)?;
-        // A program may move its results out of the simulation.
-        if !matches!(to.area, Area::Shared | Area::Machine) {
-            self.check_same_disk(from, to, 0)?;
-        }
+        let crossing = self.check_crossing(from, to, 0)?;
         let new = Identity {
             path: to.visible.clone(),
             area: to.area,
@@ -187,12 +149,15 @@ impl Task {
         self.directory_changed(&old, IN_MOVED_FROM, cookie);
         self.directory_changed(&new, IN_MOVED_TO, cookie);
         self.notify_inode(new.key, IN_MOVE_SELF, 0, b"");
-        if self.is_on_disk(&old) || self.is_on_disk(&new) {
-            self.output(Output::Moved {
-                from: self.resolved_path(&old.path),
-                to: self.resolved_path(&new.path),
-                kept,
-            });
+        if self.is_on_disk(&old) || self.is_on_disk(&new) || crossing.contains(&Storage::Disk) {
+            let (from, to) = (self.resolved_path(&old.path), self.resolved_path(&new.path));
+            if crossing == [Storage::Temporary, Storage::Disk] {
+                self.track_on_disk(&to);
+            }
+            match crossing {
+                [Storage::Disk, Storage::Temporary] => self.report_moved_off_disk(&from, &to),
+                _ => self.output(Output::Moved { from, to, kept }),
+            }
         }
         Ok(0)
     }

@@ -42,7 +42,7 @@ impl Identity {
     }
 }
 
-/// A field is `None` until the program changes it.
+/// The virtual metadata of a file. A time or owner is `None` until the program changes it.
 #[derive(Clone, Copy, Default)]
 pub struct Inode {
     pub number: u64,
@@ -50,6 +50,10 @@ pub struct Inode {
     pub modified: Option<[i64; 2]>,
     pub changed: Option<[i64; 2]>,
     pub owner: Option<[u32; 2]>,
+    /// The offset at which a temporary file's unsynced data starts, or `None` if it has none.
+    pub unsynced_from: Option<u64>,
+    /// Whether the file has been on the simulated disk, so writes through a temporary name count.
+    pub is_tracked: bool,
 }
 
 /// Derives an inode number from a path, so that it does not depend on the order of lookups.
@@ -192,6 +196,7 @@ impl Task {
             modified: now,
             changed: now,
             owner: Some(self.owner()),
+            ..Inode::default()
         };
         self.update_inode(file, fd, |inode| *inode = new);
     }

@@ -3,6 +3,7 @@
 //! File contents are native. The shim translates paths, replaces the metadata that would differ
 //! between runs, generates the files that describe the machine, and reports changes.
 
+mod crossing;
 mod directory;
 mod disk;
 mod entries;

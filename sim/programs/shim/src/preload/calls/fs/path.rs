@@ -23,6 +23,17 @@ pub enum Area {
     Machine,
 }
 
+/// Where a file is stored. Unlike [`Area`], it is determined after following symbolic links.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Storage {
+    /// The host's own directory, which a crash rolls back.
+    Disk,
+    Temporary,
+    /// The volume with this index in the mount table.
+    Volume(usize),
+    Machine,
+}
+
 /// A file that the shim generates.
 pub enum Node {
     Contents(Vec<u8>),
@@ -129,6 +140,25 @@ impl Kernel {
             .mounts
             .iter()
             .find(|mount| below(visible, &mount.visible).is_some())
+    }
+
+    /// Classifies a native path that contains no symbolic links.
+    pub fn storage_of(&self, native: &[u8]) -> Storage {
+        // The host's own directory is the only private one that is also visible at its native path.
+        let is_own = |mount: &Mount| mount.visible == mount.native;
+        let innermost = self
+            .setup
+            .mounts
+            .iter()
+            .enumerate()
+            .filter(|(_, mount)| mount.private && below(native, &mount.native).is_some())
+            .max_by_key(|(_, mount)| (mount.native.len(), is_own(mount)));
+        match innermost {
+            Some((_, mount)) if mount.volatile => Storage::Temporary,
+            Some((_, mount)) if is_own(mount) => Storage::Disk,
+            Some((index, _)) => Storage::Volume(index),
+            None => Storage::Machine,
+        }
     }
 
     pub fn area_of(&self, visible: &[u8]) -> Area {

@@ -1,0 +1,104 @@
+//! Renames and hard links between the simulated disk and the host's temporary directories.
+//!
+//! Changes to temporary files are not reported, because a power loss removes those files anyway.
+//! When such a file enters the disk, the data appended since its last fsync is reported as one
+//! unsynced write. Once a file has been on the disk, writes through all its names are reported.
+
+use super::directory::files_below;
+use super::inodes::Identity;
+use super::path::{Area, Path, Storage, file_name};
+use crate::preload::prelude::*;
+use crate::preload::sys::fs;
+
+impl Task {
+    /// Returns the storage of the source and the destination of a rename or link. Fails with
+    /// `EXDEV` at the boundary of a volume. `flags` may contain `AT_SYMLINK_FOLLOW`.
+    pub(super) fn check_crossing(
+        self,
+        from: &Path,
+        to: &Path,
+        flags: usize,
+    ) -> SysResult<[Storage; 2]> {
+        if self.setup.disk.is_none() {
+            return Ok([Storage::Machine; 2]);
+        }
+        // Linux resolves both paths, because symbolic links can lead to another mount.
+        let storage = |file: fs::OwnedFd| {
+            fs::read_link(AT_FDCWD, &fs::descriptor_path(file.0)).map(|path| self.storage_of(&path))
+        };
+        let no_follow = if flags & AT_SYMLINK_FOLLOW == 0 {
+            O_NOFOLLOW
+        } else {
+            0
+        };
+        let source = storage(from.open(O_PATH | no_follow, 0)?)?;
+        let mut directory = to.standalone();
+        while directory.len() > 1 && directory.ends_with(b"/") {
+            directory.pop();
+        }
+        directory.truncate(directory.len() - file_name(&directory).len());
+        directory.push(b'.');
+        let target = storage(fs::open(&directory, O_PATH)?)?;
+        let has_volume =
+            matches!(source, Storage::Volume(_)) || matches!(target, Storage::Volume(_));
+        // A program may always move its results out of the simulation.
+        if has_volume && source != target && target != Storage::Machine {
+            return Err(EXDEV);
+        }
+        Ok([source, target])
+    }
+
+    /// Starts tracking the file or tree at the `native` path, and reports its unsynced data.
+    ///
+    /// Call this before reporting the new name. A rollback then removes the name first, and leaves
+    /// the contents of the temporary file intact.
+    pub(super) fn track_on_disk(mut self, native: &[u8]) {
+        for (path, stat) in files_below(native) {
+            let visible = self.visible_path(&path);
+            let inode = self.inode(stat.key(), &visible);
+            inode.is_tracked = true;
+            if let Some(at) = inode.unsynced_from.take().filter(|at| *at < stat.size) {
+                self.output(Output::Wrote {
+                    file: stat.inode,
+                    at,
+                    length: stat.size - at,
+                    size: at,
+                    old: Vec::new(),
+                });
+            }
+        }
+    }
+
+    /// Reports a rename into a temporary directory as a removal of each file, so that a crash can
+    /// restore it even if the temporary name is gone. Both paths are native.
+    pub(super) fn report_moved_off_disk(self, from: &[u8], to: &[u8]) {
+        self.track_on_disk(to);
+        for (path, _) in files_below(to) {
+            self.output(Output::Removed {
+                kept: self
+                    .preserve(AT_FDCWD, &path)
+                    .map_or(0, |(number, _)| number),
+                path: [from, &path[to.len()..]].concat(),
+            });
+        }
+    }
+
+    /// Records where the unsynced data of a temporary file starts, before a change that keeps at
+    /// most `kept_bytes` of the file.
+    pub(super) fn mark_unsynced(
+        mut self,
+        fd: i32,
+        file: &Identity,
+        kept_bytes: u64,
+    ) -> SysResult<()> {
+        if file.area == Area::Temporary {
+            let start = &mut self.inode(file.key, &file.path).unsynced_from;
+            let synced_bytes = match *start {
+                Some(offset) => offset,
+                None => fs::fstat(fd)?.size,
+            };
+            *start = Some(synced_bytes.min(kept_bytes));
+        }
+        Ok(())
+    }
+}
