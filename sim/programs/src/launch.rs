@@ -36,7 +36,7 @@ pub struct Launch {
 
 impl Launch {
     /// Returns settings with seed 0 and a minimal environment: `PATH`, `HOME`, `LANG`, and
-    /// variables that make Python's output unbuffered and its hashes deterministic.
+    /// variables that make Python's output unbuffered, and its hashes and OpenSSL deterministic.
     pub fn new<S: Into<String>>(
         command: impl IntoIterator<Item = S>,
         folder: impl Into<PathBuf>,
@@ -51,6 +51,8 @@ impl Launch {
                 variable("LANG", "C.UTF-8"),
                 variable("PYTHONUNBUFFERED", "1"),
                 variable("PYTHONHASHSEED", "0"),
+                // Clears the CPU feature bits of `rdrand` and `rdseed`.
+                variable("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000"),
             ],
             folder,
             seed: 0,

@@ -76,3 +76,16 @@ fn uninitialized_stack_memory_is_reproducible() {
         );
     }
 }
+
+#[test]
+fn hardware_randomness_is_hidden_as_far_as_the_cpu_allows() {
+    let program = compiled("entropy");
+    let [first, again, other] =
+        [1, 1, 2].map(|seed| crate::harness::text(&run(&program, seed, 0).outputs, 1));
+    assert_eq!(first, again);
+    assert_ne!(first, other);
+    let features = std::fs::read_to_string("/proc/cpuinfo").expect("/proc is mounted");
+    if features.contains("cpuid_fault") {
+        assert!(first.ends_with("sse2 1, rdrand 0, rdseed 0\n"), "{first}");
+    }
+}

@@ -2,6 +2,8 @@
 
 mod bootstrap;
 mod loader;
+#[cfg(preloaded)]
+mod random_device;
 pub mod stall;
 mod startup;
 mod traps;

@@ -7,7 +7,7 @@
 
 use super::{bootstrap, loader, traps, vdso};
 use crate::preload::prelude::*;
-use crate::preload::sys::{arch, fs, heap};
+use crate::preload::sys::{arch, cpuid, fs, heap};
 
 #[cfg(preloaded)]
 #[used]
@@ -99,6 +99,8 @@ fn attach(stack: usize) -> (Task, usize) {
         let message = "PR_SET_TSC is blocked; a program that uses rdtsc may not reproduce".into();
         task.event_once(Event::Warning { message });
     }
+    // Many virtual machines lack CPUID faulting, so a warning would be noise.
+    let _ = cpuid::trap(true);
     let _ = user::write_slice(getauxval(AT_RANDOM), &task.entropy.bytes(16));
 
     // Take over what the dynamic linker registered for the main thread.

@@ -82,6 +82,10 @@ extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
         context.registers.rip = recovery;
         return;
     }
+    // This takes no virtual time, so that timing is the same on CPUs that cannot trap it.
+    if signal == SIGSEGV && info.code == SI_KERNEL && context.emulate_cpuid() {
+        return;
+    }
     Task.cancel_probe(context);
     if signal == SIGSEGV && info.code == SI_KERNEL && context.emulate_rdtsc(|| Task.rdtsc()) {
         return resume(context, None);

@@ -1,6 +1,6 @@
 //! The saved state of an interrupted thread, and the x86-64 signal frame.
 
-use super::{SysResult, arch, user};
+use super::{SysResult, arch, cpuid, user};
 use crate::abi::*;
 
 /// `stack_t`.
@@ -141,6 +141,18 @@ impl Context {
         }
         let ticks = ticks() as usize;
         (r.rax, r.rdx) = (ticks & 0xffff_ffff, ticks >> 32);
+        true
+    }
+
+    /// Emulates the current instruction and returns `true` if it is `cpuid`.
+    pub fn emulate_cpuid(&mut self) -> bool {
+        let r = &mut self.registers;
+        if user::read::<[u8; 2]>(r.rip) != Ok([0x0f, 0xa2]) {
+            return false;
+        }
+        [r.rax, r.rbx, r.rcx, r.rdx] =
+            cpuid::emulate(r.rax as u32, r.rcx as u32).map(|value| value as usize);
+        r.rip += 2;
         true
     }
 

@@ -2,6 +2,7 @@
 
 pub mod arch;
 pub mod context;
+pub mod cpuid;
 pub mod elf;
 pub mod fs;
 pub mod heap;
