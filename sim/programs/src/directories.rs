@@ -30,7 +30,7 @@ fn mount(visible: &Path, native: &Path, private: bool) -> Mount {
     }
 }
 
-/// Returns the mount table, most specific path first, and creates the temporary directories.
+/// Returns the mount table, most specific path first, and creates the scratch directory.
 pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Result<Vec<Mount>> {
     let home = launch.folder.canonicalize()?;
     let mut mounts = Vec::new();
@@ -52,6 +52,8 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
     );
 
     if let Some(scratch) = &options.scratch_directory {
+        fs::create_dir_all(scratch)?;
+        let scratch = scratch.canonicalize()?;
         let paths = [executable.to_owned(), executable.canonicalize()?, home];
         let paths = paths.iter().chain(&options.shared_directories);
         let mut texts: Vec<&str> = paths.filter_map(|path| path.to_str()).collect();
@@ -68,9 +70,7 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
                     ..mount(&path, &path, false)
                 }
             }));
-            let native = scratch.join(name);
-            fs::create_dir_all(&native)?;
-            let private = mount(Path::new(visible), &native.canonicalize()?, true);
+            let private = mount(Path::new(visible), &scratch.join(name), true);
             mounts.push(Mount {
                 volatile: true,
                 ..private

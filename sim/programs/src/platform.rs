@@ -27,14 +27,14 @@ pub fn unsupported() -> String {
 }
 
 #[cfg(target_os = "linux")]
-#[allow(unsafe_code, reason = "rustix has no wrapper for personality(2)")]
+#[allow(unsafe_code, reason = "calls into libc")]
 mod linux {
-
     use rustix::fs::{MemfdFlags, memfd_create};
-
     use std::fs::File;
     use std::io::{self, Write};
+    use std::os::fd::AsRawFd;
     use std::sync::OnceLock;
+    use std::time::Duration;
 
     /// Returns the shim as an in-memory file that the dynamic linker can open.
     pub fn shim() -> io::Result<&'static File> {
@@ -47,8 +47,34 @@ mod linux {
         Ok(SHIM.get_or_init(|| file))
     }
 
+    /// `struct pollfd`.
+    #[repr(C)]
+    struct PollFd {
+        fd: i32,
+        events: i16,
+        ready: i16,
+    }
+
     unsafe extern "C" {
         fn personality(persona: u64) -> i32;
+        fn poll(entries: *mut PollFd, count: std::ffi::c_ulong, timeout_ms: i32) -> i32;
+    }
+
+    /// Waits until `socket` is readable, or fails with `TimedOut`. A blocking read would cost more,
+    /// because Linux also wakes it when the peer reads.
+    pub fn wait_for_data(socket: &impl AsRawFd, timeout: Duration) -> io::Result<()> {
+        const POLLIN: i16 = 1;
+        let mut entry = PollFd {
+            fd: socket.as_raw_fd(),
+            events: POLLIN,
+            ready: 0,
+        };
+        // SAFETY: the pointer refers to one valid entry.
+        match unsafe { poll(&raw mut entry, 1, timeout.as_millis() as i32) } {
+            0 => Err(io::ErrorKind::TimedOut.into()),
+            1.. => Ok(()),
+            _ => Err(io::Error::last_os_error()),
+        }
     }
 
     /// Disables ASLR for the processes that `start` spawns.
@@ -76,6 +102,10 @@ mod linux {
 #[cfg(not(target_os = "linux"))]
 mod other {
     use std::io::{self, ErrorKind};
+
+    pub fn wait_for_data<T>(_: &T, _: std::time::Duration) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
 
     pub fn shim() -> io::Result<&'static std::fs::File> {
         Err(ErrorKind::Unsupported.into())

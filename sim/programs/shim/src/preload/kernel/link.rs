@@ -51,6 +51,10 @@ pub fn send(message: &impl Field) {
 }
 
 pub fn receive<T: Field>() -> T {
+    // Linux also wakes a thread in `recvfrom` when the peer reads, which costs two context
+    // switches. `poll` wakes it only for data. The two words are a `struct pollfd`.
+    let mut request = [reserved::LINK as u32, EPOLLIN];
+    let _ = native!(poll, request.as_mut_ptr(), 1, -1i32);
     let mut length = 0u32;
     transfer(nr::recvfrom, &raw mut length as usize, 4);
     let mut bytes = vec![0u8; length as usize];

@@ -30,4 +30,6 @@ pub struct FileSystem {
     pub inotify: Vec<FileId>,
     inodes: BTreeMap<InodeKey, inodes::Inode>,
     files_created: u64,
+    /// Whether the temporary directories have been created.
+    has_temporary_directories: std::cell::Cell<bool>,
 }

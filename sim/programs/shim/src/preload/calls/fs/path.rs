@@ -177,9 +177,25 @@ impl Kernel {
         }
     }
 
+    fn create_temporary_directories(&self) {
+        for mount in self.setup.mounts.iter().filter(|mount| mount.volatile) {
+            let path = fs::terminated(&mount.native);
+            // `chmod` is not subject to the program's umask.
+            let _ =
+                native!(mkdir, path.as_ptr()).and_then(|_| native!(chmod, path.as_ptr(), 0o755));
+        }
+    }
+
+    /// Translates a visible path. The temporary directories are created on their first use here,
+    /// because many programs never need them.
     pub fn native_path(&self, visible: &[u8]) -> Vec<u8> {
         match self.mount_of(visible) {
-            Some(mount) => [&mount.native, &visible[mount.visible.len()..]].concat(),
+            Some(mount) => {
+                if mount.volatile && !self.fs.has_temporary_directories.replace(true) {
+                    self.create_temporary_directories();
+                }
+                [&mount.native, &visible[mount.visible.len()..]].concat()
+            }
             None => visible.to_vec(),
         }
     }
