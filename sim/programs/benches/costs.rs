@@ -1,5 +1,6 @@
-//! Compares the cost of basic operations on the shim and natively: `cargo bench -p zabsim-
-//! programs`.
+//! Compares the cost of basic operations on the shim and natively.
+//!
+//! Run it with `cargo bench -p zabsim-programs`.
 #![allow(
     clippy::print_stdout,
     clippy::disallowed_methods,
@@ -16,7 +17,7 @@ use std::time::{Duration, Instant};
 use zabsim_programs::{Launch, Program};
 
 /// The number of repetitions of each operation.
-const TIMES: u32 = 100_000;
+const REPETITIONS: u32 = 100_000;
 const STARTS: u32 = 50;
 
 fn main() {
@@ -25,37 +26,37 @@ fn main() {
     if mode == "--bench" {
         measure();
     } else {
-        act(&mode);
+        run_workload(&mode);
     }
 }
 
 /// The benchmark also serves as the measured program.
-fn act(mode: &str) {
+fn run_workload(mode: &str) {
     match mode {
         "calls" => {
-            for _ in 0..TIMES {
+            for _ in 0..REPETITIONS {
                 black_box(parent_id());
             }
         }
         "clock" => {
-            for _ in 0..TIMES {
+            for _ in 0..REPETITIONS {
                 black_box(Instant::now());
             }
         }
         "switches" => {
-            let (ask, asked) = mpsc::sync_channel(0);
+            let (request, requests) = mpsc::sync_channel(0);
             let (response, responses) = mpsc::sync_channel(0);
             thread::spawn(
                 move || {
-                    while asked.recv().is_ok() && response.send(()).is_ok() {}
+                    while requests.recv().is_ok() && response.send(()).is_ok() {}
                 },
             );
-            for _ in 0..TIMES / 2 {
-                let _ = ask.send(());
+            for _ in 0..REPETITIONS / 2 {
+                let _ = request.send(());
                 let _ = responses.recv();
             }
         }
-        "steps" => (0..TIMES).for_each(|_| thread::sleep(Duration::from_millis(1))),
+        "steps" => (0..REPETITIONS).for_each(|_| thread::sleep(Duration::from_millis(1))),
         _ => {}
     }
 }
@@ -99,7 +100,7 @@ fn measure() {
         ("switches", "a thread switch"),
     ] {
         let costs = [simulated(mode).0, native(mode)];
-        let costs = [0, 1].map(|side| costs[side].saturating_sub(starts[side]) / TIMES);
+        let costs = [0, 1].map(|side| costs[side].saturating_sub(starts[side]) / REPETITIONS);
         println!("{what:32}{:>12.1?}{:>12.1?}", costs[0], costs[1]);
     }
     let (took, steps) = simulated("steps");

@@ -21,6 +21,7 @@ impl Clock {
         };
     }
 
+    /// Returns the program's nanoseconds per million of the simulator's.
     fn rate(&self) -> i128 {
         (MILLION + i128::from(self.drift_ppm)).max(1)
     }
@@ -29,6 +30,7 @@ impl Clock {
         saturate(i128::from(duration) * self.rate() / MILLION)
     }
 
+    /// Converts the simulator's time to the program's.
     pub fn local(&self, global: u64) -> u64 {
         if global == u64::MAX {
             return global;
@@ -38,7 +40,8 @@ impl Clock {
             .saturating_add(self.local_duration(elapsed))
     }
 
-    /// Rounds up, so that a program resumed at the result has reached `local`.
+    /// Converts the program's time to the simulator's. Rounds up, so that a program resumed at the
+    /// result has reached `local`.
     pub fn global(&self, local: u64) -> u64 {
         if local == u64::MAX {
             return local;

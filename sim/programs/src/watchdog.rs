@@ -19,6 +19,7 @@ const MAX_BLOCKED_CHECKS: u32 = 1500;
 
 #[derive(Debug)]
 pub struct Watchdog {
+    /// The native ID of the program's first process.
     first: i32,
     /// The shim's shared memory.
     memory: Option<File>,
@@ -63,6 +64,7 @@ impl Watchdog {
         (self.calls, self.stall) = (None, None);
     }
 
+    /// Reads a word of the shared memory. Returns `None` if the memory is unavailable.
     fn read(&self, offset: usize) -> Option<i32> {
         let mut bytes = [0; 4];
         self.memory

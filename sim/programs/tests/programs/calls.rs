@@ -13,7 +13,7 @@ fn lines(written: &str, end: &str) -> Vec<String> {
     lines
 }
 
-fn recorded(name: &str) -> String {
+fn recording_path(name: &str) -> String {
     format!("{}/tests/calls/{name}.txt", env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -24,8 +24,8 @@ const GLIBC: &Linkages = &[("", 8), (".static", 2), (".static-pie", 2)];
 const MUSL: &Linkages = &[(".musl", 2), (".musl-static", 2)];
 
 /// Compares the recording with runs of several seeds.
-fn matches_linux(name: &str, linkages: &Linkages) {
-    let expected = std::fs::read_to_string(recorded(name)).expect("the recording exists");
+fn assert_matches_linux(name: &str, linkages: &Linkages) {
+    let expected = std::fs::read_to_string(recording_path(name)).expect("the recording exists");
     let linkages = linkages
         .iter()
         .flat_map(|(suffix, seeds)| std::iter::repeat_n(suffix, *seeds));
@@ -66,7 +66,7 @@ fn record_native(name: &str) {
         None => format!("exited {}", output.status.code().unwrap_or_default()),
     };
     let lines = lines(&String::from_utf8_lossy(&output.stdout), &end).join("\n") + "\n";
-    std::fs::write(recorded(name), lines).expect("the file is writable");
+    std::fs::write(recording_path(name), lines).expect("the file is writable");
 }
 
 /// The other programs depend on glibc's signal numbers, structures or `makecontext`.
@@ -74,7 +74,7 @@ fn record_native(name: &str) {
 #[ignore = "needs musl-gcc"]
 fn musl() {
     for name in "pipes sockets epoll events threads processes files timers ipc watches".split(' ') {
-        matches_linux(name, MUSL);
+        assert_matches_linux(name, MUSL);
     }
 }
 
@@ -82,7 +82,7 @@ macro_rules! programs {
     ($($name:ident)*) => {
         $(#[test]
         fn $name() {
-            matches_linux(stringify!($name), GLIBC);
+            assert_matches_linux(stringify!($name), GLIBC);
         })*
 
         #[test]

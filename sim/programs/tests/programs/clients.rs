@@ -12,7 +12,7 @@ use std::time::Instant;
 use zabsim_programs::{End, Launch};
 
 /// Three copies each become leader three times. Every seed must reproduce.
-fn elects(language: &str) {
+fn assert_election_reproduces(language: &str) {
     let command =
         std::env::var(format!("{language}_CLIENT")).expect("tests/clients/run sets the command");
     let seeds: u64 = std::env::var("SEEDS").map_or(5, |seeds| seeds.parse().expect("a number"));
@@ -64,17 +64,17 @@ fn elects(language: &str) {
 #[test]
 #[ignore = "needs the crates tokio and zookeeper-client: run tests/clients/run"]
 fn rust() {
-    elects("RUST");
+    assert_election_reproduces("RUST");
 }
 
 #[test]
 #[ignore = "needs Python with kazoo: run tests/clients/run"]
 fn python() {
-    elects("PYTHON");
+    assert_election_reproduces("PYTHON");
 }
 
 #[test]
 #[ignore = "needs Java with Curator: run tests/clients/run"]
 fn java() {
-    elects("JAVA");
+    assert_election_reproduces("JAVA");
 }

@@ -10,11 +10,12 @@ fn start(command: &[&str]) -> Program {
     Program::start(&Launch::new(command.iter().copied(), "/")).expect("the program starts")
 }
 
-fn host(mode: &str) -> Program {
+fn start_host_program(mode: &str) -> Program {
     start(&[&compiled("host"), mode])
 }
 
-fn events(program: &mut Program, inputs: &[Input]) -> Vec<Event> {
+/// Runs one step and returns its events, except warnings about the machine.
+fn step_events(program: &mut Program, inputs: &[Input]) -> Vec<Event> {
     program
         .step(0, u64::MAX, inputs)
         .expect("the step succeeds");
@@ -26,9 +27,9 @@ fn events(program: &mut Program, inputs: &[Input]) -> Vec<Event> {
 
 #[test]
 fn datagrams_use_the_current_address_and_report_closed_ports() {
-    let (mut program, address) = (host("udp"), Ipv4Addr::new(10, 0, 9, 9));
+    let (mut program, address) = (start_host_program("udp"), Ipv4Addr::new(10, 0, 9, 9));
     program.control(Control::Address { address });
-    let sent = events(&mut program, &[]);
+    let sent = step_events(&mut program, &[]);
     let [
         Event::Datagram {
             from,
@@ -72,15 +73,15 @@ fn tcp_timeouts_and_aborts_reach_the_simulator() {
         keepalive_interval_ns: 75 * SECOND,
         keepalive_probes: 9,
     };
-    let mut program = host("tcp");
-    assert_eq!(events(&mut program, &[]), [timeouts]);
+    let mut program = start_host_program("tcp");
+    assert_eq!(step_events(&mut program, &[]), [timeouts]);
     assert_eq!(
-        events(&mut program, &[Input::Accepted { connection }]),
+        step_events(&mut program, &[Input::Accepted { connection }]),
         [Event::Aborted { connection }]
     );
 
-    let mut program = host("tcp");
-    events(&mut program, &[]);
+    let mut program = start_host_program("tcp");
+    step_events(&mut program, &[]);
     program.control(Control::TimedOut { connection });
     assert_eq!(
         text(&run_until_idle(&mut program, 1, &[]).outputs, 1),
@@ -90,12 +91,12 @@ fn tcp_timeouts_and_aborts_reach_the_simulator() {
 
 #[test]
 fn a_bulk_transfer_needs_one_step_per_window() {
-    let mut programs = [host("send"), host("receive")];
+    let mut programs = [start_host_program("send"), start_host_program("receive")];
     let mut inputs = Vec::new();
     for program in &mut programs {
-        events(program, &[]);
+        step_events(program, &[]);
     }
-    events(&mut programs[1], &[Input::Accepted { connection: 1 }]);
+    step_events(&mut programs[1], &[Input::Accepted { connection: 1 }]);
     inputs.push(Input::Accepted { connection: 1 });
     for round in 0..2 * (100 << 20) / zabsim_programs::WINDOW {
         let step = run_until_idle(&mut programs[round % 2], 0, &inputs);
@@ -129,7 +130,10 @@ fn a_signal_runs_its_handler_or_kills_the_program() {
 
 #[test]
 fn only_absolute_waits_follow_a_clock_jump() {
-    for (mut program, seconds) in [(host("absolute"), 2), (start(&["sleep", "10"]), 10)] {
+    for (mut program, seconds) in [
+        (start_host_program("absolute"), 2),
+        (start(&["sleep", "10"]), 10),
+    ] {
         program.set_calendar(0);
         program.step(0, SECOND, &[]).expect("the step succeeds");
         program.set_calendar(3600 * SECOND);
@@ -174,7 +178,7 @@ fn writes_can_be_slow_or_synchronous() {
 
 #[test]
 fn a_spin_loop_ends_at_a_reproducible_time() {
-    let [first, second] = [0; 2].map(|_| run_until_idle(&mut host("spin"), 0, &[]));
+    let [first, second] = [0; 2].map(|_| run_until_idle(&mut start_host_program("spin"), 0, &[]));
     assert_eq!(first.end, Some(End::Exited(0)));
     assert_eq!(first, second);
 }
@@ -182,7 +186,7 @@ fn a_spin_loop_ends_at_a_reproducible_time() {
 #[test]
 fn thread_stacks_do_not_count_as_memory() {
     assert_eq!(
-        run_until_idle(&mut host("threads"), 0, &[]).end,
+        run_until_idle(&mut start_host_program("threads"), 0, &[]).end,
         Some(End::Exited(0))
     );
 }

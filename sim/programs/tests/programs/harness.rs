@@ -106,6 +106,7 @@ pub trait Server {
 pub struct Run {
     /// Every output, with its program and time.
     pub outputs: Vec<(usize, u64, Output)>,
+    /// How each program ended, or `None` if it is still running.
     pub ends: Vec<Option<End>>,
     pub steps: usize,
 }
@@ -142,7 +143,7 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
             program as u64 * 1000,
             order,
             program,
-            None::<Ordered>,
+            None::<UnorderedInput>,
         )));
         wakes.insert(program, program as u64 * 1000);
         order += 1;
@@ -169,7 +170,7 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
                 time.max(now) + 2 * LATENCY_NS,
                 order,
                 to,
-                Some(Ordered(input)),
+                Some(UnorderedInput(input)),
             )));
             order += 1;
         };
@@ -221,17 +222,17 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
     run
 }
 
-/// An input that does not affect the order of the queue, whose sequence numbers are unique.
+/// Wraps an input so that all inputs compare equal. The queue orders by time and sequence number.
 #[derive(Debug, PartialEq, Eq)]
-struct Ordered(Input);
+struct UnorderedInput(Input);
 
-impl PartialOrd for Ordered {
+impl PartialOrd for UnorderedInput {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Ordered {
+impl Ord for UnorderedInput {
     fn cmp(&self, _: &Self) -> std::cmp::Ordering {
         std::cmp::Ordering::Equal
     }

@@ -10,6 +10,7 @@ fn run(mode: &str) -> (Step, Program) {
     run_until(mode, 20_000_000)
 }
 
+/// Runs `faulty.c` in `mode` with low limits, for one step that ends at `until` nanoseconds.
 fn run_until(mode: &str, until: u64) -> (Step, Program) {
     let directory = env!("CARGO_TARGET_TMPDIR");
     let limits = Limits {
@@ -193,7 +194,7 @@ fn a_kill_by_the_machine_is_not_a_crash_of_the_program() {
 }
 
 /// Counts the live processes in a native process group.
-fn alive(group: i32) -> usize {
+fn count_live_processes(group: i32) -> usize {
     let all = std::fs::read_dir("/proc")
         .expect("/proc is mounted")
         .flatten();
@@ -211,9 +212,9 @@ fn dropping_a_program_kills_its_daemons() {
     let (step, program) = run("stubborn");
     let group = program.group();
     assert_eq!(step.end, None);
-    assert_eq!(alive(group), 3);
+    assert_eq!(count_live_processes(group), 3);
     drop(program);
-    assert_eq!(alive(group), 0);
+    assert_eq!(count_live_processes(group), 0);
 }
 
 /// The simulator that the next test kills.
@@ -242,11 +243,11 @@ fn killing_the_simulator_kills_the_program() {
         .map_while(Result::ok)
         .find_map(|line| line.strip_prefix("group ")?.parse().ok());
     let group = group.expect("the child prints its process group");
-    assert_eq!(alive(group), 3);
+    assert_eq!(count_live_processes(group), 3);
     simulator.kill().expect("the child is running");
     simulator.wait().expect("the child exits");
     // The signals have been sent, but each process exits only when Linux schedules it.
-    while alive(group) > 0 {
+    while count_live_processes(group) > 0 {
         std::thread::yield_now();
     }
 }

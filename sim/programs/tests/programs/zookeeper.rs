@@ -3,9 +3,15 @@
 use crate::harness::{Client, Responses, Server};
 use std::collections::BTreeMap;
 
+// ZooKeeper's error codes.
+const UNIMPLEMENTED: i32 = -6;
+const NO_NODE: i32 = -101;
+const NODE_EXISTS: i32 = -110;
+
 #[derive(Default)]
 struct Node {
     data: Vec<u8>,
+    /// The zxid of the node's creation.
     created: i64,
     /// The number of children ever created, and the owning session.
     children: i32,
@@ -16,7 +22,7 @@ struct Node {
 #[derive(Default)]
 pub struct ZooKeeper {
     nodes: BTreeMap<String, Node>,
-    changes: i64,
+    last_zxid: i64,
     sessions: BTreeMap<Client, i64>,
     /// Incomplete requests.
     parts: BTreeMap<Client, Vec<u8>>,
@@ -138,40 +144,45 @@ impl ZooKeeper {
     }
 
     fn remove(&mut self, path: &str, responses: &mut Responses) {
-        self.changes += 1;
+        self.last_zxid += 1;
         self.nodes.remove(path);
         self.notify(2, path, false, responses);
         self.notify(4, parent(path), true, responses);
     }
 
+    /// Handles one request, and returns the watch events and the reply.
     fn response(&mut self, client: Client, message: &[u8]) -> Responses {
         let mut responses = Vec::new();
         let Some(&session) = self.sessions.get(&client) else {
             let session = self.sessions.len() as i64 + 1;
             self.sessions.insert(client, session);
-            let mut hello = Writer::default()
+            let mut handshake = Writer::default()
                 .int(0)
                 .int(6000)
                 .long(session)
                 .bytes(&[7; 16]);
-            hello.0.push(0);
-            return vec![(client, hello.frame())];
+            handshake.0.push(0);
+            return vec![(client, handshake.frame())];
         };
         self.nodes.entry(String::new()).or_default();
         let message = &mut &*message;
         let (number, operation) = (int(message), int(message));
         let reply = match operation {
+            // create, create2, createContainer
             1 | 15 | 19 => self.create(session, operation, message, &mut responses),
+            // delete
             2 => match path(message) {
                 path if self.nodes.contains_key(&path) => {
                     self.remove(&path, &mut responses);
                     Ok(Vec::new())
                 }
-                _ => Err(-101),
+                _ => Err(NO_NODE),
             },
             // exists, getData, getChildren, getChildren2
-            3 | 4 | 8 | 12 => self.look(client, operation, message),
+            3 | 4 | 8 | 12 => self.read_node(client, operation, message),
+            // sync
             9 => Ok(Writer::default().bytes(&bytes(message)).0),
+            // closeSession
             -11 => {
                 let own = self
                     .nodes
@@ -185,10 +196,13 @@ impl ZooKeeper {
             }
             // ping, setWatches and other requests that need no result
             11 | 17 | 18 | 101 | 105 => Ok(Vec::new()),
-            _ => Err(-6),
+            _ => Err(UNIMPLEMENTED),
         };
         let (error, body) = reply.map_or_else(|error| (error, Vec::new()), |body| (0, body));
-        let mut reply = Writer::default().int(number).long(self.changes).int(error);
+        let mut reply = Writer::default()
+            .int(number)
+            .long(self.last_zxid)
+            .int(error);
         reply.0.extend(body);
         responses.push((client, reply.frame()));
         responses
@@ -208,16 +222,16 @@ impl ZooKeeper {
             let _access = (int(message), bytes(message), bytes(message));
         }
         let flags = int(message);
-        let above = parent(&path).to_owned();
-        let directory = self.nodes.get_mut(&above).ok_or(-101)?;
+        let parent_path = parent(&path).to_owned();
+        let directory = self.nodes.get_mut(&parent_path).ok_or(NO_NODE)?;
         if flags & SEQUENTIAL != 0 && operation != 19 {
             path = format!("{path}{:010}", directory.children);
         }
         if self.nodes.contains_key(&path) {
-            return Err(-110);
+            return Err(NODE_EXISTS);
         }
-        self.changes += 1;
-        if let Some(directory) = self.nodes.get_mut(&above) {
+        self.last_zxid += 1;
+        if let Some(directory) = self.nodes.get_mut(&parent_path) {
             directory.children += 1;
         }
         let owner = if flags & EPHEMERAL != 0 { session } else { 0 };
@@ -225,13 +239,13 @@ impl ZooKeeper {
             path.clone(),
             Node {
                 data,
-                created: self.changes,
+                created: self.last_zxid,
                 children: 0,
                 owner,
             },
         );
         self.notify(1, &path, false, responses);
-        self.notify(4, &above, true, responses);
+        self.notify(4, &parent_path, true, responses);
         let mut status = Writer::default().bytes(path.as_bytes());
         if operation != 1 {
             status.0.extend(self.stat(&path));
@@ -239,19 +253,19 @@ impl ZooKeeper {
         Ok(status.0)
     }
 
-    fn look(
+    fn read_node(
         &mut self,
         client: Client,
         operation: i32,
         message: &mut &[u8],
     ) -> Result<Vec<u8>, i32> {
         let path = path(message);
-        let there = self.nodes.contains_key(&path);
-        if message.first() == Some(&1) && (there || operation == 3) {
+        let exists = self.nodes.contains_key(&path);
+        if message.first() == Some(&1) && (exists || operation == 3) {
             self.watches.push((path.clone(), operation > 4, client));
         }
-        if !there {
-            return Err(-101);
+        if !exists {
+            return Err(NO_NODE);
         }
         let mut found = Writer::default();
         if operation == 4 {

@@ -3,7 +3,7 @@
 //! saved run can be displayed without them.
 
 use crate::environment::external::{
-    ExternalInput, ExternalSettings, ProgramEnd, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
+    ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
 };
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;

@@ -17,7 +17,7 @@ const PROCESS_COST: u64 = 2 * MILLISECOND;
 const NOFOLLOW: usize = AT_SYMLINK_NOFOLLOW;
 
 /// Returns whether a call polled without success. Time must pass, or polling would never end.
-fn polled_in_vain(call: usize, result: SysResult) -> bool {
+fn is_unsuccessful_poll(call: usize, result: SysResult) -> bool {
     match result {
         Err(EAGAIN) => call != futex,
         Ok(0) => matches!(
@@ -64,7 +64,7 @@ impl Task {
         }
         let result = self.io_call(call, a, context);
         self.release_held_files();
-        if polled_in_vain(call, result) {
+        if is_unsuccessful_poll(call, result) {
             self.advance(CALL_COST);
         } else if let Err(EFBIG) = result
             && !matches!(call, semop | semtimedop)

@@ -82,6 +82,7 @@ impl Task {
         }
     }
 
+    /// Returns the threads that wait on `futex` for any of `bits`, longest waiting first.
     fn futex_waiters(self, futex: Location, bits: u32) -> Vec<Pid> {
         let mut waiters = Vec::new();
         for (tid, thread) in &self.threads {
@@ -97,6 +98,7 @@ impl Task {
         waiters
     }
 
+    /// Wakes at most `limit` waiters and returns their number.
     fn wake_futex(mut self, futex: Location, limit: u32, bits: u32) -> usize {
         let mut waiters = self.futex_waiters(futex, bits);
         waiters.truncate(limit as usize);
@@ -184,6 +186,7 @@ impl Task {
         }
     }
 
+    /// If `owner` holds the robust mutex at `at`, sets `FUTEX_OWNER_DIED` and wakes one waiter.
     fn abandon_mutex(self, at: usize, owner: Pid, is_pi: bool) -> SysResult {
         let (word, futex) = (user::read::<u32>(at)?, self.locate_memory(at, true));
         if word & FUTEX_TID_MASK != owner as u32 {

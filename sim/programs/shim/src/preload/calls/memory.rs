@@ -13,6 +13,7 @@ pub enum Backing {
     /// The address space of this process.
     Private(Pid),
     File(InodeKey),
+    /// A shared anonymous mapping, identified by a serial number.
     Anonymous(u64),
     /// A System V segment.
     Segment(i32),
@@ -21,6 +22,7 @@ pub enum Backing {
 /// A backing object and an offset. It is the same in all processes that map the memory.
 pub type Location = (Backing, usize);
 
+/// A range of addresses that maps `backing`, starting at `offset`.
 #[derive(Clone, Copy)]
 pub struct SharedMapping {
     pub start: usize,
@@ -30,6 +32,7 @@ pub struct SharedMapping {
 }
 
 impl Task {
+    /// Returns the backing and offset of address `at`. Treats it as private unless `may_be_shared`.
     pub fn locate_memory(mut self, at: usize, may_be_shared: bool) -> Location {
         let process = self.process();
         let mut mappings = process.image.shared_mappings.iter();
@@ -86,7 +89,7 @@ impl Task {
             };
             Backing::File(file.identity.key)
         } else if flags & MAP_SHARED != 0 {
-            Backing::Anonymous(self.serial())
+            Backing::Anonymous(self.next_serial())
         } else {
             // Thread stacks are mostly unused. This flag exempts them from `RLIMIT_DATA`.
             if flags & MAP_STACK != 0 && protection == PROT_NONE {

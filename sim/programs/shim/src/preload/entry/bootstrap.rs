@@ -10,6 +10,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::context::Action;
 use crate::preload::sys::{fs, heap};
 
+/// Boots the kernel, reports whether the command can start, and executes it.
 pub fn run() -> ! {
     if let Err(error) = reserve_descriptors() {
         // The heap may not exist, so this frame is built by hand.
@@ -40,6 +41,8 @@ fn exit() -> ! {
     }
 }
 
+/// Discards inherited soft limits and descriptors, opens the [`reserved`] descriptors, and maps the
+/// heap.
 fn reserve_descriptors() -> SysResult {
     let mut descriptor_limit = 0;
     for resource in [
@@ -130,7 +133,7 @@ fn create_first_process(mut task: Task) -> SysResult<()> {
     if native!(personality, ADDR_NO_RANDOMIZE).is_err() {
         let message = "personality(2) is blocked, so ASLR stays enabled; a program that depends \
                        on memory addresses may not reproduce";
-        task.event(Event::Warning {
+        task.queue_event(Event::Warning {
             message: message.into(),
         });
     }

@@ -17,7 +17,9 @@ use std::sync::atomic::Ordering::SeqCst;
 const MAX_LOOP_LENGTH: u32 = 4000;
 /// The number of iterations with identical registers that identify a spin loop.
 const ITERATIONS: u32 = 4;
+/// How often exceeding the CPU time limit may preempt a thread before it counts as a hang.
 const MAX_FORCED_PREEMPTIONS: u32 = 8;
+/// The number of instructions to single-step for each millisecond of a stall.
 const STEPS_PER_MS: u32 = 4;
 const MAX_FRAMES: usize = 64;
 
@@ -27,11 +29,13 @@ pub struct Probe {
     start: Option<(Registers, [u64; 48])>,
     /// The call counter at the start. It changes if the thread enters the vDSO.
     calls: i32,
+    /// The number of instructions in the current iteration.
     steps: u32,
     iterations: u32,
     max_steps: u32,
+    /// The register state that sorts first so far. A spinning thread is suspended in this state.
     least: Option<Registers>,
-    /// The virtual time that the thread has already spent in this loop.
+    /// The virtual time that the thread has already spent in this loop, in nanoseconds.
     waited: u64,
 }
 
@@ -133,7 +137,7 @@ impl Task {
 
     /// Ends the program, and reports the name and stack of the running thread.
     pub fn report_stall(mut self, context: &Context, reason: fn(String) -> Output) -> ! {
-        self.output(reason(
+        self.queue_output(reason(
             String::from_utf8_lossy(&self.thread().name).into_owned(),
         ));
         self.flush_report();

@@ -97,7 +97,7 @@ fn attach(stack: usize) -> (Task, usize) {
     }
     if arch::trap_rdtsc(true).is_err() {
         let message = "PR_SET_TSC is blocked; a program that uses rdtsc may not reproduce".into();
-        task.event_once(Event::Warning { message });
+        task.queue_event_once(Event::Warning { message });
     }
     // Many virtual machines lack CPUID faulting, so a warning would be noise.
     let _ = cpuid::trap(true);

@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 type Handler = extern "C" fn(i32, &SignalInfo, &mut Context);
 
+/// Installs the shim's stack and signal handlers, and starts intercepting system calls.
 pub fn install(task: Task) -> SysResult {
     let stack = task.allocate_shim_stack()?;
     native!(sigaltstack, &raw const stack)?;
@@ -67,6 +68,7 @@ extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
     }
 }
 
+/// Returns to the program, or ends it if it has run for too long without blocking.
 fn resume(context: &mut Context, result: Option<SysResult>) {
     if Task.exceeds_busy_limit() {
         Task.report_stall(context, |thread| Output::Busy { thread });

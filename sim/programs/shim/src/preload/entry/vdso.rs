@@ -6,6 +6,7 @@
 use crate::preload::prelude::*;
 use crate::preload::sys::{arch, elf};
 
+/// Redirects the functions of the vDSO at address `start`, which is 0 if there is no vDSO.
 pub fn patch(start: usize) -> SysResult {
     if start == 0 {
         return Ok(0);

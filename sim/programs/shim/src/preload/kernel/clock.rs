@@ -47,10 +47,13 @@ impl Kernel {
         }
     }
 
+    /// Returns the deadline that is `duration` from now on the monotonic clock.
     pub fn after(&self, duration: u64) -> Deadline {
         self.deadline(Clock::Monotonic, duration, false)
     }
 
+    /// Converts a timeout to a deadline. `time` is a clock reading if `absolute`, or else a
+    /// duration.
     pub fn deadline(&self, clock: Clock, time: u64, absolute: bool) -> Deadline {
         match clock {
             _ if absolute => Deadline { clock, at: time },
@@ -67,12 +70,13 @@ impl Kernel {
         deadline.at.saturating_sub(self.read_clock(deadline.clock))
     }
 
+    /// Whether the deadline has been reached. `None` means no deadline.
     pub fn has_passed(&self, deadline: Option<Deadline>) -> bool {
         matches!(deadline, Some(deadline) if deadline.at <= self.read_clock(deadline.clock))
     }
 
     /// Returns the virtual time of a deadline, or `u64::MAX` if idling never reaches it.
-    pub fn due(&self, deadline: Option<Deadline>) -> u64 {
+    pub fn virtual_time_of(&self, deadline: Option<Deadline>) -> u64 {
         match deadline {
             Some(Deadline { at: u64::MAX, .. }) => u64::MAX,
             Some(Deadline {

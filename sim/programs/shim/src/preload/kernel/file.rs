@@ -30,7 +30,7 @@ pub struct Edges {
 }
 
 impl Edges {
-    pub fn both(&mut self) {
+    pub fn wake_both(&mut self) {
         self.read += 1;
         self.write += 1;
     }
@@ -74,7 +74,7 @@ impl Kernel {
 impl Task {
     /// Creates a file with one reference, which the caller owns.
     pub fn create_file(mut self, kind: Kind, flags: usize) -> FileId {
-        let id = self.serial();
+        let id = self.next_serial();
         let flags = flags & !(O_CLOEXEC | O_CREAT | O_EXCL | O_TRUNC | O_NOCTTY);
         self.files.insert(
             id,
@@ -88,6 +88,7 @@ impl Task {
         id
     }
 
+    /// Adds a reference to a file and returns its ID.
     pub fn retain(mut self, id: FileId) -> FileId {
         if let Ok(file) = self.file(id) {
             file.references += 1;
@@ -147,6 +148,7 @@ impl Task {
         }
     }
 
+    /// Returns a file's wakeup counters, which edge-triggered `epoll` compares.
     pub fn edges(self, id: FileId) -> Edges {
         let read = match self.files.get(&id).map(|file| &file.kind) {
             Some(Kind::Pipe(end)) => return end.pipe.borrow().edges,

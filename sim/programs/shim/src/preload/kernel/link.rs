@@ -13,19 +13,21 @@ const REPORT_BYTES: usize = 1 << 20;
 #[derive(Default)]
 pub struct Link {
     /// The earliest virtual time at which an input can arrive.
-    pub horizon: u64,
+    pub horizon_ns: u64,
     /// Whether the first step has begun.
     pub started: bool,
     /// The system call that the running thread is executing, if any.
     pub call: Option<u32>,
+    /// The minimum delay between sending something and receiving a response, in nanoseconds.
     round_trip: u64,
+    /// The outputs and events that have not been sent yet.
     report: Report,
     report_bytes: usize,
     /// The encoded events that are reported only once.
     reported: BTreeSet<Vec<u8>>,
 }
 
-/// Sends or receives exactly `length` bytes.
+/// Sends or receives exactly `length` bytes. Kills the program if the simulator has exited.
 fn transfer(call: usize, at: usize, length: usize) {
     let mut done = 0;
     while done < length {
@@ -63,7 +65,9 @@ pub fn receive<T: Field>() -> T {
 }
 
 impl Task {
-    pub fn output(mut self, output: Output) {
+    /// Adds an output to the report. Network outputs also shorten the step, because they can cause
+    /// a response.
+    pub fn queue_output(mut self, output: Output) {
         use Output::*;
         if let Connect { .. }
         | Listen { .. }
@@ -84,7 +88,8 @@ impl Task {
         self.link.report.outputs.push((now, output));
     }
 
-    pub fn event(mut self, event: Event) {
+    /// Adds an event to the report. Network events also shorten the step.
+    pub fn queue_event(mut self, event: Event) {
         if let Event::Datagram { .. } | Event::TcpTimeouts { .. } = event {
             self.expect_response();
         }
@@ -100,25 +105,28 @@ impl Task {
         self.link.report.forked = true;
     }
 
-    pub fn event_once(mut self, event: Event) {
+    /// Adds an event to the report unless an equal one was added before.
+    pub fn queue_event_once(mut self, event: Event) {
         if self.link.reported.insert(frame(&event)) {
-            self.event(event);
+            self.queue_event(event);
         }
     }
 
     /// Reports a missing feature, and fails with the error of a kernel that lacks it.
     pub fn unsupported<T>(self, call: &str, error: Errno) -> SysResult<T> {
-        self.event_once(Event::Unsupported { call: call.into() });
+        self.queue_event_once(Event::Unsupported { call: call.into() });
         Err(error)
     }
 
+    /// Limits the horizon to one round trip from now.
     fn expect_response(mut self) {
-        self.link.horizon = self
+        self.link.horizon_ns = self
             .link
-            .horizon
+            .horizon_ns
             .min(self.now.saturating_add(self.link.round_trip));
     }
 
+    /// Flushes the report if it is full, then counts one more entry with `payload` bytes.
     fn reserve_report(mut self, payload: usize) {
         if self.link.report_bytes > REPORT_BYTES {
             self.flush_report();
@@ -131,19 +139,19 @@ impl Task {
         self.send_report(false, u64::MAX);
     }
 
-    fn send_report(mut self, last: bool, wake: u64) {
+    fn send_report(mut self, ends_step: bool, wake_ns: u64) {
         self.link.report_bytes = 0;
         send(&Report {
-            last,
+            last: ends_step,
             now: self.now,
-            wake,
+            wake: wake_ns,
             ..take(&mut self.link.report)
         });
     }
 
     /// Sends the program's last output and waits to be killed.
     pub fn finish(self, output: Output) -> ! {
-        self.output(output);
+        self.queue_output(output);
         self.send_report(true, u64::MAX);
         loop {
             let _ = native!(pause);
@@ -153,7 +161,7 @@ impl Task {
     /// Warns that a call fails because of `limit`, which a real host might not have.
     pub fn warn_of_limit(self, limit: &str) {
         let message = format!("a system call failed because of {limit}");
-        self.event_once(Event::Warning { message });
+        self.queue_event_once(Event::Warning { message });
     }
 
     /// Ends the program because the shim cannot continue. `reason` is a complete clause.
@@ -163,9 +171,10 @@ impl Task {
         })
     }
 
-    /// Returns control to the simulator until the next step.
-    pub fn end_step(self, wake: u64) {
-        self.send_report(true, wake);
+    /// Returns control to the simulator until the next step. `wake_ns` is the program's next
+    /// deadline, or `u64::MAX` if it has none.
+    pub fn end_step(self, wake_ns: u64) {
+        self.send_report(true, wake_ns);
         self.begin_step();
     }
 
@@ -175,7 +184,7 @@ impl Task {
         self.now = self.now.max(step.now);
         self.epoch = step.epoch;
         let link = &mut self.link;
-        (link.horizon, link.round_trip, link.started) = (step.until, step.round_trip, true);
+        (link.horizon_ns, link.round_trip, link.started) = (step.until, step.round_trip, true);
         let call = link.call.take();
         for control in step.controls {
             self.apply_control(control);

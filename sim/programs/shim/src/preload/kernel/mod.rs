@@ -25,7 +25,7 @@ pub struct Kernel {
     pub setup: Setup,
     /// Virtual time in nanoseconds.
     pub now: u64,
-    /// The wall clock at time 0.
+    /// The wall clock at virtual time 0, in nanoseconds since 1970.
     pub epoch: u64,
     /// The running thread and its process.
     pub tid: Pid,
@@ -36,13 +36,16 @@ pub struct Kernel {
     pub files: BTreeMap<FileId, File>,
     /// Timers that send signals, by process and timer ID.
     pub timers: BTreeMap<(Pid, i32), SignalTimer>,
+    /// The number of signals queued so far. It serves as the edge counter of every `signalfd`.
     pub signals_sent: u64,
     pub scheduler: scheduler::Scheduler,
     pub link: link::Link,
     pub network: Network,
     pub fs: FileSystem,
     pub ipc: Ipc,
+    /// The `execve` in progress, if any.
     pub exec: Option<PendingExec>,
+    /// The search for a spin loop in the running thread, if one is in progress.
     pub probe: Option<Box<Probe>>,
     /// The source of the random bytes that the program requests.
     pub entropy: Random,
@@ -53,12 +56,14 @@ pub struct Kernel {
 const _: () = assert!(size_of::<Kernel>() <= heap::KERNEL_SIZE);
 
 impl Kernel {
+    /// Returns the running thread.
     pub fn thread(&mut self) -> &mut Thread {
         self.threads
             .get_mut(&self.tid)
             .expect("the running thread exists")
     }
 
+    /// Returns the running process.
     pub fn process(&mut self) -> &mut Process {
         self.processes
             .get_mut(&self.pid)
@@ -66,7 +71,7 @@ impl Kernel {
     }
 
     /// Returns a number greater than all previous ones.
-    pub fn serial(&mut self) -> u64 {
+    pub fn next_serial(&mut self) -> u64 {
         self.last_serial += 1;
         self.last_serial
     }

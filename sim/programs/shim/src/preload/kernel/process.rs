@@ -66,7 +66,9 @@ pub struct Thread {
     pub held_files: Vec<FileId>,
     /// The virtual time of the last preemption point, and its index among those at that time.
     pub preemption_point: (u64, u64),
+    /// The modeled CPU time, in nanoseconds.
     pub cpu: u64,
+    /// The set of blocked signals.
     pub mask: u64,
     /// The mask to restore after a call such as `ppoll`, once signals have been delivered.
     pub saved_mask: Option<u64>,
@@ -75,6 +77,7 @@ pub struct Thread {
     pub alternate_stack: Stack,
     /// The address set by `set_tid_address`.
     pub clear_tid: usize,
+    /// The address set by `set_robust_list`.
     pub robust_list: usize,
     /// The owner of the priority-inheritance futex for which the thread is waiting, if any.
     pub pi_owner: Option<Pid>,
@@ -102,6 +105,7 @@ pub struct Image {
 pub struct Attributes {
     pub group: Pid,
     pub session: Pid,
+    /// The visible path of the working directory.
     pub directory: Vec<u8>,
     pub credentials: Credentials,
     /// Soft and hard limits, indexed by resource.
@@ -133,11 +137,14 @@ pub struct Process {
     pub zombie: bool,
     /// A wait status that the parent has not collected yet.
     pub status: Option<i32>,
+    /// The signal that the parent receives when this process exits.
     pub exit_signal: i32,
     pub parent_death_signal: i32,
     pub is_subreaper: bool,
     /// The monotonic clock at `fork`.
     pub started: u64,
+    /// The modeled CPU time, in nanoseconds.
     pub cpu: u64,
+    /// The CPU time of the children that were waited for, in nanoseconds.
     pub children_cpu: u64,
 }

@@ -1,6 +1,7 @@
 //! A seeded random number generator (SplitMix64).
 
-/// Each purpose has its own stream, so that using one does not change the others.
+/// A stream of random numbers. Each purpose has its own, so that using one does not change the
+/// others.
 pub struct Random(u64);
 
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -23,7 +23,8 @@ pub const TIME_SLICE: u64 = 100_000;
 const TIMER_SLACK: u64 = 50_000;
 const TIMER_JITTER: u64 = 10_000;
 
-/// The kinds of decision. Preemption points at the same time count up from the last one.
+/// The kinds of scheduling decision. A thread's preemption points at one virtual time use
+/// `PREEMPTION`, `PREEMPTION + 1` and so on.
 const JITTER: u64 = 1;
 const PRIORITY: u64 = 2;
 const PREEMPTION: u64 = 3;
@@ -79,7 +80,7 @@ impl Thread {
 }
 
 impl Task {
-    fn decision(self, kind: u64, thread: Pid, time: u64) -> u64 {
+    fn decision_hash(self, kind: u64, thread: Pid, time: u64) -> u64 {
         Random::mix(
             Random::mix(Random::mix(self.setup.seed, kind), thread as u64),
             time,
@@ -94,13 +95,14 @@ impl Task {
             self.thread().held_files = held;
         }
         let deadline = deadline.map(|exact| {
-            let jitter = self.decision(JITTER, self.tid, self.due(deadline)) % TIMER_JITTER;
+            let jitter =
+                self.decision_hash(JITTER, self.tid, self.virtual_time_of(deadline)) % TIMER_JITTER;
             Deadline {
                 at: exact.at.saturating_add(TIMER_SLACK + jitter),
                 ..exact
             }
         });
-        let serial = self.serial();
+        let serial = self.next_serial();
         let thread = self.thread();
         (thread.wait, thread.deadline, thread.wait_serial) = (wait, deadline, serial);
         self.switch(None);
@@ -129,6 +131,7 @@ impl Task {
         self.switch(Some(self.tid));
     }
 
+    /// Runs the next thread, and returns when this one is scheduled again.
     fn switch(mut self, yielding: Option<Pid>) {
         let (tid, parking) = (self.tid, Parking::of(self.thread()));
         let call = self.link.call;
@@ -160,7 +163,7 @@ impl Task {
                 return Parking::of(thread);
             }
             (self.scheduler.busy_calls, self.scheduler.busy_time) = (0, 0);
-            if deadline < self.link.horizon {
+            if deadline < self.link.horizon_ns {
                 self.now = self.now.max(deadline);
                 self.fire_timers();
             } else {
@@ -182,13 +185,13 @@ impl Task {
                 continue;
             }
             let Some(reason) = self.wake_reason(tid, thread, process) else {
-                deadline = deadline.min(self.due(thread.deadline));
+                deadline = deadline.min(self.virtual_time_of(thread.deadline));
                 continue;
             };
             let rank = if Some(tid) == yielding {
                 u64::MAX
             } else {
-                self.decision(PRIORITY, tid, self.now)
+                self.decision_hash(PRIORITY, tid, self.now)
             };
             if rank <= best_rank {
                 (next, best_rank) = (Some((tid, reason)), rank);
@@ -197,6 +200,7 @@ impl Task {
         (next, deadline)
     }
 
+    /// Returns why a thread can run, or `None` if it is still blocked.
     fn wake_reason(self, tid: Pid, thread: &Thread, process: &Process) -> Option<Woken> {
         let is_ready = |(file, events): &(FileId, u32)| self.readiness(*file, tid) & events != 0;
         match &thread.wait {
@@ -206,11 +210,12 @@ impl Task {
             _ if self.has_passed(thread.deadline) => Some(Woken::Timeout),
             _ if process.killed_by.is_some() => Some(Woken::Signal),
             Wait::Disk => None,
-            _ if self.deliverable(tid, thread, process) != 0 => Some(Woken::Signal),
+            _ if self.deliverable_signals(tid, thread, process) != 0 => Some(Woken::Signal),
             _ => None,
         }
     }
 
+    /// Makes `tid` the running thread, and charges the elapsed CPU time to the previous one.
     pub fn set_running(mut self, tid: Pid) {
         if tid == self.tid {
             return;
@@ -264,7 +269,7 @@ impl Task {
         }
         self.now += duration;
         self.scheduler.busy_time += duration;
-        if self.now >= self.link.horizon {
+        if self.now >= self.link.horizon_ns {
             self.end_step(self.now);
         }
         if self.now >= self.scheduler.next_tick {
@@ -287,7 +292,7 @@ impl Task {
         };
         (
             index,
-            self.decision(index, self.tid, self.now) % 1000 < self.setup.switches.into(),
+            self.decision_hash(index, self.tid, self.now) % 1000 < self.setup.switches.into(),
         )
     }
 
@@ -306,7 +311,7 @@ impl Task {
     /// Accounts for a clock read and returns `true`, unless that would involve the scheduler.
     pub fn try_charge_clock_read(self) -> bool {
         let (scheduler, after) = (&self.scheduler, self.now + CLOCK_COST);
-        let is_due = after >= self.link.horizon || after >= scheduler.next_tick;
+        let is_due = after >= self.link.horizon_ns || after >= scheduler.next_tick;
         if (scheduler.busy_calls >= FREE_CALLS && is_due)
             || scheduler.has_cpu_timers
             || (self.setup.switches > 0 && self.next_preemption_point().1)

@@ -137,10 +137,12 @@ pub fn fault_recovery(instruction: usize) -> Option<usize> {
         .then_some(recovery)
 }
 
+/// Whether an address is in the gate, the code from which system calls reach Linux.
 pub fn is_in_gate(instruction: usize) -> bool {
     (zabsim_gate as *const () as usize..zabsim_copy as *const () as usize).contains(&instruction)
 }
 
+/// Returns the address of the code that returns from a native signal handler.
 pub fn restorer() -> usize {
     zabsim_sigreturn as *const () as usize
 }
@@ -194,6 +196,7 @@ pub fn intercepted_syscall(number: usize, first: usize, second: usize, third: us
     result
 }
 
+/// Converts the raw return value of a system call to a result.
 pub fn decode(result: usize) -> SysResult {
     match result as isize {
         error @ -4095..0 => Err(Errno(-error as i32)),
@@ -201,6 +204,7 @@ pub fn decode(result: usize) -> SysResult {
     }
 }
 
+/// Converts a result to the raw return value of a system call.
 pub fn encode(result: SysResult) -> usize {
     result.unwrap_or_else(|error| -error.0 as usize)
 }

@@ -90,6 +90,7 @@ impl Context {
         self.registers.rip -= 2;
     }
 
+    /// Whether the signal interrupted the shim's own code rather than the program's.
     pub fn interrupted_shim(&self) -> bool {
         self.stack.contains(self.registers.rsp)
     }
@@ -156,6 +157,7 @@ impl Context {
         true
     }
 
+    /// Returns the size of the saved floating-point state, in bytes.
     fn fpu_size(&self) -> SysResult {
         const XSAVE_MAGIC: u32 = 0x4650_5853;
         let [magic, size] = user::read::<[u32; 2]>(self.fpu + 464)?;

@@ -129,6 +129,7 @@ impl Executable {
         bytes.split(|byte| *byte == 0).next().map(<[u8]>::to_vec)
     }
 
+    /// Maps the loadable segments into this process.
     pub fn map(&self) -> SysResult<Mapped> {
         let loaded = || {
             self.segments

@@ -56,7 +56,7 @@ impl Stat {
 }
 
 /// Appends the terminator of a C string.
-pub fn terminated(text: &[u8]) -> Vec<u8> {
+pub fn nul_terminated(text: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len() + 1);
     bytes.extend_from_slice(text);
     bytes.push(0);
@@ -64,7 +64,7 @@ pub fn terminated(text: &[u8]) -> Vec<u8> {
 }
 
 pub fn open(path: &[u8], flags: usize) -> SysResult<OwnedFd> {
-    let path = terminated(path);
+    let path = nul_terminated(path);
     OwnedFd::new(native!(open, path.as_ptr(), flags))
 }
 
@@ -79,13 +79,13 @@ pub fn fstat(fd: i32) -> SysResult<Stat> {
 }
 
 pub fn stat_at(directory: i32, path: &[u8], flags: usize) -> SysResult<Stat> {
-    let (path, mut stat) = (terminated(path), Stat::default());
+    let (path, mut stat) = (nul_terminated(path), Stat::default());
     native!(newfstatat, directory, path.as_ptr(), &raw mut stat, flags)?;
     Ok(stat)
 }
 
 pub fn read_link(directory: i32, path: &[u8]) -> SysResult<Vec<u8>> {
-    let (path, mut target) = (terminated(path), [0u8; PATH_MAX]);
+    let (path, mut target) = (nul_terminated(path), [0u8; PATH_MAX]);
     let length = native!(
         readlinkat,
         directory,

@@ -18,11 +18,13 @@ const SIZE: usize = crate::protocol::HEAP_BYTES;
 
 #[repr(C)]
 struct State {
+    /// The offset of the first byte that has never been allocated.
     used: usize,
     /// A linked list of free blocks for each power of two.
     free: [usize; 64],
 }
 
+/// Returns the base-2 logarithm of the block size for `layout`.
 fn size_class(layout: Layout) -> usize {
     (((layout.size() - 1) | (layout.align() - 1) | 15).ilog2() + 1) as usize
 }

@@ -8,12 +8,14 @@ use super::user::{ControlHeader, MessageHeader};
 use super::{SysResult, arch, reserved};
 use crate::abi::{errno::*, *};
 
+/// An `SCM_RIGHTS` control message with one descriptor.
 #[repr(C)]
 struct Rights {
     header: ControlHeader,
     fd: i32,
 }
 
+/// Sends or receives one message, depending on `call`. Returns its ticket and descriptor.
 fn transfer(
     call: usize,
     socket: i32,

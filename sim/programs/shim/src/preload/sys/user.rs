@@ -84,6 +84,7 @@ pub fn pointers(at: usize) -> SysResult<Vec<usize>> {
 
 /// The buffers of a read or write, as an array of `struct iovec`.
 pub struct Buffers {
+    /// The address and length of each buffer.
     pub parts: Vec<[usize; 2]>,
     pub length: usize,
 }

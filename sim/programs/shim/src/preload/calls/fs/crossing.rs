@@ -58,7 +58,7 @@ impl Task {
             let inode = self.inode(stat.key(), &visible);
             inode.is_tracked = true;
             if let Some(at) = inode.unsynced_from.take().filter(|at| *at < stat.size) {
-                self.output(Output::Wrote {
+                self.queue_output(Output::Wrote {
                     file: stat.inode,
                     at,
                     length: stat.size - at,
@@ -74,7 +74,7 @@ impl Task {
     pub(super) fn report_moved_off_disk(self, from: &[u8], to: &[u8]) {
         self.track_on_disk(to);
         for (path, _) in files_below(to) {
-            self.output(Output::Removed {
+            self.queue_output(Output::Removed {
                 kept: self
                     .preserve(AT_FDCWD, &path)
                     .map_or(0, |(number, _)| number),

@@ -91,10 +91,11 @@ impl Task {
                 Random::mix(digest, inode_number(&entry.name, 0))
             });
             let path = directory.path.clone();
-            self.event_once(Event::Listed { path, digest });
+            self.queue_event_once(Event::Listed { path, digest });
         }
     }
 
+    /// Returns the entries of a directory as the program sees them.
     fn list(self, fd: i32, directory: &Identity) -> SysResult<Vec<Entry>> {
         let node = match directory.area {
             Area::System => self.resolve(AT_FDCWD, &directory.path)?.node,

@@ -19,6 +19,7 @@ pub struct Disk {
     pub write_delay: (u64, u64),
     pub next_sync_fails: bool,
     pub is_full: bool,
+    /// The number in the name of the most recently preserved file.
     last_preserved: u32,
 }
 
@@ -58,7 +59,7 @@ impl Task {
 
     fn report_write(self, file: &Identity, at: usize, length: usize, size: usize, old: Vec<u8>) {
         let [at, length, size] = [at as u64, length as u64, size as u64];
-        self.output(Output::Wrote {
+        self.queue_output(Output::Wrote {
             file: file.key.1,
             at,
             length,
@@ -72,12 +73,13 @@ impl Task {
         let mut streams = (3..).zip(&self.setup.tapped_files);
         if let Some((stream, _)) = streams.find(|(_, path)| path.as_bytes() == file.path) {
             let bytes = buffers.gather(0, length)?;
-            self.output(Output::Text { stream, bytes });
+            self.queue_output(Output::Text { stream, bytes });
         }
         Ok(length)
     }
 
-    /// `flags` are those of `pwritev2`.
+    /// Writes at `offset`, or at the file position if that is `None`. `flags` are those of
+    /// `pwritev2`.
     pub fn write_native(
         mut self,
         fd: i32,
@@ -146,6 +148,7 @@ impl Task {
         self.notify(file, IN_MODIFY);
     }
 
+    /// Sets the size of a file, and reports the data that this removes.
     pub(super) fn resize(self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
         let mut size = if self.tracks_writes(file) {
             fs::fstat(fd)?.size as usize
@@ -207,7 +210,7 @@ impl Task {
                 if matches!(self.storage_of(&path), Storage::Disk | Storage::Temporary) {
                     self.report_sync(file.key.1, file_name(&file.path));
                     if file.file_type == S_IFDIR {
-                        self.event(Event::DirectorySynced { path });
+                        self.queue_event(Event::DirectorySynced { path });
                     }
                 }
                 Ok(0)
@@ -228,6 +231,8 @@ impl Task {
         Ok(0)
     }
 
+    /// Blocks for the duration of an fsync, then fails if an error was injected. `file` is a native
+    /// inode number, or 0 for all files.
     fn wait_for_sync(mut self, file: u64) -> SysResult {
         let Some(setup) = &self.setup.disk else {
             return Ok(0);
@@ -239,14 +244,14 @@ impl Task {
             .saturating_add(self.disk_latency.between(extra));
         self.block(Wait::Disk, Some(self.after(delay)));
         if std::mem::take(&mut self.fs.disk.next_sync_fails) {
-            self.event(Event::SyncFailed { file });
+            self.queue_event(Event::SyncFailed { file });
             return Err(EIO);
         }
         Ok(0)
     }
 
     fn report_sync(self, file: u64, name: &[u8]) {
-        self.output(Output::Synced {
+        self.queue_output(Output::Synced {
             file,
             name: String::from_utf8_lossy(name).into_owned(),
         });
@@ -254,7 +259,7 @@ impl Task {
 
     /// Runs `remove` after giving the file a second name, so that the simulator can restore it.
     /// Returns the number in that name, or 0 if the file is not preserved.
-    pub(super) fn preserving(
+    pub(super) fn remove_preserving(
         self,
         path: &Path,
         file: &Identity,
@@ -272,7 +277,7 @@ impl Task {
     /// Links a file into the directory of preserved files. Returns its number and its path there as
     /// a C string, or `None` if it cannot be linked.
     pub(super) fn preserve(mut self, directory: i32, native: &[u8]) -> Option<(u32, String)> {
-        let source = fs::terminated(native);
+        let source = fs::nul_terminated(native);
         loop {
             self.fs.disk.last_preserved += 1;
             let number = self.fs.disk.last_preserved;

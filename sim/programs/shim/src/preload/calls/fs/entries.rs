@@ -1,12 +1,13 @@
 //! Creates, removes and renames directory entries.
 
 use super::inodes::Identity;
-use super::path::{Path, Storage, below, file_name, join, parent};
+use super::path::{Path, Storage, file_name, join, parent, strip_directory};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 
 impl Task {
-    /// Identifies an entry without following a link, and fixes its inode number.
+    /// Returns the identity and link count of an entry, without following a symbolic link. Also
+    /// assigns its virtual inode number, so that a rename does not change it.
     fn entry(self, path: &Path) -> SysResult<(Identity, u64)> {
         let stat = path.stat(AT_SYMLINK_NOFOLLOW)?;
         Ok((
@@ -34,12 +35,13 @@ impl Task {
     pub(super) fn entry_added(self, entry: &Identity) {
         self.directory_changed(entry, IN_CREATE, 0);
         if entry.file_type != S_IFDIR && self.is_on_disk(entry) {
-            self.output(Output::Made {
+            self.queue_output(Output::Made {
                 path: self.resolved_path(&entry.path),
             });
         }
     }
 
+    /// Creates an entry with the native `operation`, and records and reports it.
     fn create(self, path: &Path, operation: impl FnOnce() -> SysResult) -> SysResult {
         if self.stat(path, AT_SYMLINK_NOFOLLOW).is_ok() {
             return Err(EEXIST);
@@ -67,7 +69,7 @@ impl Task {
     }
 
     pub fn symlink(self, target: usize, path: &Path) -> SysResult {
-        let target = fs::terminated(&self.native_path(&user::string(target)?));
+        let target = fs::nul_terminated(&self.native_path(&user::string(target)?));
         self.create(path, || {
             native!(symlinkat, target.as_ptr(), path.directory, path.pointer())
         })
@@ -99,7 +101,7 @@ impl Task {
 
     pub fn unlink(self, path: &Path, flags: usize) -> SysResult {
         let (entry, links) = self.entry(path)?;
-        let kept = self.preserving(path, &entry, || {
+        let kept = self.remove_preserving(path, &entry, || {
             self.modify(path, || {
                 native!(unlinkat, path.directory, path.pointer(), flags)
             })
@@ -107,7 +109,7 @@ impl Task {
         self.notify_unlinked(&entry, links);
         self.directory_changed(&entry, IN_DELETE, 0);
         if entry.file_type != S_IFDIR && self.is_on_disk(&entry) {
-            self.output(Output::Removed {
+            self.queue_output(Output::Removed {
                 path: self.resolved_path(&entry.path),
                 kept,
             });
@@ -140,12 +142,12 @@ impl Task {
         let kept = match self.entry(to) {
             Ok((replaced, _)) if replaced.key == old.key => return rename(),
             Ok((replaced, links)) => self
-                .preserving(to, &replaced, rename)
+                .remove_preserving(to, &replaced, rename)
                 .inspect(|_| self.notify_unlinked(&replaced, links))?,
             Err(_) => rename().and(Ok(0))?,
         };
         self.update_open_paths(from, to);
-        let cookie = self.serial() as u32;
+        let cookie = self.next_serial() as u32;
         self.directory_changed(&old, IN_MOVED_FROM, cookie);
         self.directory_changed(&new, IN_MOVED_TO, cookie);
         self.notify_inode(new.key, IN_MOVE_SELF, 0, b"");
@@ -156,14 +158,16 @@ impl Task {
             }
             match crossing {
                 [Storage::Disk, Storage::Temporary] => self.report_moved_off_disk(&from, &to),
-                _ => self.output(Output::Moved { from, to, kept }),
+                _ => self.queue_output(Output::Moved { from, to, kept }),
             }
         }
         Ok(0)
     }
 
+    /// Updates the paths of open files and working directories after a rename.
     fn update_open_paths(mut self, from: &Path, to: &Path) {
-        let moved = |path: &[u8]| Some([&to.visible, below(path, &from.visible)?].concat());
+        let moved =
+            |path: &[u8]| Some([&to.visible, strip_directory(path, &from.visible)?].concat());
         for file in self.files.values_mut() {
             if let Kind::Native(file) = &mut file.kind
                 && let Some(path) = moved(&file.identity.path)

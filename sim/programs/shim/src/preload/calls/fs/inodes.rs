@@ -170,7 +170,7 @@ impl Task {
         let _ = match fd {
             Some(fd) => native!(utimensat, fd, 0, times.as_ptr()),
             None => {
-                let path = fs::terminated(&self.native_path(&file.path));
+                let path = fs::nul_terminated(&self.native_path(&file.path));
                 let flags = if file.file_type == S_IFLNK {
                     AT_SYMLINK_NOFOLLOW
                 } else {

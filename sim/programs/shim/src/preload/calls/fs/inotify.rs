@@ -21,6 +21,7 @@ pub struct Inotify {
 }
 
 impl Inotify {
+    /// Returns the size of the queued events, in bytes.
     pub fn available(&self) -> usize {
         self.bytes
     }
@@ -70,6 +71,7 @@ impl Inotify {
     }
 }
 
+/// Adds `IN_ISDIR` to an event about a directory.
 fn with_type(event: u32, file: &Identity) -> u32 {
     if file.file_type == S_IFDIR {
         event | IN_ISDIR
@@ -172,7 +174,7 @@ impl Task {
         self.notify_inode(file.key, with_type(event, file), 0, b"");
     }
 
-    /// `links` is the file's link count before the removal.
+    /// Reports a removal to the file's watchers. `links` is its link count before the removal.
     pub(super) fn notify_unlinked(self, file: &Identity, links: u64) {
         if file.file_type != S_IFDIR {
             self.notify_inode(file.key, IN_ATTRIB, 0, b"");

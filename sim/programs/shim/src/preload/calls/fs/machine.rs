@@ -66,7 +66,7 @@ const COMPUTED_FILES: [&str; 10] = [
     "/sys/devices/system/cpu/present",
 ];
 
-/// If this file is missing, libraries also fall back to UTC.
+/// The target of `/etc/localtime`. If it is missing, libraries fall back to UTC anyway.
 const TIME_ZONE: &[u8] = b"/usr/share/zoneinfo/Etc/UTC";
 const USER_NAME: &str = "zabsim";
 
@@ -127,6 +127,7 @@ impl Task {
         }))
     }
 
+    /// Returns the names and file types in a generated directory.
     fn machine_directory(self, directory: &str) -> SysResult<Vec<(String, u32)>> {
         let files = CONSTANT_FILES
             .iter()
@@ -173,7 +174,8 @@ impl Task {
         }
     }
 
-    /// Returns the text of a file, without the final newline.
+    /// Returns the text of a generated file without the final newline, or `None` for any other
+    /// path.
     pub(super) fn machine_file(mut self, name: &str) -> Option<String> {
         let (setup, uptime) = (&self.setup, self.read_clock(Clock::Monotonic));
         let cpus = setup.processors;

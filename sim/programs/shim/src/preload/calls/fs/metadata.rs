@@ -317,6 +317,7 @@ impl Task {
         })
     }
 
+    /// Passes an extended-attribute call to Linux, with the native path as its first argument.
     pub fn xattr(
         self,
         call: usize,
@@ -324,7 +325,7 @@ impl Task {
         mut arguments: [usize; 6],
         modifies: bool,
     ) -> SysResult {
-        let native = fs::terminated(&path.standalone());
+        let native = fs::nul_terminated(&path.standalone());
         arguments[0] = native.as_ptr() as usize;
         match path.node {
             None | Some(Node::Link(_)) if modifies => {

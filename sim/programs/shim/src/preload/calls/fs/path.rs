@@ -47,6 +47,7 @@ pub enum Node {
     Terminal(TerminalEnd),
 }
 
+/// A resolved path argument, in its visible and native forms.
 pub struct Path {
     /// The normalized absolute path that the program sees.
     pub visible: Vec<u8>,
@@ -54,6 +55,7 @@ pub struct Path {
     pub directory: i32,
     native: Vec<u8>,
     pub area: Area,
+    /// The generated file at this path, or `None` for a native file.
     pub node: Option<Node>,
 }
 
@@ -66,8 +68,9 @@ impl Path {
         &self.native[..self.native.len() - 1]
     }
 
+    /// Makes native calls use another file. The visible path stays the same.
     pub fn redirect(&mut self, native: &[u8]) {
-        (self.directory, self.native) = (AT_FDCWD, fs::terminated(native));
+        (self.directory, self.native) = (AT_FDCWD, fs::nul_terminated(native));
     }
 
     /// Returns a native path for calls that do not take a directory.
@@ -105,7 +108,7 @@ pub fn parent(path: &[u8]) -> &[u8] {
 }
 
 /// Returns the rest of `path`, which is empty or starts with a slash, if it is in `directory`.
-pub fn below<'a>(path: &'a [u8], directory: &[u8]) -> Option<&'a [u8]> {
+pub fn strip_directory<'a>(path: &'a [u8], directory: &[u8]) -> Option<&'a [u8]> {
     let length = directory.len();
     let at_boundary = path.len() == length || (path.len() > length && path[length] == b'/');
     if at_boundary {
@@ -139,7 +142,7 @@ impl Kernel {
         self.setup
             .mounts
             .iter()
-            .find(|mount| below(visible, &mount.visible).is_some())
+            .find(|mount| strip_directory(visible, &mount.visible).is_some())
     }
 
     /// Classifies a native path that contains no symbolic links.
@@ -151,7 +154,7 @@ impl Kernel {
             .mounts
             .iter()
             .enumerate()
-            .filter(|(_, mount)| mount.private && below(native, &mount.native).is_some())
+            .filter(|(_, mount)| mount.private && strip_directory(native, &mount.native).is_some())
             .max_by_key(|(_, mount)| (mount.native.len(), is_own(mount)));
         match innermost {
             Some((_, mount)) if mount.volatile => Storage::Temporary,
@@ -166,9 +169,9 @@ impl Kernel {
             Some(Mount { volatile: true, .. }) => Area::Temporary,
             Some(Mount { private: true, .. }) => Area::Private,
             Some(_) => Area::Shared,
-            None if below(visible, b"/proc")
-                .or(below(visible, b"/sys"))
-                .or(below(visible, b"/dev"))
+            None if strip_directory(visible, b"/proc")
+                .or(strip_directory(visible, b"/sys"))
+                .or(strip_directory(visible, b"/dev"))
                 .is_some() =>
             {
                 Area::System
@@ -179,7 +182,7 @@ impl Kernel {
 
     fn create_temporary_directories(&self) {
         for mount in self.setup.mounts.iter().filter(|mount| mount.volatile) {
-            let path = fs::terminated(&mount.native);
+            let path = fs::nul_terminated(&mount.native);
             // `chmod` is not subject to the program's umask.
             let _ =
                 native!(mkdir, path.as_ptr()).and_then(|_| native!(chmod, path.as_ptr(), 0o755));
@@ -206,8 +209,8 @@ impl Kernel {
             .mounts
             .iter()
             .filter(|mount| mount.visible != mount.native);
-        let matches =
-            moved.filter_map(|mount| Some([&mount.visible, below(native, &mount.native)?]));
+        let matches = moved
+            .filter_map(|mount| Some([&mount.visible, strip_directory(native, &mount.native)?]));
         matches
             .min_by_key(|[_, rest]| rest.len())
             .map_or_else(|| native.to_vec(), |parts| parts.concat())
@@ -236,12 +239,13 @@ impl Task {
         Ok(Path {
             visible,
             directory: AT_FDCWD,
-            native: fs::terminated(&fs::descriptor_path(fd)),
+            native: fs::nul_terminated(&fs::descriptor_path(fd)),
             area,
             node,
         })
     }
 
+    /// Resolves `name` relative to the descriptor `directory`, which may be `AT_FDCWD`.
     pub fn resolve(mut self, directory: i32, name: &[u8]) -> SysResult<Path> {
         let is_absolute = *name.first().ok_or(ENOENT)? == b'/';
         let base = match directory {
@@ -264,7 +268,7 @@ impl Task {
                     .split(|byte| *byte == b'/')
                     .take_while(|part| *part == b"..")
                     .count();
-                below(&join(&base, &b"../".repeat(ups)), root).is_none()
+                strip_directory(&join(&base, &b"../".repeat(ups)), root).is_none()
             })
         };
         let (directory, mut native) = if is_plain || (is_absolute && root(name) == root(&visible)) {
@@ -301,7 +305,7 @@ impl Task {
     }
 
     pub fn chdir(mut self, path: &Path) -> SysResult {
-        let native = fs::terminated(&path.standalone());
+        let native = fs::nul_terminated(&path.standalone());
         native!(chdir, native.as_ptr())?;
         if path.visible.starts_with(b"/proc") || self.update_directory().is_err() {
             self.process().attributes.directory = path.visible.clone();
@@ -313,7 +317,7 @@ impl Task {
         if !self.process().attributes.directory.starts_with(b"/proc") {
             self.update_directory()?;
         }
-        let path = fs::terminated(&self.process().attributes.directory);
+        let path = fs::nul_terminated(&self.process().attributes.directory);
         if path.len() > capacity {
             Err(ERANGE)
         } else {
@@ -325,7 +329,7 @@ impl Task {
     pub fn report_read(self, visible: &[u8]) {
         if self.setup.report_reads && matches!(self.area_of(visible), Area::Shared | Area::Machine)
         {
-            self.event_once(Event::Read {
+            self.queue_event_once(Event::Read {
                 path: visible.to_vec(),
             });
         }
@@ -358,9 +362,9 @@ impl Task {
                 .mount_of(&path)
                 .is_none_or(|mount| mount.reports_writes)
             {
-                self.event_once(Event::WroteOutside { path });
+                self.queue_event_once(Event::WroteOutside { path });
             } else if self.setup.report_reads {
-                self.event_once(Event::WroteShared { path });
+                self.queue_event_once(Event::WroteShared { path });
             }
         }
         Ok(result)

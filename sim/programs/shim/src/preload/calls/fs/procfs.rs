@@ -200,6 +200,7 @@ impl Task {
     }
 }
 
+/// Formats `/proc/PID/limits`.
 fn limits(values: &[[u64; 2]]) -> String {
     let header = format!("{:26}{:21}{:21}Units", "Limit", "Soft Limit", "Hard Limit");
     LIMITS.iter().fold(header, |text, (resource, name, unit)| {

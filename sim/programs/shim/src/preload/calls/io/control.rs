@@ -19,7 +19,7 @@ impl Task {
             (F_GETFD | F_SETFD, _) => native!(fcntl, fd, command, argument),
             (F_GETFL, _) => Ok(file.flags),
             (F_SETFL, _) if argument & FASYNC != 0 => {
-                self.event_once(Event::Unsupported {
+                self.queue_event_once(Event::Unsupported {
                     call: "signal-driven I/O".into(),
                 });
                 self.fcntl(fd, command, argument & !FASYNC)
@@ -52,6 +52,7 @@ impl Task {
         }
     }
 
+    /// Implements `F_GETLK`, and translates the owner's process ID.
     fn find_lock(self, fd: i32, command: usize, lock: usize) -> SysResult {
         native!(fcntl, fd, command, lock)?;
         let native_id: i32 = user::read(lock + LOCK_OWNER)?;

@@ -65,6 +65,7 @@ impl Task {
         )
     }
 
+    /// Creates descriptors for both files or neither, and writes their numbers to address `to`.
     pub fn install_pair(self, files: [FileId; 2], flags: usize, to: usize) -> SysResult {
         let fds = files.map(|file| self.install_emulated(file, flags).map(|fd| fd as i32));
         fds[0]
@@ -128,6 +129,7 @@ impl Task {
     }
 }
 
+/// Fails with `EINVAL` for any flag except `O_CLOEXEC` and `O_NONBLOCK`.
 pub fn check_flags(flags: usize) -> SysResult<()> {
     if flags as u32 as usize & !(O_CLOEXEC | O_NONBLOCK) == 0 {
         Ok(())

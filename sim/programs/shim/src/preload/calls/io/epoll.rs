@@ -12,6 +12,7 @@ struct EpollEvent {
     data: u64,
 }
 
+/// A descriptor that was registered with `epoll_ctl`.
 #[derive(Clone, Copy)]
 struct Interest {
     fd: i32,
@@ -47,6 +48,7 @@ impl Kernel {
         }
     }
 
+    /// Whether `outer` is an `epoll` instance that watches `inner`, directly or indirectly.
     fn watches(&self, outer: FileId, inner: FileId) -> bool {
         let Kind::Epoll(epoll) = &self.files[&outer].kind else {
             return false;
@@ -125,6 +127,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Returns at most `limit` pending events and marks them as reported.
     fn collect_events(mut self, epoll: FileId, limit: usize) -> SysResult<Vec<EpollEvent>> {
         let mut interests = std::mem::take(self.interests(epoll)?);
         let (mut ready, mut reported) = (Vec::new(), Vec::new());

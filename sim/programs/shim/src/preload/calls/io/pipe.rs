@@ -11,6 +11,7 @@ use std::rc::Rc;
 
 pub const DEFAULT_CAPACITY: usize = 64 << 10;
 const MAX_CAPACITY: usize = 1 << 20;
+/// The indexes of the two roles in the arrays below.
 const READERS: usize = 0;
 const WRITERS: usize = 1;
 
@@ -45,6 +46,7 @@ impl Pipe {
         Ok(bytes)
     }
 
+    /// Writes as much as fits, skipping the first `done` bytes of `buffers`. Returns the length.
     pub fn write(&mut self, buffers: &Buffers, done: usize) -> SysResult {
         let room = self.capacity - self.bytes.len();
         if self.open[READERS] == 0 {
@@ -114,7 +116,7 @@ impl Drop for PipeEnd {
         for role in [READERS, WRITERS] {
             pipe.open[role] -= u32::from(self.roles[role]);
         }
-        pipe.edges.both();
+        pipe.edges.wake_both();
     }
 }
 
@@ -130,7 +132,7 @@ fn new_pipe(inode: u64, node: Option<InodeKey>) -> Rc<RefCell<Pipe>> {
 impl Task {
     pub fn pipe(mut self, to: usize, flags: usize) -> SysResult {
         check_flags(flags)?;
-        let pipe = new_pipe(self.serial(), None);
+        let pipe = new_pipe(self.next_serial(), None);
         let ends = [O_RDONLY, O_WRONLY]
             .map(|mode| self.create_file(Kind::Pipe(PipeEnd::new(&pipe, mode)), flags | mode));
         self.install_pair(ends, flags, to)

@@ -19,7 +19,8 @@ struct PollFd {
 }
 
 impl Task {
-    /// Waits until an entry has one of its events or of `always`. Returns how many do.
+    /// Waits until an entry is ready, and returns the number of ready entries. The events in
+    /// `always` count even if an entry did not request them.
     fn poll_entries(
         self,
         entries: &mut [PollFd],

@@ -47,6 +47,7 @@ struct Terminal {
     output: Vec<u8>,
     /// The number of open slave files, or `None` before the first one.
     slaves: Option<u32>,
+    /// Whether the master has been closed.
     hung_up: bool,
     session: Pid,
     foreground: Pid,
@@ -109,7 +110,7 @@ impl Terminal {
         None
     }
 
-    /// Outside canonical mode, all input is available at once.
+    /// Outside canonical mode, makes all typed input readable without waiting for a newline.
     fn merge_raw_input(&mut self) {
         if self.settings.local & ICANON == 0 {
             let all: Vec<u8> = self
@@ -120,9 +121,10 @@ impl Terminal {
                 .collect();
             self.input.extend((!all.is_empty()).then_some(all));
         }
-        self.edges.both();
+        self.edges.wake_both();
     }
 
+    /// Returns the number of bytes that the master or the slave has yet to read.
     fn unread(&self, by_master: bool) -> usize {
         if by_master {
             self.output.len()
@@ -222,6 +224,7 @@ impl Task {
         self.open_emulated(Kind::Terminal(end), flags)
     }
 
+    /// Makes this the controlling terminal of the caller's session.
     fn acquire_terminal(mut self, end: &TerminalEnd) -> SysResult {
         let session = self.process().attributes.session;
         let is_taken = self.is_alive(end.session())
@@ -238,7 +241,7 @@ impl Task {
 
     pub fn close_terminal(self, end: &TerminalEnd) {
         let mut terminal = end.terminal.borrow_mut();
-        terminal.edges.both();
+        terminal.edges.wake_both();
         if end.is_master {
             terminal.hung_up = true;
             self.signal_group(terminal.session, SIGHUP);

@@ -11,7 +11,7 @@ type Endpoint = (i32, usize);
 impl Task {
     /// Repeats `attempt` while it fails with `EAGAIN`, waiting for `events` in between. Respects
     /// `O_NONBLOCK`, `MSG_DONTWAIT` in `flags`, and socket timeouts.
-    pub fn blocking<T>(
+    pub fn retry_until_ready<T>(
         mut self,
         id: FileId,
         events: u32,
@@ -53,7 +53,7 @@ impl Task {
     ) -> SysResult {
         let mut done = 0;
         loop {
-            match self.blocking(id, WRITABLE, flags, || attempt(done)) {
+            match self.retry_until_ready(id, WRITABLE, flags, || attempt(done)) {
                 Ok(count) if done + count < length => done += count,
                 Ok(_) => return Ok(length),
                 Err(_) if done > 0 => return Ok(done),
@@ -78,7 +78,7 @@ impl Task {
             (Kind::Socket(_), _) => self.recvfrom(id, buffers, 0, 0, 0),
             _ => buffers.scatter(
                 0,
-                &self.blocking(id, READABLE, 0, || self.try_read(id, buffers.length))?,
+                &self.retry_until_ready(id, READABLE, 0, || self.try_read(id, buffers.length))?,
             ),
         }
     }
@@ -96,7 +96,8 @@ impl Task {
         }
     }
 
-    /// `flags` are those of `pwritev2`.
+    /// Writes at `offset`, or at the file position if that is `None`. `flags` are those of
+    /// `pwritev2`.
     pub fn write(
         mut self,
         fd: i32,
@@ -117,7 +118,7 @@ impl Task {
             _ if file.flags & O_ACCMODE == O_RDONLY => Err(EBADF),
             (Kind::Socket(_), _) => self.sendto(id, buffers, wait, 0, 0),
             (Kind::Event(_), _) => {
-                self.blocking(id, WRITABLE, wait, || self.try_write(id, buffers, 0))
+                self.retry_until_ready(id, WRITABLE, wait, || self.try_write(id, buffers, 0))
             }
             _ if buffers.length == 0 => Ok(0),
             _ => self.write_all(id, buffers.length, wait, |done| {
@@ -138,7 +139,7 @@ impl Task {
             &mut Kind::Console(stream) => {
                 let bytes = buffers.gather(done, WINDOW)?;
                 let length = bytes.len();
-                self.output(Output::Text { stream, bytes });
+                self.queue_output(Output::Text { stream, bytes });
                 Ok(length)
             }
             _ => Err(EINVAL),
@@ -178,7 +179,7 @@ impl Task {
     fn copy_file(self, from: Endpoint, to: Endpoint, length: usize) -> SysResult {
         let (target, mut done) = (self.file_id(to.0)?, 0);
         loop {
-            match self.blocking(target, WRITABLE, 0, || {
+            match self.retry_until_ready(target, WRITABLE, 0, || {
                 self.copy_chunk(from, to, length - done)
             }) {
                 Ok(count @ 1..) => done += count,
@@ -234,7 +235,7 @@ impl Task {
             };
             let is_ready =
                 || self.readiness(ids[side], self.tid) & (events | EPOLLERR | EPOLLHUP) != 0;
-            self.blocking(ids[side], events, flags, || {
+            self.retry_until_ready(ids[side], events, flags, || {
                 is_ready().then_some(()).ok_or(EAGAIN)
             })
         };

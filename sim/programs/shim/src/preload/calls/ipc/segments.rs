@@ -12,6 +12,7 @@ const SHM_RND: usize = 0o20000;
 
 #[derive(Clone, Copy, Default)]
 pub struct Segment {
+    /// Identifies the backing file in the [`stash`].
     ticket: u64,
     size: usize,
     creator: Pid,
@@ -21,7 +22,7 @@ pub struct Segment {
 
 impl Task {
     pub fn shmget(mut self, key: i32, size: usize, flags: usize) -> SysResult {
-        let (owner, ticket, creator) = (self.owner(), self.serial(), self.pid);
+        let (owner, ticket, creator) = (self.owner(), self.next_serial(), self.pid);
         let create = || {
             if size == 0 || flags & SHM_HUGETLB != 0 {
                 return Err(EINVAL);
@@ -74,7 +75,7 @@ impl Task {
             return Err(EINVAL);
         };
         self.munmap(at, self.ipc.segments.get(id)?.value.size)?;
-        self.collect_segments();
+        self.destroy_unused_segments();
         Ok(0)
     }
 
@@ -89,7 +90,7 @@ impl Task {
     }
 
     /// Destroys the removed segments that are no longer attached.
-    pub fn collect_segments(mut self) {
+    pub fn destroy_unused_segments(mut self) {
         let mut objects = std::mem::take(&mut self.ipc.segments.objects);
         objects.retain(|id, object| {
             !object.value.removed
@@ -117,7 +118,7 @@ impl Task {
             IPC_SET => object.set(at),
             IPC_RMID => {
                 (object.value.removed, object.permissions.key) = (true, IPC_PRIVATE);
-                self.collect_segments();
+                self.destroy_unused_segments();
                 Ok(0)
             }
             _ => self.unsupported(&format!("shmctl command {command}"), EINVAL),

@@ -62,7 +62,7 @@ impl Task {
         self.wait_for_ipc(deadline, |task| task.try_semop(id, &operations))
     }
 
-    /// Applies all operations or none.
+    /// Applies all operations or none. Returns `None` if the caller must wait.
     fn try_semop(mut self, id: i32, operations: &[Operation]) -> SysResult<Option<usize>> {
         let (pid, now) = (self.pid, self.read_clock(Clock::Wall) / SECOND);
         let object = self.ipc.semaphores.get(id).or(Err(EIDRM))?;

@@ -58,7 +58,8 @@ impl<T> Table<T> {
         self.objects.get_mut(&id).ok_or(EINVAL)
     }
 
-    /// Finds or creates the object with `key`, and returns its ID.
+    /// Finds or creates the object with `key`, and returns its ID. `fits` checks that an existing
+    /// object is large enough.
     pub fn open(
         &mut self,
         key: i32,

@@ -12,6 +12,7 @@ const MAX_FILES: usize = 253;
 /// Fills the control buffer of `recvmsg`.
 struct ControlWriter<'a> {
     message: &'a mut MessageHeader,
+    /// The unused space in the buffer, in bytes.
     room: usize,
 }
 
@@ -69,7 +70,8 @@ impl Task {
     }
 
     fn export_file(mut self, fd: i32) -> SysResult<PassedFile> {
-        let ticket = matches!(self.descriptor(fd)?.kind, Kind::Native(_)).then(|| self.serial());
+        let ticket =
+            matches!(self.descriptor(fd)?.kind, Kind::Native(_)).then(|| self.next_serial());
         if let Some(ticket) = ticket {
             stash::put(ticket, fd)?;
         }
@@ -95,6 +97,7 @@ impl Task {
         }
     }
 
+    /// Writes the control messages for a received packet, and installs its passed descriptors.
     pub(super) fn write_ancillary(
         self,
         id: FileId,
@@ -108,23 +111,25 @@ impl Task {
             message,
         };
         let socket = self.socket_ref(id)?;
-        if socket.domain == AF_UNIX && socket.integer(SOL_SOCKET, SO_PASSCRED) != 0 {
+        if socket.domain == AF_UNIX && socket.integer_option(SOL_SOCKET, SO_PASSCRED) != 0 {
             writer.push(SOL_SOCKET, SCM_CREDENTIALS, &packet.sender)?;
         }
         if let Some(to) = packet.to.inet() {
             let interface = if to.ip().is_loopback() { 1u32 } else { 2 }.to_ne_bytes();
             match to.ip() {
-                IpAddr::V4(ip) if socket.integer(IPPROTO_IP, IP_PKTINFO) != 0 => writer.push(
-                    IPPROTO_IP,
-                    IP_PKTINFO,
-                    &[interface, ip.octets(), ip.octets()],
-                )?,
-                IpAddr::V6(ip) if socket.integer(IPPROTO_IPV6, IPV6_RECVPKTINFO) != 0 => writer
+                IpAddr::V4(ip) if socket.integer_option(IPPROTO_IP, IP_PKTINFO) != 0 => writer
                     .push(
+                        IPPROTO_IP,
+                        IP_PKTINFO,
+                        &[interface, ip.octets(), ip.octets()],
+                    )?,
+                IpAddr::V6(ip) if socket.integer_option(IPPROTO_IPV6, IPV6_RECVPKTINFO) != 0 => {
+                    writer.push(
                         IPPROTO_IPV6,
                         IPV6_PKTINFO,
                         &[&ip.octets()[..], &interface].concat(),
-                    )?,
+                    )?
+                }
                 _ => {}
             }
             // Packets always have the default hop limit and traffic class.
@@ -132,7 +137,7 @@ impl Task {
                 (IPV6_RECVHOPLIMIT, IPV6_HOPLIMIT, 64),
                 (IPV6_RECVTCLASS, IPV6_TCLASS, 0),
             ] {
-                if to.is_ipv6() && socket.integer(IPPROTO_IPV6, option) != 0 {
+                if to.is_ipv6() && socket.integer_option(IPPROTO_IPV6, option) != 0 {
                     writer.push::<i32>(IPPROTO_IPV6, kind, &[value])?;
                 }
             }

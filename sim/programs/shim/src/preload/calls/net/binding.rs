@@ -11,7 +11,8 @@ const EPHEMERAL_PORTS: u64 = 61000 - FIRST_EPHEMERAL_PORT;
 impl Socket {
     /// Returns whether this socket, if bound to `bound`, receives traffic for `ip`.
     fn covers(&self, bound: IpAddr, ip: IpAddr) -> bool {
-        let is_dual_stack = || bound.is_ipv6() && self.integer(IPPROTO_IPV6, IPV6_V6ONLY) == 0;
+        let is_dual_stack =
+            || bound.is_ipv6() && self.integer_option(IPPROTO_IPV6, IPV6_V6ONLY) == 0;
         bound == ip
             || (bound.is_unspecified() && (bound.is_ipv4() == ip.is_ipv4() || is_dual_stack()))
     }
@@ -22,6 +23,7 @@ impl Socket {
             .is_some_and(|local| local.port() == to.port() && self.covers(local.ip(), to.ip()))
     }
 
+    /// Whether `other` prevents this socket from binding to `address`.
     fn conflicts(&self, address: SocketAddr, other: &Socket) -> bool {
         let Some(taken) = other
             .local
@@ -30,8 +32,10 @@ impl Socket {
         else {
             return false;
         };
-        let both =
-            |name| self.integer(SOL_SOCKET, name) != 0 && other.integer(SOL_SOCKET, name) != 0;
+        let both = |name| {
+            self.integer_option(SOL_SOCKET, name) != 0
+                && other.integer_option(SOL_SOCKET, name) != 0
+        };
         let may_share =
             both(SO_REUSEPORT) || (both(SO_REUSEADDR) && other.state != State::Listening);
         self.kind == other.kind
@@ -139,6 +143,7 @@ impl Task {
         Some(found[usize::from(from.port()) % found.len()].0)
     }
 
+    /// Finds the listener or datagram socket that is bound to a Unix address.
     pub(super) fn find_unix(self, kind: usize, name: &[u8]) -> SysResult<FileId> {
         let node = if name[0] == 0 {
             None

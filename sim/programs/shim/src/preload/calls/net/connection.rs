@@ -25,11 +25,11 @@ impl Task {
             _ => return Err(EINVAL),
         }
         if let Some(port) = self.exclusive_public_port(self.socket_ref(id)?) {
-            self.output(Output::Listen { port });
+            self.queue_output(Output::Listen { port });
         } else if let Some(local) = self.socket_ref(id)?.local.inet()
             && local.ip().to_canonical().is_loopback()
         {
-            self.event(Event::LocalListen { port: local.port() });
+            self.queue_event(Event::LocalListen { port: local.port() });
         }
         let socket = self.socket(id)?;
         (socket.state, socket.backlog) = (State::Listening, backlog.min(MAX_BACKLOG) as usize);
@@ -70,7 +70,7 @@ impl Task {
     }
 
     pub fn accept(mut self, listener: FileId, to: usize, length: usize, flags: usize) -> SysResult {
-        let id = self.blocking(listener, READABLE, 0, move || {
+        let id = self.retry_until_ready(listener, READABLE, 0, move || {
             match self.socket(listener)? {
                 socket if socket.state == State::Listening => {
                     socket.unaccepted.front().copied().ok_or(EAGAIN)
@@ -105,7 +105,7 @@ impl Task {
                 let listener = self.find_unix(kind, &name)?;
                 let local = self.socket(listener)?.local.clone();
                 return self
-                    .join([id, self.queue_connection(listener, local)?])
+                    .connect_pair([id, self.queue_connection(listener, local)?])
                     .and(Ok(0));
             }
             Address::Inet(to) => {
@@ -116,7 +116,7 @@ impl Task {
             }
             _ => return Err(EINVAL),
         }
-        match self.blocking(id, WRITABLE, 0, || self.connect_outcome(id)) {
+        match self.retry_until_ready(id, WRITABLE, 0, || self.connect_outcome(id)) {
             Err(EAGAIN) => Err(if connect_pending {
                 EALREADY
             } else {
@@ -138,13 +138,14 @@ impl Task {
         }
         match self.find_receiver(SOCK_STREAM, from, to) {
             Some(listener) => {
-                self.join([id, self.queue_connection(listener, Address::Inet(to))?])?
+                self.connect_pair([id, self.queue_connection(listener, Address::Inet(to))?])?
             }
             None => self.socket(id)?.fail(ECONNREFUSED),
         }
         Ok(())
     }
 
+    /// Returns the result of a connection attempt, or `EAGAIN` while it is pending.
     fn connect_outcome(mut self, id: FileId) -> SysResult {
         let socket = self.socket(id)?;
         socket.connect_pending = socket.state == State::Connecting;
@@ -162,7 +163,7 @@ impl Task {
     pub fn shutdown(mut self, id: FileId, how: usize) -> SysResult {
         let socket = self.socket(id)?;
         let (read, write) = (how != SHUT_WR, how != SHUT_RD && !socket.write_closed);
-        socket.edges.both();
+        socket.edges.wake_both();
         match socket.state {
             _ if how > SHUT_RDWR => return Err(EINVAL),
             State::Listening if read => {
@@ -179,12 +180,12 @@ impl Task {
         socket.read_closed |= read;
         socket.write_closed |= write;
         match socket.peer {
-            Peer::Remote(connection) if write => self.output(Output::End { connection }),
+            Peer::Remote(connection) if write => self.queue_output(Output::End { connection }),
             Peer::Local(peer) if socket.kind != SOCK_DGRAM => {
                 if let Ok(peer) = self.socket(peer) {
                     peer.read_closed |= write;
                     peer.write_closed |= read && !peer.is_tcp();
-                    peer.edges.both();
+                    peer.edges.wake_both();
                 }
             }
             _ if socket.state != State::Connected && socket.domain != AF_UNIX => {
@@ -195,6 +196,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Resets the unaccepted connections. `port` is reported as closed unless it is `None`.
     fn stop_listening(mut self, port: Option<u16>, unaccepted: impl IntoIterator<Item = FileId>) {
         for id in unaccepted {
             if let Ok(socket) = self.socket(id) {
@@ -203,7 +205,7 @@ impl Task {
             self.release(id);
         }
         if let Some(port) = port {
-            self.output(Output::Unlisten { port });
+            self.queue_output(Output::Unlisten { port });
         }
     }
 
@@ -219,9 +221,9 @@ impl Task {
             Peer::Remote(connection) => {
                 self.network.connections.remove(&connection);
                 if aborts {
-                    self.event(Event::Aborted { connection });
+                    self.queue_event(Event::Aborted { connection });
                 }
-                self.output(Output::Close { connection });
+                self.queue_output(Output::Close { connection });
             }
             Peer::Local(peer) if socket.kind != SOCK_DGRAM => match self.socket(peer) {
                 Ok(peer) if peer.is_tcp() && aborts => {
@@ -232,7 +234,7 @@ impl Task {
                     peer.write_closed |= !peer.is_tcp();
                     peer.read_closed = true;
                     peer.error = aborts.then_some(ECONNRESET);
-                    peer.edges.both();
+                    peer.edges.wake_both();
                 }
                 Err(_) => {}
             },

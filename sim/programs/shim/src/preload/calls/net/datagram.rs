@@ -74,13 +74,16 @@ impl Task {
 
     fn send_udp(self, id: FileId, to: SocketAddr, bytes: Vec<u8>) -> SysResult<()> {
         if to.ip() == Ipv4Addr::BROADCAST
-            && self.socket_ref(id)?.integer(SOL_SOCKET, SO_BROADCAST) == 0
+            && self
+                .socket_ref(id)?
+                .integer_option(SOL_SOCKET, SO_BROADCAST)
+                == 0
         {
             return Err(EACCES);
         }
         match self.route(id, to)? {
             (SocketAddr::V4(from), SocketAddr::V4(to)) if !self.is_local((*to.ip()).into()) => {
-                self.event(Event::Datagram { from, to, bytes })
+                self.queue_event(Event::Datagram { from, to, bytes })
             }
             (from, to) if to == super::dns::SERVER => {
                 if let Some(response) = self.dns_response(&bytes) {
@@ -121,7 +124,7 @@ impl Task {
             && socket.state == State::Connected
         {
             socket.error = Some(ECONNREFUSED);
-            socket.edges.both();
+            socket.edges.wake_both();
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::address::Address;
 use super::socket::Packet;
 use crate::preload::prelude::*;
-use crate::preload::sys::fs::terminated;
+use crate::preload::sys::fs::nul_terminated;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 const NETLINK_HEADER: usize = 16;
@@ -47,7 +47,7 @@ impl Interface {
     fn describe(&self, request: usize, family: usize) -> Vec<(usize, Vec<u8>)> {
         let (index, name, ip) = (
             self.index.to_ne_bytes(),
-            terminated(self.name),
+            nul_terminated(self.name),
             self.address.octets(),
         );
         let is_loopback = self.address.is_loopback();
@@ -187,7 +187,8 @@ impl Task {
                     .interfaces()
                     .into_iter()
                     .find(|interface| interface.index == index);
-                user::write_slice(argument, &terminated(interface.ok_or(ENODEV)?.name)).and(Ok(0))
+                user::write_slice(argument, &nul_terminated(interface.ok_or(ENODEV)?.name))
+                    .and(Ok(0))
             }
             SIOCGIFFLAGS..=SIOCGIFTXQLEN => self.query_interface(request, argument),
             _ => Err(ENOTTY),

@@ -62,6 +62,7 @@ impl Socket {
 }
 
 impl Task {
+    /// Sends without blocking, skipping the first `done` bytes. `packet` supplies the metadata.
     fn try_send(
         mut self,
         id: FileId,
@@ -88,7 +89,7 @@ impl Task {
         match socket.peer {
             Peer::Remote(connection) => {
                 socket.in_flight += length;
-                self.output(Output::Send { connection, bytes });
+                self.queue_output(Output::Send { connection, bytes });
             }
             Peer::Local(peer) => match self.socket(peer) {
                 Ok(peer) => peer.enqueue(Packet {
@@ -134,6 +135,7 @@ impl Task {
         result
     }
 
+    /// Receives without blocking, after the first `done` bytes. Stores the metadata in `details`.
     fn try_receive(
         mut self,
         id: FileId,
@@ -161,7 +163,7 @@ impl Task {
                 socket.unreported += count;
                 if socket.unreported >= READ_REPORT_BYTES {
                     let bytes = take(&mut socket.unreported) as u32;
-                    self.output(Output::Taken { connection, bytes });
+                    self.queue_output(Output::Taken { connection, bytes });
                 }
             }
             Peer::Local(peer) => self.notify_writer(peer),
@@ -195,7 +197,7 @@ impl Task {
         }
         let (mut done, mut details) = (0, Packet::default());
         loop {
-            match self.blocking(id, READABLE, flags, || {
+            match self.retry_until_ready(id, READABLE, flags, || {
                 self.try_receive(id, buffers, done, flags, &mut details)
             }) {
                 Ok(count @ 1..) if waits_for_all && done + count < buffers.length => done += count,
@@ -281,7 +283,7 @@ impl Task {
     }
 
     /// Transfers messages until one fails. An error is returned only for the first.
-    fn batch(
+    fn transfer_batch(
         self,
         id: FileId,
         at: usize,
@@ -302,7 +304,7 @@ impl Task {
     }
 
     pub fn sendmmsg(self, id: FileId, at: usize, count: u32, flags: usize) -> SysResult {
-        self.batch(id, at, count, |entry| self.sendmsg(id, entry, flags))
+        self.transfer_batch(id, at, count, |entry| self.sendmsg(id, entry, flags))
     }
 
     pub fn recvmmsg(
@@ -315,7 +317,7 @@ impl Task {
     ) -> SysResult {
         // As on Linux, the timeout is checked only between messages.
         let deadline = self.timeout(timeout)?;
-        self.batch(id, at, count, |entry| match entry == at {
+        self.transfer_batch(id, at, count, |entry| match entry == at {
             false if self.has_passed(deadline) => Err(EAGAIN),
             false if flags & WAIT_FOR_ONE != 0 => self.recvmsg(id, entry, flags | MSG_DONTWAIT),
             _ => self.recvmsg(id, entry, flags),

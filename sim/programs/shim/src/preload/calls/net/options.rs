@@ -12,7 +12,7 @@ const MAX_RETRANSMISSION_SECONDS: u64 = 120;
 
 impl Socket {
     /// Returns the value of an integer option, or Linux's default.
-    pub fn integer(&self, level: usize, name: usize) -> u32 {
+    pub fn integer_option(&self, level: usize, name: usize) -> u32 {
         match (
             self.options
                 .get(&(level, name))
@@ -32,7 +32,7 @@ impl Socket {
         }
     }
 
-    /// Returns the timeout for waiting for `events`, in nanoseconds.
+    /// Returns how long a call may wait for `events`, in nanoseconds. `None` means no timeout.
     pub fn timeout(&self, events: u32) -> Option<u64> {
         let name = if events == READABLE {
             SO_RCVTIMEO_OLD
@@ -59,8 +59,8 @@ impl Socket {
     }
 
     pub fn tcp_timeouts(&self, connection: u32) -> Event {
-        let tcp = |name| u64::from(self.integer(IPPROTO_TCP, name));
-        let keepalive = |name| tcp(name) * u64::from(self.integer(SOL_SOCKET, SO_KEEPALIVE));
+        let tcp = |name| u64::from(self.integer_option(IPPROTO_TCP, name));
+        let keepalive = |name| tcp(name) * u64::from(self.integer_option(SOL_SOCKET, SO_KEEPALIVE));
         let user_ns = tcp(TCP_USER_TIMEOUT) * MILLISECOND;
         let retries =
             (0..=tcp(TCP_SYNCNT)).map(|retry| MAX_RETRANSMISSION_SECONDS.min(1 << retry.min(7)));
@@ -116,7 +116,7 @@ impl Socket {
                 return Ok(info);
             }
             _ if size != 4 => return Ok(self.options.get(&key).cloned().unwrap_or(vec![0; size])),
-            _ => self.integer(level, name) as usize,
+            _ => self.integer_option(level, name) as usize,
         };
         Ok((value as u32).to_ne_bytes().to_vec())
     }
@@ -196,7 +196,7 @@ impl Task {
         let before = timeouts(socket);
         socket.options.insert(key, bytes);
         if let Some(after) = timeouts(socket).filter(|after| Some(after) != before.as_ref()) {
-            self.event(after);
+            self.queue_event(after);
         }
         Ok(0)
     }

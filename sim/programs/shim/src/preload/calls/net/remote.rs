@@ -22,7 +22,7 @@ impl Task {
     ) -> SysResult<()> {
         self.network.last_connection += 1;
         let connection = self.network.last_connection;
-        self.output(Output::Connect {
+        self.queue_output(Output::Connect {
             connection,
             from,
             to,
@@ -36,21 +36,26 @@ impl Task {
         socket.peer = Peer::Remote(connection);
         let timeouts = socket.tcp_timeouts(connection);
         if timeouts != Socket::default().tcp_timeouts(connection) {
-            self.event(timeouts);
+            self.queue_event(timeouts);
         }
         Ok(())
     }
 
     pub fn on_incoming(self, connection: u32, port: u16, from: SocketAddrV4) {
         if self
-            .admit(connection, from.into(), (self.setup.address, port).into())
+            .queue_incoming(connection, from.into(), (self.setup.address, port).into())
             .is_err()
         {
-            self.output(Output::Close { connection });
+            self.queue_output(Output::Close { connection });
         }
     }
 
-    fn admit(mut self, connection: u32, from: SocketAddr, to: SocketAddr) -> SysResult<()> {
+    fn queue_incoming(
+        mut self,
+        connection: u32,
+        from: SocketAddr,
+        to: SocketAddr,
+    ) -> SysResult<()> {
         let listener = self
             .find_receiver(SOCK_STREAM, from, to)
             .ok_or(ECONNREFUSED)?;
@@ -67,7 +72,7 @@ impl Task {
     pub fn on_accepted(mut self, connection: u32) {
         if let Some(socket) = self.connection(connection) {
             socket.state = State::Connected;
-            socket.edges.both();
+            socket.edges.wake_both();
         }
     }
 
@@ -82,6 +87,7 @@ impl Task {
         }
     }
 
+    /// Handles the peer's shutdown of its sending side.
     pub fn on_ended(mut self, connection: u32) {
         if let Some(socket) = self.connection(connection) {
             socket.read_closed = true;
@@ -89,6 +95,7 @@ impl Task {
         }
     }
 
+    /// Reopens the send window after the peer has read `bytes`.
     pub fn on_taken(mut self, connection: u32, bytes: usize) {
         if let Some(socket) = self.connection(connection) {
             socket.in_flight = socket.in_flight.saturating_sub(bytes);

@@ -74,8 +74,9 @@ pub struct Socket {
     pub backlog: usize,
     pub queue: VecDeque<Packet>,
     pub queued_bytes: usize,
-    /// For a remote peer: bytes that it has not read, and bytes read here but not yet reported.
+    /// The number of sent bytes that a remote peer has not read.
     pub in_flight: usize,
+    /// The number of bytes read from a remote peer that the simulator has not been told about.
     pub unreported: usize,
     pub read_closed: bool,
     pub write_closed: bool,
@@ -123,7 +124,7 @@ impl Socket {
     pub fn fail(&mut self, error: Errno) {
         (self.state, self.peer, self.error) = (State::Failed, Peer::None, Some(error));
         (self.read_closed, self.write_closed) = (true, true);
-        self.edges.both();
+        self.edges.wake_both();
     }
 
     pub fn take_error(&mut self) -> SysResult<()> {
@@ -229,19 +230,19 @@ impl Task {
             self.new_socket(domain, kind, 0)?,
         ];
         let pair = pair.map(|socket| self.create_file(socket, flags));
-        self.join(pair)?;
+        self.connect_pair(pair)?;
         self.install_pair(pair, flags, to)
     }
 
     /// Connects two sockets of this host to each other.
-    pub(super) fn join(mut self, [a, b]: [FileId; 2]) -> SysResult<()> {
+    pub(super) fn connect_pair(mut self, [a, b]: [FileId; 2]) -> SysResult<()> {
         for (id, other) in [(a, b), (b, a)] {
             let peer = self.socket(other)?;
             let (address, identity) = (peer.local.clone(), peer.identity);
             let socket = self.socket(id)?;
             (socket.state, socket.peer) = (State::Connected, Peer::Local(other));
             (socket.remote, socket.peer_identity) = (address, identity);
-            socket.edges.both();
+            socket.edges.wake_both();
         }
         Ok(())
     }

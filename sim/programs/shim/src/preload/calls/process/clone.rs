@@ -16,6 +16,7 @@ const NAMESPACES: usize = CLONE_NEWNS
     | CLONE_NEWUSER
     | CLONE_NEWPID
     | CLONE_NEWNET;
+/// The flags that the shim implements itself and does not pass to Linux.
 const EMULATED: usize =
     CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID | CLONE_CHILD_SETTID | CLONE_PIDFD;
 

@@ -21,6 +21,7 @@ pub struct Credentials {
     /// The real, effective and saved ID, indexed by [`Id`].
     ids: [[u32; 3]; 2],
     pub groups: Vec<u32>,
+    /// The effective and permitted capability sets.
     effective: u64,
     permitted: u64,
     pub keep_capabilities: bool,
@@ -63,10 +64,12 @@ impl Credentials {
         self.can([CAP_SETUID, CAP_SETGID][kind as usize])
     }
 
+    /// Returns the real, effective and saved ID.
     pub fn get(&self, kind: Id) -> [u32; 3] {
         self.ids[kind as usize]
     }
 
+    /// Implements `getresuid` and `getresgid`.
     pub fn getres(&self, kind: Id, addresses: &[usize]) -> SysResult {
         addresses
             .iter()
@@ -74,6 +77,7 @@ impl Credentials {
             .try_fold(0, |_, (to, id)| user::write(*to, id))
     }
 
+    /// Implements `setresuid` and `setresgid`.
     pub fn setres(&mut self, kind: Id, new: [u32; 3]) -> SysResult {
         let old = self.get(kind);
         let new: [u32; 3] =
@@ -91,6 +95,7 @@ impl Credentials {
         Ok(0)
     }
 
+    /// Implements `setreuid` and `setregid`.
     pub fn setre(&mut self, kind: Id, real: u32, effective: u32) -> SysResult {
         let old = self.get(kind);
         let saves = real != UNCHANGED || ![UNCHANGED, old[0]].contains(&effective);
@@ -105,6 +110,7 @@ impl Credentials {
         )
     }
 
+    /// Implements `setuid` and `setgid`.
     pub fn set(&mut self, kind: Id, id: u32) -> SysResult {
         match id {
             UNCHANGED => Err(EINVAL),

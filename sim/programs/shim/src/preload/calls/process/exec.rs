@@ -9,7 +9,8 @@ use crate::preload::sys::elf::Executable;
 use crate::preload::sys::{arch, fs};
 use crate::protocol::LINKER;
 
-/// With restartable sequences, Linux would write the real CPU number into the program's memory.
+/// Disables restartable sequences, with which Linux would write the real CPU number into the
+/// program's memory.
 const TUNABLES: &[u8] = b"GLIBC_TUNABLES=glibc.pthread.rseq=0";
 const MAX_NESTED_SCRIPTS: usize = 5;
 const MAX_ARGUMENT_BYTES: usize = 2 << 20;
@@ -80,6 +81,7 @@ fn parse_shebang(head: &[u8]) -> Option<Strings> {
     (!line.is_empty()).then(|| words.collect())
 }
 
+/// Returns the last value of the variable with `prefix` (`NAME=`), or an empty value.
 fn variable<'a>(environment: &'a Strings, prefix: &[u8]) -> &'a [u8] {
     environment
         .iter()
@@ -202,13 +204,13 @@ impl Task {
                 ]
                 .concat(),
             );
-            exec.native_path = fs::terminated(&native_path);
+            exec.native_path = fs::nul_terminated(&native_path);
         } else {
             // The environment travels as arguments, so that it does not affect loading the shim.
             let fd = *exec.inherited.insert(executable.file.into_raw());
             arguments.splice(..0, [LINKER.into(), shim, fd.to_string().into(), name]);
             arguments.append(&mut environment);
-            exec.native_path = fs::terminated(LINKER.as_bytes());
+            exec.native_path = fs::nul_terminated(LINKER.as_bytes());
         }
         environment.push(TUNABLES.to_vec());
         exec.native_arguments = StringArray::new(&arguments);
@@ -280,7 +282,7 @@ impl Task {
                 self.forget_descriptor(fd);
             }
         }
-        self.collect_segments();
+        self.destroy_unused_segments();
         self.publish_progress();
         exec.argument_count
     }

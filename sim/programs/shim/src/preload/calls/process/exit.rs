@@ -90,7 +90,7 @@ impl Task {
             self.remove_thread(tid);
         }
         self.undo_semaphores();
-        self.collect_segments();
+        self.destroy_unused_segments();
         self.reparent_children();
         self.notify_parent(pid, status);
         // The simulator reaps native zombies whenever it receives a report.
@@ -98,17 +98,17 @@ impl Task {
     }
 
     fn reparent_children(mut self) {
-        let mut heir = self.process().parent;
-        while let Some(ancestor) = self.processes.get(&heir)
+        let mut new_parent = self.process().parent;
+        while let Some(ancestor) = self.processes.get(&new_parent)
             && !ancestor.is_subreaper
         {
-            heir = ancestor.parent;
+            new_parent = ancestor.parent;
         }
         for pid in self.select_processes(|_, process| process.parent == self.pid) {
             let Ok(child) = self.target(pid) else {
                 continue;
             };
-            child.parent = heir;
+            child.parent = new_parent;
             match (child.status, child.parent_death_signal) {
                 (Some(status), _) if child.zombie => self.notify_parent(pid, status),
                 (_, signal) => self.send_signal(pid, None, SignalInfo::new(signal, SI_USER)),

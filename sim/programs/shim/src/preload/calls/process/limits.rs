@@ -39,7 +39,7 @@ impl Task {
             if !set_native(0, resource, self.initial_limit(resource)[0]) {
                 let message =
                     format!("`ulimit -H{flag}` is below the simulated limit, so results may vary");
-                self.event(Event::Warning { message });
+                self.queue_event(Event::Warning { message });
             }
         }
     }

@@ -20,6 +20,7 @@ impl Kernel {
         }
     }
 
+    /// Returns the process that [`Self::target_pid`] selects.
     pub fn target(&mut self, id: Pid) -> SysResult<&mut Process> {
         let pid = self.target_pid(id);
         self.processes.get_mut(&pid).ok_or(ESRCH)
@@ -39,7 +40,7 @@ impl Kernel {
             .collect()
     }
 
-    /// Orphans appear as children of the first process.
+    /// Returns the parent that the program sees. Orphans appear as children of the first process.
     pub fn visible_parent(&self, pid: Pid) -> Pid {
         if pid == INIT {
             0

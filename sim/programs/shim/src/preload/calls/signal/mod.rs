@@ -8,11 +8,13 @@ use crate::preload::kernel::process::{Process, Thread};
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Context;
 
+/// The handler values `SIG_DFL` and `SIG_IGN`.
 pub const DEFAULT: usize = 0;
 pub const IGNORE: usize = 1;
 /// The wait status of a process that `SIGCONT` has resumed.
 pub const CONTINUED: i32 = 0xffff;
 
+/// Returns the signal set that contains only `signal`.
 pub const fn bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
@@ -85,7 +87,7 @@ fn set_of(queue: &[SignalInfo]) -> u64 {
 }
 
 /// Returns the signals that would wake a thread.
-fn accepted(thread: &Thread) -> u64 {
+fn accepted_signals(thread: &Thread) -> u64 {
     match thread.wait {
         Wait::Signal(set) => set | !thread.mask,
         _ => !thread.mask,
@@ -107,7 +109,7 @@ impl Task {
 
     /// Returns the signals that a thread must handle now. A signal for the whole process goes to
     /// its oldest thread that accepts it.
-    pub fn deliverable(self, tid: Pid, thread: &Thread, process: &Process) -> u64 {
+    pub fn deliverable_signals(self, tid: Pid, thread: &Thread, process: &Process) -> u64 {
         if thread.pending.is_empty() && process.pending.is_empty() {
             return 0;
         }
@@ -115,9 +117,9 @@ impl Task {
             .threads_of(thread.pid)
             .take_while(|(other, _)| *other != tid);
         let shared = older.fold(set_of(&process.pending), |set, (_, other)| {
-            set & !accepted(other)
+            set & !accepted_signals(other)
         });
-        (set_of(&thread.pending) | shared) & accepted(thread)
+        (set_of(&thread.pending) | shared) & accepted_signals(thread)
     }
 
     /// Sends a signal to a process, or to its thread `tid`. Invalid signals are ignored.
@@ -244,7 +246,8 @@ impl Task {
                 continue;
             }
             let has_saved_mask = thread.saved_mask.is_some();
-            let Some(info) = self.dequeue_signal(self.deliverable(self.tid, thread, process))
+            let Some(info) =
+                self.dequeue_signal(self.deliverable_signals(self.tid, thread, process))
             else {
                 if !has_saved_mask {
                     break;

@@ -97,6 +97,7 @@ impl Task {
         Ok(info.signal as usize)
     }
 
+    /// Checks that the process exists, the signal is valid, and the signal queue has room.
     fn check_signal(self, pid: Pid, signal: i32) -> SysResult<()> {
         let process = self.processes.get(&pid).ok_or(ESRCH)?;
         let queued = || {

@@ -15,6 +15,7 @@ pub enum Format {
 use Format::{Timespec, Timeval};
 
 impl Format {
+    /// Reads the time at address `at`, in nanoseconds.
     pub fn read(self, at: usize) -> SysResult<u64> {
         let [seconds, fraction]: [u64; 2] = user::read(at)?;
         if (seconds as i64) < 0 || fraction >= SECOND / self as u64 {
@@ -71,7 +72,7 @@ impl Task {
         })
     }
 
-    /// A negative value means no timeout.
+    /// Converts a relative timeout to a deadline. A negative value means no timeout.
     pub fn timeout_ms(self, milliseconds: i32) -> Option<Deadline> {
         (milliseconds >= 0).then(|| self.after(milliseconds as u64 * MILLISECOND))
     }

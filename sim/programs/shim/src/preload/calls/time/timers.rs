@@ -8,6 +8,7 @@ use crate::preload::prelude::*;
 struct Schedule {
     /// The first expiration that has not been consumed, or `None` if the timer is disarmed.
     next: Option<Deadline>,
+    /// The period in nanoseconds, or 0 for a one-shot timer.
     interval: u64,
 }
 
@@ -19,6 +20,7 @@ pub struct SignalTimer {
     schedule: Schedule,
     /// The signal number is 0 for `SIGEV_NONE`.
     info: SignalInfo,
+    /// The thread to signal, or `None` for the whole process.
     thread: Option<Pid>,
     overruns: u32,
 }
@@ -103,19 +105,20 @@ impl Task {
         let mut next = u64::MAX;
         for ((pid, _), timer) in &self.timers {
             if self.can_fire(*pid, timer) {
-                next = next.min(self.due(timer.schedule.next));
+                next = next.min(self.virtual_time_of(timer.schedule.next));
             }
         }
         for id in &self.scheduler.timer_files {
             if let Some(Kind::Timer(timer)) = self.files.get(id).map(|file| &file.kind)
                 && !self.has_passed(timer.schedule.next)
             {
-                next = next.min(self.due(timer.schedule.next));
+                next = next.min(self.virtual_time_of(timer.schedule.next));
             }
         }
         next
     }
 
+    /// Sends the signals of all expired timers.
     pub fn fire_timers(mut self) {
         self.scheduler.has_cpu_timers = false;
         if self.timers.is_empty() {
@@ -146,7 +149,10 @@ impl Task {
     fn store_timer(mut self, id: i32, timer: SignalTimer) {
         let key = (self.pid, id);
         self.timers.insert(key, timer);
-        self.scheduler.next_tick = self.scheduler.next_tick.min(self.due(timer.schedule.next));
+        self.scheduler.next_tick = self
+            .scheduler
+            .next_tick
+            .min(self.virtual_time_of(timer.schedule.next));
         self.fire_timers();
     }
 
@@ -223,6 +229,8 @@ impl Task {
         Ok(0)
     }
 
+    /// Returns the interval or CPU-limit timer that sends `signal`. It is disarmed if it was never
+    /// set.
     fn built_in_timer(self, pid: Pid, signal: i32) -> SignalTimer {
         self.timers
             .get(&(pid, -signal))
@@ -315,7 +323,10 @@ impl Task {
     }
 
     fn store_timerfd(mut self, id: FileId, timer: TimerFd) -> SysResult<()> {
-        self.scheduler.next_tick = self.scheduler.next_tick.min(self.due(timer.schedule.next));
+        self.scheduler.next_tick = self
+            .scheduler
+            .next_tick
+            .min(self.virtual_time_of(timer.schedule.next));
         self.file(id)?.kind = Kind::Timer(TimerFd {
             generation: timer.generation + 1,
             ..timer
