@@ -5,8 +5,8 @@
 //! `servers.rs` and `quorum_port.rs` for real servers, and `programs.rs`, `supervisor.rs` and
 //! `client_port.rs` for programs.
 //!
-//! A saved run must replay without its programs. Their events therefore come last in each instant,
-//! and they affect the rest of the simulator only through recorded inputs.
+//! A saved run must replay without its programs. The programs' events therefore come last in each
+//! instant, and affect the rest of the simulator only through recorded inputs.
 
 mod backend;
 mod client_port;
@@ -68,7 +68,7 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Schedules the hosts to which something was sent.
+    /// Schedules the hosts whose network state has changed, and any pending exchange with programs.
     #[inline]
     pub(super) fn schedule_hosts(&mut self) {
         if let Some(hosts) = &mut self.hosts {
@@ -79,6 +79,8 @@ impl Simulator {
         }
     }
 
+    /// Queues an event for the host's next packet, step or supervisor timer, unless an event that
+    /// is at least as early is already queued.
     fn schedule_host(&mut self, host: HostId) {
         let (now, program) = (self.now, host.checked_sub(self.servers.len()));
         let is_real_server = program.is_none() && self.has_machine(host);
@@ -141,13 +143,15 @@ impl Simulator {
         }
     }
 
+    /// Performs the host's due effects, and starts its next step if it is runnable.
     fn advance_host(&mut self, host: HostId) {
         let now = self.now;
         match self.is_server(host) {
             true => self.perform_server_effects(host),
             false => self.perform_program_effects(host),
         }
-        // The host's next event collects the step, after the other due hosts have started theirs.
+        // Only start the step here. The host's next event collects the result, so that the other
+        // due hosts can start their steps in the meantime.
         if self.host(host).is_runnable(now) {
             let horizon = self.horizon(host);
             self.host(host).begin_step(now, horizon);
@@ -270,7 +274,8 @@ impl Simulator {
         Ok(())
     }
 
-    /// Ends the host's processes, and crashes its machine unless unsynced writes are kept.
+    /// Ends the host's processes, and crashes its machine unless unsynced writes are kept. Returns
+    /// the data that was lost, or `None` after an I/O error.
     fn stop_host(&mut self, host: HostId, unsynced: Unsynced) -> Option<Loss> {
         let now = self.now;
         let hosts = self.hosts();
@@ -326,6 +331,8 @@ impl Simulator {
         }
     }
 
+    /// Applies `change` to the hosts' network and reschedules the affected hosts. Returns the
+    /// default value if the run has no hosts.
     fn change_network<T: Default>(&mut self, change: impl FnOnce(&mut Network, Time) -> T) -> T {
         let result = self
             .hosts
@@ -344,6 +351,7 @@ impl Simulator {
         self.change_network(|network, _| network.impair(injection, path, how));
     }
 
+    /// Drops and duplicates datagrams between hosts. Both rates are per 1,000.
     pub(super) fn disturb_host_datagrams(&mut self, injection: u32, lost: u32, duplicated: u32) {
         self.change_network(|network, _| network.disturb_datagrams(injection, lost, duplicated));
     }

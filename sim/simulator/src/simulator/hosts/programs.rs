@@ -15,8 +15,8 @@ use crate::simulator::Simulator;
 use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::ProgramId;
 
-/// Maximum number of lines that a program may print. Every line is kept, with overhead beyond its
-/// bytes.
+/// Maximum number of lines that a program may print. A byte limit is not enough, because each
+/// stored line has a fixed overhead.
 const LINES_MAX: u32 = 100_000;
 
 /// Maximum number of warnings about one host.
@@ -113,6 +113,7 @@ impl Simulator {
         self.servers.len()..self.servers.len() + self.hosts().programs.units.len()
     }
 
+    /// Returns the supervisor's state for the program on `host`.
     pub(super) fn unit(&mut self, host: HostId) -> &mut Unit {
         let program = host - self.servers.len();
         &mut self.hosts().programs.units[program]
@@ -132,11 +133,13 @@ impl Simulator {
         }
     }
 
+    /// Submits an event of the program on `host` as a recorded input.
     pub(super) fn report(&mut self, host: HostId, event: impl Into<ProgramEvent>) {
         self.submit_input(ExternalInput::Program(self.program_id(host), event.into()));
     }
 
-    /// Reports a warning, once for each host.
+    /// Reports a warning, unless the host has already had the same one or has reached
+    /// `WARNINGS_MAX`.
     pub(super) fn warn(&mut self, host: HostId, warning: String) {
         let warnings = &mut self.unit(host).warnings;
         if warnings.len() < WARNINGS_MAX && warnings.insert(warning.clone()) {
@@ -159,6 +162,7 @@ impl Simulator {
         }
     }
 
+    /// Handles [`Event::Exchange`].
     pub(in crate::simulator) fn exchange_due(&mut self) {
         self.exchange_with_programs();
         self.schedule_hosts();
@@ -196,6 +200,7 @@ impl Simulator {
         self.supervise(host);
     }
 
+    /// Tracks a program's traffic and listening ports, and reports its warnings.
     fn observe_program_effect(&mut self, host: HostId, effect: &Effect) {
         let now = self.now;
         match effect {
@@ -239,6 +244,8 @@ impl Simulator {
         }
     }
 
+    /// Tracks which of a program's connections were accepted or refused, and whether a peer has
+    /// contacted it.
     pub(super) fn observe_program_delivery(&mut self, host: HostId, delivery: &Delivery) {
         let mut destination =
             |flow: &Flow| format!("{}:{}", self.hosts().names[flow.peer], flow.port);
@@ -265,6 +272,8 @@ impl Simulator {
         }
     }
 
+    /// Handles a line of output: records it, and matches it against the claim and readiness
+    /// patterns.
     pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
         let unit = self.unit(host);
         if let Some(tap) = Tap::of(stream, &unit.options) {

@@ -57,6 +57,7 @@ impl Simulator {
         }
     }
 
+    /// Returns the state that the simulator has inferred about the real servers.
     pub(super) fn observer(&self) -> &Observer {
         &self.hosts.as_ref().expect("the run has hosts").ensemble
     }
@@ -104,9 +105,9 @@ impl Simulator {
         }
     }
 
-    /// Records that a server serves. Everything it wrote before it first serves becomes durable,
-    /// as in a long-running ensemble. ZooKeeper never syncs its first snapshot and cannot start
-    /// without it.
+    /// Records that a server is serving clients. The first time, all of its files become durable,
+    /// as they would be in a long-running ensemble. This is needed because ZooKeeper never syncs
+    /// its first snapshot and cannot restart without it.
     pub(super) fn observe_serving(&mut self, server: usize) {
         if !std::mem::replace(&mut self.observed_server(server).has_served, true) {
             self.host(server).disk.flush();
@@ -164,6 +165,7 @@ impl Simulator {
         self.stepping = stepping;
     }
 
+    /// Handles the exit of a server's process. It is a fatal error unless a shutdown was requested.
     fn server_exited(&mut self, server: usize, end: ProgramEnd) {
         let was_orderly = matches!(end, ProgramEnd::Exited(_) | ProgramEnd::Killed(_));
         let mut reason = describe_program_event(&ProgramEvent::Ends(end));
@@ -201,6 +203,7 @@ impl Simulator {
         }
     }
 
+    /// Handles a server's send, shutdown or close on a client connection.
     fn perform_client_output(&mut self, server: usize, connection: u32, output: &Output) {
         let observed = self.observed_server(server);
         let Some(socket) = observed.clients.get_mut(&connection) else {
@@ -282,6 +285,7 @@ impl Simulator {
         }
     }
 
+    /// Registers a client's new link, and returns the input that announces it to the server's host.
     fn accept_client(&mut self, server: usize, link: u32, from: Node) -> Input {
         let address = self.client_address(from).unwrap_or(Ipv4Addr::LOCALHOST);
         let codec = ClientConnection::new(self.servers[server].id);
@@ -305,6 +309,8 @@ impl Simulator {
         }
     }
 
+    /// Converts a client's frame or close into an input for the server's host. Returns `None` if
+    /// the connection is gone or the frame cannot be encoded.
     fn encode_for_server(&mut self, server: usize, link: u32, item: Item) -> Option<Input> {
         let connection = *self.observed_server(server).by_link.get(&link)?;
         let Item::ToServer(frame) = item else {
