@@ -50,10 +50,7 @@ impl Simulator {
                 self.backend = &HostBackend;
                 self.checks_invariants = false;
             }
-            Err(why) => {
-                self.panicked =
-                    Some(diagnosis!("servers-not-prepared", "the servers {why}").with_error(&why));
-            }
+            Err(why) => self.halt_at_limitation("the servers", &format!("they {why}")),
         }
     }
 
