@@ -14,7 +14,7 @@ use zabsim_runner::divergence;
 use zabsim_runner::run::subjects::Subject;
 use zabsim_runner::run::{Finished, How, run_as, shell_word};
 use zabsim_simulator::plan::Hint;
-use zabsim_simulator::{parse_seeds, seed_text, unjudged_lock};
+use zabsim_simulator::{ExternalInput, HostEvent, parse_seeds, seed_text, unjudged_lock};
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -160,6 +160,25 @@ pub(super) fn saved_in(dir: &Path) -> String {
     )
 }
 
+/// Prints the warnings of a run's hosts, unless `printed` already contains them or is full.
+fn print_host_warnings(
+    finished: &Finished,
+    printed: &mut BTreeSet<String>,
+    output: &mut Output<'_>,
+) {
+    const PRINTED_MAX: usize = 20;
+    for (_, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
+        if let ExternalInput::Program(_, event) = input
+            && let Some(HostEvent::Warning(warning)) = HostEvent::of(event)
+            && printed.len() < PRINTED_MAX
+            && printed.insert(warning.clone())
+        {
+            let seed = zabsim_reports::seed(&finished.report.seed);
+            output.warning(&format!("seed {seed}: {warning}"));
+        }
+    }
+}
+
 /// Returns 0 if the run met the scenario's expectations, even an expected failure. Otherwise
 /// returns the verdict's exit code, and at least 1.
 pub(super) fn exit_code(finished: &Finished) -> u8 {
@@ -190,6 +209,7 @@ fn run_several(
     // The command that reproduces the first unexpected result.
     let mut first: Option<String> = None;
     let mut hinted = BTreeSet::new();
+    let mut warned = BTreeSet::new();
     for seed in seeds {
         let finished = run(seed);
         let report = &finished.report;
@@ -202,6 +222,7 @@ fn run_several(
             missed.retain(|index| in_this_run.binary_search(index).is_ok());
         }
         unexpected += u64::from(!report.as_expected);
+        print_host_warnings(&finished, &mut warned, output);
         for (_, warning) in Hint::warnings(report).filter(|(hint, _)| hinted.insert(*hint)) {
             output.warning(&format!(
                 "seed {}: {warning}",

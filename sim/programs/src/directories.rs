@@ -5,7 +5,7 @@ use crate::options::Options;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use zabsim_shim::protocol::Mount;
 
@@ -52,7 +52,10 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
     );
 
     if let Some(scratch) = &options.scratch_directory {
-        fs::create_dir_all(scratch)?;
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(scratch)?;
         let scratch = scratch.canonicalize()?;
         let paths = [executable.to_owned(), executable.canonicalize()?, home];
         let paths = paths.iter().chain(&options.shared_directories);

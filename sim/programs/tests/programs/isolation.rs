@@ -81,6 +81,13 @@ fn the_machine_is_fixed() {
             "getent -s dns hosts program; getent hosts other || echo $?",
             "10.0.0.100 program 2",
         ),
+        (
+            "ln -s /dev/stdout a; ln -s a b; echo x >b; stat -Lc %F b",
+            "x fifo",
+        ),
+        ("ln -s /proc/self/mounts m; wc -l <m", "2"),
+        ("umask 077; stat -c %a /tmp /dev/shm", "1777 1777"),
+        ("ulimit -v 99999; ulimit -f 0; cat /etc/hostname", "program"),
         ("timeout 1 sleep 5 || echo $?", "124"),
     ] {
         assert_eq!(Host::new().run(script), expected, "{script}");
@@ -92,6 +99,29 @@ fn temporary_files_and_metadata_are_the_same_in_every_run() {
     let script =
         "for d in /tmp /var/tmp /dev/shm .; do mkdir $d/new-$$; stat $(mktemp -p $d); done";
     assert_eq!(Host::new().run(script), Host::new().run(script));
+}
+
+#[test]
+fn links_and_executables_do_not_reveal_the_machine() {
+    let print_path = format!("cp '{}' t; /host/t", compiled("execfn"));
+    for script in ["ln -s /dev/urandom r; od -N8 r", &print_path] {
+        assert_eq!(Host::new().run(script), Host::new().run(script));
+    }
+}
+
+#[test]
+fn access_through_a_link_to_the_machine_is_reported() {
+    let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a temporary directory");
+    let directory = outside.path().canonicalize().expect("the directory exists");
+    fs::write(directory.join("f"), "x").expect("the directory is writable");
+    let mut host = Host::new();
+    assert_eq!(
+        host.run(&format!("ln -s {directory:?} out; cat <>out/f")),
+        "x"
+    );
+    let path = directory.join("f").into_os_string().into_encoded_bytes();
+    assert!(host.events.contains(&Event::Read { path: path.clone() }));
+    assert!(host.events.contains(&Event::WroteOutside { path }));
 }
 
 #[test]

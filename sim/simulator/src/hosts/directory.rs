@@ -6,7 +6,7 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use zabsim_programs::remove_directory;
 
@@ -53,7 +53,10 @@ impl RunDirectory {
         loop {
             // If other users can write to the parent, they could redirect our paths with symlinks.
             create(home)?;
-            let found = fs::symlink_metadata(home)?;
+            let found = match fs::symlink_metadata(home) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                found => found?,
+            };
             if !found.is_dir() || found.uid() != user || found.mode() & 0o022 != 0 {
                 let why = "it already exists, and other users can write to it";
                 return Err(io::Error::other(why));
@@ -98,6 +101,16 @@ pub(super) fn empty(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Creates a directory and its missing parents, with a mode that does not depend on the umask.
+pub(super) fn create_for_host(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    path.parent().map_or(Ok(()), create_for_host)?;
+    fs::create_dir(path)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755))
+}
+
 fn create(path: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
@@ -119,6 +132,22 @@ impl Drop for RunDirectory {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_run_can_start_while_another_removes_their_parent_directory() {
+        let name = format!("zabsim-test-{}", std::process::id());
+        let home = &std::env::temp_dir().join(name);
+        let user = rustix::process::geteuid().as_raw();
+        std::thread::scope(|scope| {
+            for name in ["a", "b"] {
+                scope.spawn(move || {
+                    for _ in 0..2_000 {
+                        RunDirectory::lock(home, home.join(name), user).unwrap();
+                    }
+                });
+            }
+        });
+    }
 
     #[test]
     fn a_run_directory_is_exclusive_and_empty() {

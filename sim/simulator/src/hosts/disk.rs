@@ -217,7 +217,7 @@ impl Disk {
         for entry in fs::read_dir(&self.scratch)? {
             let temporary = entry?;
             if temporary.file_type()?.is_dir() {
-                fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o755))?;
+                fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o1777))?;
                 super::directory::empty(&temporary.path())?;
             }
         }
@@ -297,7 +297,11 @@ impl Disk {
 
     /// Undoes the removal of the directories above `path`, which is not reported as a change.
     fn recreate_parents(&self, path: &[u8]) -> io::Result<()> {
-        ignore_settled(self.path(path).parent().map_or(Ok(()), fs::create_dir_all))
+        ignore_settled(
+            self.path(path)
+                .parent()
+                .map_or(Ok(()), super::directory::create_for_host),
+        )
     }
 
     fn restore(&self, kept: u32, path: &[u8]) -> io::Result<()> {

@@ -8,8 +8,8 @@ fn a_failure_of_the_shim_leaves_the_run_undecided() {
 while True:
     _, pipe = os.pipe(); fcntl.fcntl(pipe, 1031, 1 << 20); os.write(pipe, bytes(1 << 20))";
     let (in_first, in_child) = (
-        "ulimit -v 99999; exec true",
-        "sleep 1; ulimit -v 99999; env; :",
+        "ulimit -v 1000; exec true",
+        "sleep 1; ulimit -v 1000; env; :",
     );
     for (scenario, reason) in [
         (python("app", "", fill_pipes), "socket data, is full"),
@@ -31,6 +31,7 @@ while True:
 #[test]
 fn a_limit_that_fails_a_system_call_is_named() {
     for (script, limit) in [
+        ("bytes(8 << 30)", "memory"),
         ("while True: os.dup(0)", "open files"),
         ("while True: os.fork() or time.sleep(99)", "processes"),
         ("open('f', 'w').truncate(2 << 30)", "the size of a file"),
@@ -41,4 +42,12 @@ fn a_limit_that_fails_a_system_call_is_named() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn a_range_of_seeds_prints_each_warning_once() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let app = python("app", "", "socket().setsockopt(SOL_SOCKET, SO_RCVLOWAT, 9)");
+    let ran = super::run(temp.path(), &app, &["--seeds", "1..2"]);
+    assert_eq!(ran.err.matches("SO_RCVLOWAT is not").count(), 1, "{ran:?}");
 }

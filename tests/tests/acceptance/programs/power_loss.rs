@@ -173,7 +173,8 @@ os.link('t', out + '/a'); os.replace('t', out + '/b')
 os.rename(out + '/a', '/host/a'); os.link('/host/a', out + '/c')",
         temp.path()
     );
-    Outcome::passing(&python("store", "", &script));
+    let ran = super::run(temp.path(), &python("store", "", &script), &[]);
+    assert_eq!(ran.code, 0, "{ran:?}");
     assert_eq!(
         ["a", "b", "c"].map(|name| temp.path().join(name).exists()),
         [false, true, true]

@@ -42,9 +42,8 @@ pub(super) fn new_host(
 ) -> io::Result<Host> {
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
     let scratch = root.join(format!("{name}.tmp"));
-    [&directory, &kept, &scratch]
-        .into_iter()
-        .try_for_each(fs::create_dir)?;
+    super::directory::create_for_host(&directory)?;
+    [&kept, &scratch].into_iter().try_for_each(fs::create_dir)?;
     let (min_us, max_us) = plan.climate.fsync_us;
     let launch = Launch {
         host: name.to_string(),

@@ -41,7 +41,7 @@ pub(crate) fn provision(
     directory::empty(root)?;
     for volume in &options.volumes {
         let shared = volume_directory(root, volume);
-        fs::create_dir_all(&shared)?;
+        directory::create_for_host(&shared)?;
         symlink(shared, prepare(root, volume)?)?;
     }
     let mut sources = Vec::new();
@@ -81,7 +81,7 @@ fn prepare(root: &Path, path: &str) -> io::Result<PathBuf> {
             quoted(path)
         )));
     }
-    fs::create_dir_all(full.parent().unwrap_or(root))?;
+    directory::create_for_host(full.parent().unwrap_or(root))?;
     Ok(full)
 }
 

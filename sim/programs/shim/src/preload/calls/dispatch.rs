@@ -367,7 +367,7 @@ impl Task {
 
     fn other_call(self, call: usize, a: [usize; 6]) -> SysResult {
         let id = a[0] as i32;
-        let name = || call_name(call).map_or_else(|| format!("system call {call}"), Into::into);
+        let name = || call_name(call).map_or_else(|| format!("number {call}"), Into::into);
         match call {
             mmap => self.mmap(a),
             munmap => self.munmap(a[0], a[1]),

@@ -97,7 +97,12 @@ impl Task {
             }
             Backing::Private(self.pid)
         };
-        let start = native!(mmap, at, length, protection, flags, fd, offset)?;
+        let start =
+            native!(mmap, at, length, protection, flags, fd, offset).inspect_err(|error| {
+                if *error == ENOMEM && protection & PROT_WRITE != 0 {
+                    self.warn_of_limit("zabsim's limit on memory (`memory_mib`) or a `ulimit`");
+                }
+            })?;
         self.record_mapping(
             start,
             length,

@@ -73,6 +73,10 @@ impl Task {
             // A loop that counts its iterations may be waiting for a thread that was preempted at
             // random. That must not be reported as the program's failure.
             self.scheduler.forced_preemptions += 1;
+            let message =
+                "the CPU watchdog preempted a computing thread, so the run may not reproduce"
+                    .into();
+            self.queue_event_once(Event::Warning { message });
             self.suspend_spinner(context, TIME_SLICE);
         } else {
             self.report_hung(context);

@@ -158,6 +158,12 @@ impl Task {
         }
     }
 
+    /// Warns that the program enabled a `feature` that the shim accepts but does not implement.
+    pub fn warn_of_ignored(self, feature: &str) {
+        let message = format!("{feature} is not simulated, and has no effect");
+        self.queue_event_once(Event::Warning { message });
+    }
+
     /// Warns that a call fails because of `limit`, which a real host might not have.
     pub fn warn_of_limit(self, limit: &str) {
         let message = format!("a system call failed because of {limit}");

@@ -118,6 +118,15 @@ pub fn read_text(path: &str) -> SysResult<String> {
 /// Creates an anonymous file.
 pub fn memory_file(contents: &[u8]) -> SysResult<OwnedFd> {
     let file = OwnedFd::new(native!(memfd_create, c"zabsim".as_ptr()))?;
-    native!(pwrite64, file.0, contents.as_ptr(), contents.len())?;
+    let write = || native!(pwrite64, file.0, contents.as_ptr(), contents.len());
+    if !contents.is_empty() && write() != Ok(contents.len()) {
+        // The program's file size limit must not apply to the shim's own files.
+        let mut limit = [0u64; 2];
+        native!(getrlimit, RLIMIT_FSIZE, &raw mut limit)?;
+        let lifted = [limit[1]; 2];
+        native!(setrlimit, RLIMIT_FSIZE, &raw const lifted)?;
+        let result = write();
+        native!(setrlimit, RLIMIT_FSIZE, &raw const limit).and(result)?;
+    }
     Ok(file)
 }

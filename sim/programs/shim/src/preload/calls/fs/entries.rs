@@ -17,7 +17,7 @@ impl Task {
     }
 
     /// Returns the native path of an entry, without symbolic links in its directory.
-    fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
+    pub(super) fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
         let native = self.native_path(visible);
         fs::open(parent(&native), O_PATH)
             .and_then(|directory| fs::read_link(AT_FDCWD, &fs::descriptor_path(directory.0)))

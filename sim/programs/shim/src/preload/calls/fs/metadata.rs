@@ -1,6 +1,7 @@
 //! Reads and changes the metadata of files.
 
 use super::inodes::{BLOCK_SIZE, DEVICE, INITIAL_TIME, Identity, Inode, inode_number};
+use super::links::Target;
 use super::path::{Area, Node, Path};
 use crate::preload::calls::io::terminal::TerminalEnd;
 use crate::preload::calls::process::credentials::UNCHANGED;
@@ -131,7 +132,10 @@ impl Task {
             }
             Some(Node::Link(_)) => generated(S_IFDIR | 0o555),
             None => {
-                let mut stat = path.stat(flags)?;
+                let mut stat = match self.look_up(path, flags)? {
+                    Target::Native(stat) => stat?,
+                    Target::Generated(target) => return self.stat(&target, 0),
+                };
                 if stat.is(S_IFLNK) {
                     stat.size = self.link_target(path)?.len() as u64;
                 }

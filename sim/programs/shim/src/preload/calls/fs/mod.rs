@@ -9,6 +9,7 @@ mod disk;
 mod entries;
 mod inodes;
 pub mod inotify;
+mod links;
 mod machine;
 pub mod metadata;
 pub mod open;

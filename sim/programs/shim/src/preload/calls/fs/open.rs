@@ -2,6 +2,7 @@
 
 use super::directory::Listing;
 use super::inodes::Identity;
+use super::links::Target;
 use super::path::{Area, Node, Path, join, parent};
 use crate::preload::calls::io::pipe::PipeEnd;
 use crate::preload::prelude::*;
@@ -91,12 +92,14 @@ impl Task {
             return Err(EACCES);
         }
         let is_unnamed = flags & O_TMPFILE == O_TMPFILE;
-        let existing = match path.stat(if flags & O_NOFOLLOW != 0 {
-            AT_SYMLINK_NOFOLLOW
-        } else {
-            0
-        }) {
-            Ok(_) if flags & O_CREAT != 0 && flags & O_EXCL != 0 => return Err(EEXIST),
+        let is_exclusive = flags & O_CREAT != 0 && flags & O_EXCL != 0;
+        let follows = flags & O_NOFOLLOW == 0 && !is_exclusive;
+        let found = match self.look_up(path, if follows { 0 } else { AT_SYMLINK_NOFOLLOW })? {
+            Target::Native(found) => found,
+            Target::Generated(target) => return self.open_path(target, flags, mode),
+        };
+        let existing = match found {
+            Ok(_) if is_exclusive => return Err(EEXIST),
             Err(error) if flags & O_CREAT == 0 => return Err(error),
             result => result.ok().filter(|_| !is_unnamed),
         };
@@ -133,12 +136,17 @@ impl Task {
             }
             // Load the stamp before a write replaces it.
             Some(stat) if writes => drop(self.virtualize(stat, &path.visible, path.area)),
-            Some(stat)
-                if stat.is(S_IFREG) && flags & O_PATH == 0 && !self.was_modified(stat.key()) =>
-            {
-                self.report_read(&path.visible)
-            }
             Some(_) => {}
+        }
+        if identity.file_type == S_IFREG && flags & O_PATH == 0 {
+            let outside = self.outside_target(path, fd.0);
+            let reads = flags & O_ACCMODE != O_WRONLY && flags & O_TRUNC == 0;
+            if reads && !self.was_modified(identity.key) {
+                self.report_read(outside.as_ref().unwrap_or(&path.visible));
+            }
+            if let Some(outside) = outside.filter(|_| writes || existing.is_none()) {
+                self.report_outside_write(outside);
+            }
         }
         self.notify(&identity, IN_OPEN);
         if writes && flags & O_TRUNC != 0 && existing.is_some_and(|stat| stat.is(S_IFREG)) {

@@ -185,7 +185,7 @@ impl Kernel {
             let path = fs::nul_terminated(&mount.native);
             // `chmod` is not subject to the program's umask.
             let _ =
-                native!(mkdir, path.as_ptr()).and_then(|_| native!(chmod, path.as_ptr(), 0o755));
+                native!(mkdir, path.as_ptr()).and_then(|_| native!(chmod, path.as_ptr(), 0o1777));
         }
     }
 
@@ -357,16 +357,20 @@ impl Task {
         }
         let result = operation()?;
         if matches!(path.area, Area::Machine | Area::Shared) {
-            let path = path.visible.clone();
-            if self
-                .mount_of(&path)
-                .is_none_or(|mount| mount.reports_writes)
-            {
-                self.queue_event_once(Event::WroteOutside { path });
-            } else if self.setup.report_reads {
-                self.queue_event_once(Event::WroteShared { path });
-            }
+            self.report_outside_write(path.visible.clone());
         }
         Ok(result)
+    }
+
+    /// Reports a change to a file of the machine.
+    pub(super) fn report_outside_write(self, path: Vec<u8>) {
+        if self
+            .mount_of(&path)
+            .is_none_or(|mount| mount.reports_writes)
+        {
+            self.queue_event_once(Event::WroteOutside { path });
+        } else if self.setup.report_reads {
+            self.queue_event_once(Event::WroteShared { path });
+        }
     }
 }

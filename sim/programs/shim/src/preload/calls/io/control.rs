@@ -19,9 +19,7 @@ impl Task {
             (F_GETFD | F_SETFD, _) => native!(fcntl, fd, command, argument),
             (F_GETFL, _) => Ok(file.flags),
             (F_SETFL, _) if argument & FASYNC != 0 => {
-                self.queue_event_once(Event::Unsupported {
-                    call: "signal-driven I/O".into(),
-                });
+                self.warn_of_ignored("signal-driven I/O");
                 self.fcntl(fd, command, argument & !FASYNC)
             }
             (F_SETFL, kind) => {

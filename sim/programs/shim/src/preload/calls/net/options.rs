@@ -198,6 +198,18 @@ impl Task {
         if let Some(after) = timeouts(socket).filter(|after| Some(after) != before.as_ref()) {
             self.queue_event(after);
         }
+        match key {
+            (SOL_SOCKET, SO_RCVLOWAT) if value > 1 => self.warn_of_ignored("SO_RCVLOWAT"),
+            (SOL_SOCKET, SO_TIMESTAMP_OLD | SO_TIMESTAMPNS_OLD | SO_TIMESTAMPING_OLD)
+                if value != 0 =>
+            {
+                self.warn_of_ignored("SO_TIMESTAMP")
+            }
+            (IPPROTO_TCP, TCP_DEFER_ACCEPT) if value != 0 => {
+                self.warn_of_ignored("TCP_DEFER_ACCEPT")
+            }
+            _ => {}
+        }
         Ok(0)
     }
 }

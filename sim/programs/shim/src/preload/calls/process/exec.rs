@@ -24,7 +24,7 @@ pub struct PendingExec {
     image: Image,
     name: Vec<u8>,
     argument_count: usize,
-    /// The descriptor of an executable that the shim loads itself.
+    /// The executable's descriptor, if it must stay open for the native call.
     inherited: Option<i32>,
     native_path: Vec<u8>,
     native_arguments: StringArray,
@@ -205,6 +205,12 @@ impl Task {
                 .concat(),
             );
             exec.native_path = fs::nul_terminated(&native_path);
+            if self.visible_path(&native_path) != native_path {
+                // Linux copies the path to the stack, where its varying length shifts addresses.
+                native!(fcntl, executable.file.0, F_SETFD, FD_CLOEXEC)?;
+                let fd = *exec.inherited.insert(executable.file.into_raw());
+                exec.native_path = fs::nul_terminated(&fs::descriptor_path(fd));
+            }
         } else {
             // The environment travels as arguments, so that it does not affect loading the shim.
             let fd = *exec.inherited.insert(executable.file.into_raw());

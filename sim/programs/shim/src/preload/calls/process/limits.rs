@@ -9,6 +9,11 @@ const NATIVE: [usize; 4] = [RLIMIT_DATA, RLIMIT_FSIZE, RLIMIT_STACK, RLIMIT_AS];
 
 /// Sets a native soft limit. Returns `false` if the machine's hard limit is lower.
 fn set_native(process: i32, resource: usize, soft: u64) -> bool {
+    // The shim's heap does not count toward the program's address space.
+    let soft = match resource {
+        RLIMIT_AS => soft.saturating_add(crate::protocol::HEAP_BYTES as u64),
+        _ => soft,
+    };
     let mut limit = [0u64; 2];
     native!(prlimit64, process, resource, 0, &raw mut limit).is_ok() && {
         limit[0] = soft.min(limit[1]);

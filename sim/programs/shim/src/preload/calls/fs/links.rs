@@ -1,0 +1,56 @@
+//! Follows the symbolic links that would bypass isolation if only Linux resolved them.
+
+use super::path::{Area, Path, Storage, join, parent};
+use crate::preload::prelude::*;
+use crate::preload::sys::fs::{self, Stat};
+
+/// Linux's limit on the length of a chain of links.
+const MAX_LINKS: usize = 40;
+
+/// What a path leads to.
+pub enum Target {
+    /// A native file with this metadata, or the error of looking it up.
+    Native(SysResult<Stat>),
+    /// A generated file, such as `/dev/stdout`, that the path links to.
+    Generated(Path),
+}
+
+impl Task {
+    /// Looks up a native path. `flags` may contain `AT_SYMLINK_NOFOLLOW`.
+    pub(super) fn look_up(self, path: &Path, flags: usize) -> SysResult<Target> {
+        if flags & AT_SYMLINK_NOFOLLOW != 0
+            || path.node.is_some()
+            || path.native().starts_with(b"/proc/")
+        {
+            return Ok(Target::Native(path.stat(flags)));
+        }
+        match path.stat(AT_SYMLINK_NOFOLLOW) {
+            Ok(stat) if stat.is(S_IFLNK) => {}
+            result => return Ok(Target::Native(result)),
+        }
+        let mut visible = path.visible.clone();
+        for _ in 0..MAX_LINKS {
+            let Ok(mut target) = fs::read_link(AT_FDCWD, &self.native_path(&visible)) else {
+                break;
+            };
+            if !target.starts_with(b"/") {
+                target = join(parent(&self.resolved_path(&visible)), &target);
+            }
+            let next = self.resolve(AT_FDCWD, &self.visible_path(&target))?;
+            if next.node.is_some() {
+                return Ok(Target::Generated(next));
+            }
+            visible = next.visible;
+        }
+        Ok(Target::Native(path.stat(0)))
+    }
+
+    /// Returns the real path of an open file if a link led from the host's `path` to the machine.
+    pub(super) fn outside_target(self, path: &Path, fd: i32) -> Option<Vec<u8>> {
+        if !matches!(path.area, Area::Private | Area::Temporary) || path.node.is_some() {
+            return None;
+        }
+        let native = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd)).ok()?;
+        (self.storage_of(&native) == Storage::Machine).then_some(native)
+    }
+}
