@@ -19,25 +19,26 @@ use zabsim_tests::spread;
 type Pair = (&'static Entry, u64);
 
 /// The minimum number of pairs to test, from `ZABSIM_TEST_PAIRS`.
-static WANTED: LazyLock<Option<usize>> = LazyLock::new(wanted);
+static MIN_PAIRS: LazyLock<Option<usize>> = LazyLock::new(min_pairs_from_env);
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "how much to test is asked of the environment, before any run"
+    reason = "the environment selects the runs and does not affect them"
 )]
-fn wanted() -> Option<usize> {
+fn min_pairs_from_env() -> Option<usize> {
     let wanted = std::env::var("ZABSIM_TEST_PAIRS").ok()?;
     Some(wanted.parse().expect("a number of pairs"))
 }
 
-/// Returns every scenario with seed 1, and with more seeds if needed to reach [`WANTED`].
+/// Returns every scenario with seed 1, and with more seeds if needed to reach [`MIN_PAIRS`].
 fn pairs() -> Vec<Pair> {
-    let seeds = WANTED.map_or(1, |wanted| wanted.div_ceil(LIBRARY.len()) as u64);
+    let seeds = MIN_PAIRS.map_or(1, |wanted| wanted.div_ceil(LIBRARY.len()) as u64);
     (1..=seeds)
         .flat_map(|seed| LIBRARY.iter().map(move |entry| (entry, seed)))
         .collect()
 }
 
+/// Runs a pair and returns the line `SCENARIO SEED HASH`.
 fn hash((entry, seed): &Pair) -> String {
     line(entry, *seed, &run(entry, *seed).trace_hash)
 }
@@ -47,7 +48,7 @@ fn line(entry: &Entry, seed: u64, hash: &str) -> String {
 }
 
 /// Returns the hashes of all pairs, computed concurrently.
-fn side_by_side() -> &'static [String] {
+fn concurrent_hashes() -> &'static [String] {
     static HASHES: OnceLock<Vec<String>> = OnceLock::new();
     HASHES.get_or_init(|| {
         let pairs = pairs();
@@ -60,22 +61,22 @@ fn side_by_side() -> &'static [String] {
 
 #[test]
 fn there_are_enough_pairs_and_all_hashes_differ() {
-    let lines = side_by_side();
+    let lines = concurrent_hashes();
     assert!(lines.len() >= 40, "{}", lines.len());
     let hashes = lines.iter().filter_map(|line| line.split(' ').next_back());
     let distinct: BTreeSet<&str> = hashes.collect();
-    assert_eq!(distinct.len(), lines.len(), "a hash that sees nothing");
+    assert_eq!(distinct.len(), lines.len(), "two runs have the same hash");
 }
 
 /// Samples every nth item, or returns all items if `ZABSIM_TEST_PAIRS` is set.
-fn one_of<T>(so_many: usize, all: &[T]) -> impl Iterator<Item = &T> {
-    all.iter().step_by(WANTED.map_or(so_many, |_| 1))
+fn sample<T>(step: usize, all: &[T]) -> impl Iterator<Item = &T> {
+    all.iter().step_by(MIN_PAIRS.map_or(step, |_| 1))
 }
 
 #[test]
 fn sequential_runs_reproduce() {
-    let again: Vec<String> = one_of(4, &pairs()).map(hash).collect();
-    assert!(again.iter().eq(one_of(4, side_by_side())), "{again:?}");
+    let again: Vec<String> = sample(4, &pairs()).map(hash).collect();
+    assert!(again.iter().eq(sample(4, concurrent_hashes())), "{again:?}");
 }
 
 #[test]
@@ -85,20 +86,17 @@ fn runs_have_their_recorded_hashes() {
         .filter_map(|line| line.rsplit_once(' '))
         .filter_map(|(run, _events)| run.rsplit_once(' '))
         .collect();
-    let compared = side_by_side().iter().filter(|line| {
+    for ((_, seed), line) in pairs().iter().zip(concurrent_hashes()) {
         let (run, hash) = line.rsplit_once(' ').expect("a line has a hash");
-        let known = recorded.get(run);
-        assert!(
-            known.is_none_or(|known| *known == hash),
-            "{run} has the trace hash {hash}, recorded is {known:?}. If that is meant, record again: cargo xtask trace-hashes"
-        );
-        known.is_some()
-    });
-    assert_eq!(
-        compared.count(),
-        LIBRARY.len(),
-        "each scenario has a record"
-    );
+        match recorded.get(run) {
+            Some(expected) => assert_eq!(
+                hash, *expected,
+                "the trace hash of {run} changed. If that is intended, run: cargo xtask trace-hashes"
+            ),
+            // Only some scenarios have recorded hashes for later seeds.
+            None => assert_ne!(*seed, 1, "{run} has no recorded trace hash"),
+        }
+    }
 }
 
 #[test]
@@ -114,27 +112,30 @@ fn runs_reproduce_in_another_process() {
         .output()
         .expect("this test runs again");
     let out = String::from_utf8(output.stdout).expect("text");
-    let theirs: Vec<&str> = out.lines().filter_map(|l| l.strip_prefix(MARK)).collect();
-    let ours: Vec<&str> = one_of(4, side_by_side()).map(String::as_str).collect();
+    let theirs: Vec<&str> = out
+        .lines()
+        .filter_map(|l| l.strip_prefix(HASH_PREFIX))
+        .collect();
+    let ours: Vec<&str> = sample(4, concurrent_hashes()).map(String::as_str).collect();
     assert_eq!(theirs, ours, "{out}");
 }
 
 /// The prefix that distinguishes the child process's hashes from the test harness's output.
-const MARK: &str = "hash: ";
+const HASH_PREFIX: &str = "hash: ";
 
 #[test]
-#[ignore = "the other process of `the_same_in_another_process`"]
+#[ignore = "runs as the child of `runs_reproduce_in_another_process`"]
 fn print_hashes() {
     println!();
-    for pair in one_of(4, &pairs()) {
-        println!("{MARK}{}", hash(pair));
+    for pair in sample(4, &pairs()) {
+        println!("{HASH_PREFIX}{}", hash(pair));
     }
 }
 
 #[test]
 fn runs_reproduce_on_madsim() {
     let on_madsim = |(entry, seed): &Pair| {
-        let scenario = entry.scenario().expect("the library is right");
+        let scenario = entry.scenario().expect("library scenarios are valid");
         let drawn = scenario.draw(*seed);
         let plan = workload::allowed(&drawn.workloads, drawn.plan.clone());
         let (programs, _held) = programs_of(&drawn, &plan);
@@ -146,16 +147,16 @@ fn runs_reproduce_on_madsim() {
         line(entry, *seed, &report.trace_hash)
     };
     let pairs = pairs();
-    let some: Vec<&Pair> = one_of(2, &pairs).collect();
+    let some: Vec<&Pair> = sample(2, &pairs).collect();
     let again = spread(&some, 2, |pair| on_madsim(pair));
-    assert!(again.iter().eq(one_of(2, side_by_side())), "{again:?}");
+    assert!(again.iter().eq(sample(2, concurrent_hashes())), "{again:?}");
 }
 
 /// The report, history and trace are identical too, apart from wall-clock times.
 #[test]
-fn the_report_and_the_history_are_the_same_too() {
+fn reports_histories_and_traces_reproduce() {
     for entry in LIBRARY.iter().step_by(10) {
-        let scenario = entry.scenario().expect("the library is right");
+        let scenario = entry.scenario().expect("library scenarios are valid");
         let again = || {
             let mut finished = run_scenario(&scenario, entry.name, 5, true);
             finished.report.wall_ms = 0.0;
