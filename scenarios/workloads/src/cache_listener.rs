@@ -9,14 +9,14 @@ use zabsim_client::recipes::view::View;
 use zabsim_client::{Client, ClientError, Either, select};
 
 /// A cache that can wait for a change or refresh itself.
-pub(super) trait Follow: Send {
+pub(super) trait Cache: Send {
     fn changed(&mut self) -> impl Future<Output = Result<(), ClientError>> + Send;
     fn refresh(&mut self) -> impl Future<Output = Result<(), ClientError>> + Send;
 }
 
 macro_rules! follow {
-    ($($what:ident: $changed:ident, $refresh:ident;)+) => {
-        $(impl Follow for $what {
+    ($($cache:ident: $changed:ident, $refresh:ident;)+) => {
+        $(impl Cache for $cache {
             async fn changed(&mut self) -> Result<(), ClientError> {
                 self.$changed().await.map(drop)
             }
@@ -34,14 +34,14 @@ follow! {
     Members: changed, refresh;
 }
 
-/// Sleeps for `pause`, applying changes to `what` in the meantime.
+/// Sleeps for `pause`, applying changes to `cache` in the meantime.
 pub(super) async fn listen(
     client: &Client,
-    what: &mut impl Follow,
+    cache: &mut impl Cache,
     pause: Duration,
 ) -> Result<(), SessionOver> {
     let mut end = pin!(client.sleep(pause));
-    while let Either::First(change) = select(what.changed(), &mut end).await {
+    while let Either::First(change) = select(cache.changed(), &mut end).await {
         if unless_session_over(change)?.is_none() {
             end.await;
             break;

@@ -3,7 +3,7 @@
 
 use super::applications::discovery::Memory;
 use super::applications::superset::Database;
-use super::cache_listener::Follow;
+use super::cache_listener::Cache;
 use super::{Actor, SessionOver};
 use std::sync::Mutex;
 use std::time::Duration;
@@ -15,12 +15,13 @@ use zabsim_types::CreateMode;
 
 /// A client's caches, each created on first use.
 #[derive(Default)]
-pub(super) struct Followed {
+pub(super) struct Caches {
     config: Option<Config>,
     view: Option<View>,
     members: Option<Members>,
-    /// The mutex makes this `Sync`, which a SQLite connection is not.
+    /// The `superset` database. The mutex is needed because a SQLite connection is not `Sync`.
     pub(super) database: Mutex<Option<Database>>,
+    /// The state of the `discovery` process.
     pub(super) services: Memory,
 }
 
@@ -28,10 +29,10 @@ pub(super) struct Followed {
 const WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits for a change, or refreshes after a timeout, and then pauses.
-async fn step(actor: &mut Actor, what: &mut impl Follow) -> Result<(), SessionOver> {
-    let outcome = match select(what.changed(), actor.client.sleep(WAIT_TIMEOUT)).await {
+async fn wait_for_change(actor: &mut Actor, cache: &mut impl Cache) -> Result<(), SessionOver> {
+    let outcome = match select(cache.changed(), actor.client.sleep(WAIT_TIMEOUT)).await {
         Either::First(outcome) => outcome,
-        Either::Second(()) => what.refresh().await,
+        Either::Second(()) => cache.refresh().await,
     };
     actor.unless_session_over(outcome)?;
     actor.think().await;
@@ -40,16 +41,16 @@ async fn step(actor: &mut Actor, what: &mut impl Follow) -> Result<(), SessionOv
 
 /// Follows changes until the stop signal, occasionally closing the session, and then refreshes once
 /// more.
-async fn follow(actor: &mut Actor, what: &mut impl Follow) -> Result<(), SessionOver> {
+async fn follow(actor: &mut Actor, cache: &mut impl Cache) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        step(actor, what).await?;
+        wait_for_change(actor, cache).await?;
         if actor.stream.per_mille(100) {
             // The workload treats the session as ended whether or not the close succeeds.
             let _: Result<(), ClientError> = actor.client.close().await;
             return Err(SessionOver);
         }
     }
-    let outcome = what.refresh().await;
+    let outcome = cache.refresh().await;
     actor.unless_session_over(outcome)?;
     Ok(())
 }
@@ -57,16 +58,16 @@ async fn follow(actor: &mut Actor, what: &mut impl Follow) -> Result<(), Session
 /// One client in three writes and occasionally deletes configurations. The others each follow one.
 pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
     if !actor.process.is_multiple_of(3) {
-        let path = actor.numbered("/settings/s", actor.process % actor.workload.keys);
-        let config = actor.followed.config.take();
+        let path = actor.numbered_path("/settings/s", actor.process % actor.workload.keys);
+        let config = actor.caches.config.take();
         let mut config = config.unwrap_or_else(|| Config::new(&actor.client, path));
         let outcome = follow(actor, &mut config).await;
-        actor.followed.config = Some(config);
+        actor.caches.config = Some(config);
         return outcome;
     }
     while !actor.stopping.is_set() {
-        let path = actor.any("/settings/s");
-        let value = actor.value();
+        let path = actor.random_path("/settings/s");
+        let value = actor.unique_value();
         let outcome = match actor.stream.per_mille(100) {
             true => actor.client.delete(path, -1).await,
             false => config::set(&actor.client, path, value).await,
@@ -83,20 +84,20 @@ const LEVELS: u32 = 2;
 /// One client in three creates, changes and deletes nodes. The others cache the tree.
 pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
     if !actor.process.is_multiple_of(3) {
-        let view = actor.followed.view.take();
+        let view = actor.caches.view.take();
         let mut view = view.unwrap_or_else(|| View::new(&actor.client, "/mirrored", LEVELS));
         let outcome = follow(actor, &mut view).await;
-        actor.followed.view = Some(view);
+        actor.caches.view = Some(view);
         return outcome;
     }
     let outcome = actor.client.ensure_path("/mirrored").await;
     actor.unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
-        let mut path = actor.any("/mirrored/n").to_string();
+        let mut path = actor.random_path("/mirrored/n").to_string();
         if actor.stream.per_mille(500) {
             path.push_str("/child");
         }
-        let value = actor.value();
+        let value = actor.unique_value();
         let outcome = match actor.stream.below(4) {
             0 => actor.client.delete(path, -1).await,
             1 => actor.client.set_data(path, value, -1).await.map(drop),
@@ -122,14 +123,19 @@ const KEYS: u64 = 8;
 pub(super) async fn group(actor: &mut Actor) -> Result<(), SessionOver> {
     let path = actor.path("/groups/g");
     let group = Group::new(&actor.client, path);
-    let members = actor.followed.members.take();
+    let members = actor.caches.members.take();
     let mut members = members.unwrap_or_else(|| group.members());
-    let outcome = share(actor, &group, &mut members).await;
-    actor.followed.members = Some(members);
+    let outcome = join_and_route(actor, &group, &mut members).await;
+    actor.caches.members = Some(members);
     outcome
 }
 
-async fn share(actor: &mut Actor, group: &Group, members: &mut Members) -> Result<(), SessionOver> {
+/// Repeatedly joins the group, routes keys to its members and leaves, until the stop signal.
+async fn join_and_route(
+    actor: &mut Actor,
+    group: &Group,
+    members: &mut Members,
+) -> Result<(), SessionOver> {
     let name = format!("worker-{}", actor.process);
     while !actor.stopping.is_set() {
         let outcome = group.join(&name, "ready").await;
@@ -137,12 +143,12 @@ async fn share(actor: &mut Actor, group: &Group, members: &mut Members) -> Resul
             continue;
         };
         while !actor.stopping.is_set() && actor.stream.per_mille(800) {
-            step(actor, members).await?;
+            wait_for_change(actor, members).await?;
             for key in 0..KEYS {
                 members.route(key);
             }
             if actor.stream.per_mille(200) {
-                let value = actor.value();
+                let value = actor.unique_value();
                 let outcome = member.say(value).await;
                 actor.unless_session_over(outcome)?;
             }

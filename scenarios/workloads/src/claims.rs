@@ -18,7 +18,7 @@ use zabsim_simulator::ScriptedOpWatch;
 use zabsim_simulator::plan::Plan;
 use zabsim_types::{ErrorCode, Op, RecipeEvent, RecipeStep, Reply, Time, ZPath, Zxid, parent_of};
 
-/// The claim keys of one explicit operation.
+/// The claim keys of one explicit operation: `claims`, `releases` and `as_holder_of`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Belief {
     /// The claim that begins when the operation succeeds, if any.
@@ -107,6 +107,7 @@ impl Beliefs {
         self.lock().waiting.values().cloned().collect()
     }
 
+    /// Stores the claim on `what` that operation `op` began, replacing the client's earlier one.
     fn begin(&self, process: u32, what: &str, op: usize, claim: Claim) {
         // Dropping a claim calls into the client's port, so drop the replaced one outside the lock.
         let before = {
@@ -116,17 +117,17 @@ impl Beliefs {
         drop(before);
     }
 
-    /// Ends the client's claim on `what`. If `by` is set, only a claim that this operation began is
-    /// ended.
+    /// Ends the client's claim on `what`. If `by` is the index of an operation, ends the claim only
+    /// if that operation began it.
     fn end(&self, process: u32, what: &str, by: Option<usize>) {
         let key = (process, what.to_string());
         let ended = {
             let mut inner = self.lock();
-            let is_it = inner
+            let should_end = inner
                 .held
                 .get(&key)
                 .is_some_and(|(op, _)| by.is_none_or(|by| by == *op));
-            is_it.then(|| inner.held.remove(&key))
+            should_end.then(|| inner.held.remove(&key))
         };
         drop(ended);
     }
@@ -134,18 +135,19 @@ impl Beliefs {
 
 /// An explicit operation with its claim keys and a handle for observing it.
 pub(super) struct ClaimingOp {
+    /// The index of the operation in the plan.
     pub(super) op: usize,
     pub(super) belief: Belief,
     pub(super) watch: ScriptedOpWatch,
 }
 
 /// Whether the client program must act on these keys. `as_holder_of` is checked only after the run.
-fn is_followed(claim: &Belief) -> bool {
+fn begins_or_ends_claim(claim: &Belief) -> bool {
     claim.claims.is_some() || claim.releases.is_some()
 }
 
-/// Begins and ends a client's scripted claims. Replaces expired sessions meanwhile, as for a client
-/// without a program.
+/// Begins and ends a client's scripted claims. Meanwhile, opens a new session whenever the current
+/// one expires.
 pub(super) async fn run_claims(
     client: &Client,
     process: u32,
@@ -156,9 +158,14 @@ pub(super) async fn run_claims(
         let state = state.clone();
         Box::pin(async move { run_claim(client, process, claiming, &state).await })
     });
-    select(join_all(each), Box::pin(super::holds::sessions(client))).await;
+    select(
+        join_all(each),
+        Box::pin(super::holds::keep_session_open(client)),
+    )
+    .await;
 }
 
+/// Applies the `releases` and `claims` keys of one operation as it is issued and completes.
 async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &Beliefs) {
     let ClaimingOp {
         op,
@@ -184,7 +191,7 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
     match (&reply, claimed.in_turn) {
         (Reply::MultiFailed { .. }, _) => {}
         (Reply::Created { path, .. }, true) => {
-            let turn = QueuedClaim {
+            let queued = QueuedClaim {
                 client,
                 process,
                 op,
@@ -194,7 +201,7 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
                 state,
             };
             // If the session ends, its node and its place in the queue are gone too.
-            let _: Result<(), ClientError> = turn.take(&watch).await;
+            let _: Result<(), ClientError> = queued.acquire_and_hold(&watch).await;
         }
         _ => {
             let claim = match claimed.for_us {
@@ -215,7 +222,9 @@ struct QueuedClaim<'a> {
     client: &'a Client,
     process: u32,
     op: usize,
+    /// The path of the client's node.
     own: &'a ZPath,
+    /// The fencing token, which is the zxid that created the node.
     token: Zxid,
     claimed: &'a Claimed,
     state: &'a Beliefs,
@@ -223,7 +232,7 @@ struct QueuedClaim<'a> {
 
 impl QueuedClaim<'_> {
     /// Waits until the node is first, holds the claim and then deletes the node.
-    async fn take(&self, watch: &ScriptedOpWatch) -> Result<(), ClientError> {
+    async fn acquire_and_hold(&self, watch: &ScriptedOpWatch) -> Result<(), ClientError> {
         let (client, what) = (self.client, &*self.claimed.what);
         let object: ZPath = parent_of(self.own).unwrap_or("/").into();
         let note = |step| {
@@ -260,10 +269,10 @@ impl QueuedClaim<'_> {
         }
     }
 
-    /// Waits until no child of `line` has a lower sequence number than this node.
-    async fn wait_until_first(&self, line: &ZPath) -> Result<(), ClientError> {
+    /// Waits until no child of `lock_path` has a lower sequence number than this node.
+    async fn wait_until_first(&self, lock_path: &ZPath) -> Result<(), ClientError> {
         loop {
-            let names = match self.client.get_children(line.clone()).await {
+            let names = match self.client.get_children(lock_path.clone()).await {
                 Err(ClientError::ConnectionLoss { .. }) => continue,
                 names => names?,
             };
@@ -275,8 +284,8 @@ impl QueuedClaim<'_> {
             let Some((_, before)) = before else {
                 return Ok(());
             };
-            let before: ZPath = format!("{}/{before}", line.trim_end_matches('/')).into();
-            self.waits_for(&before);
+            let before: ZPath = format!("{}/{before}", lock_path.trim_end_matches('/')).into();
+            self.record_waiting_for(&before);
             match self.client.get_data_watch(before).await {
                 Ok((_, gone)) => {
                     if let Watched::SessionEnded = gone.await {
@@ -290,7 +299,7 @@ impl QueuedClaim<'_> {
         }
     }
 
-    fn waits_for(&self, before: &ZPath) {
+    fn record_waiting_for(&self, before: &ZPath) {
         let waiting = Waiting {
             client: self.process,
             own: self.own.clone(),
@@ -320,7 +329,7 @@ pub(super) fn of_client<'a>(
 ) -> impl Iterator<Item = (usize, Belief)> + 'a {
     let own = op_claims.iter().filter(move |(op, claim)| {
         let client_of = |op: &usize| plan.ops.get(*op).map(|op| op.client);
-        client_of(op) == Some(client) && is_followed(claim)
+        client_of(op) == Some(client) && begins_or_ends_claim(claim)
     });
     own.map(|(op, claim)| (*op, claim.clone()))
 }

@@ -21,8 +21,8 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Acquires locks and writes to a fenced resource under them.
 pub(super) async fn lock(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let key = actor.key();
-        let path = actor.numbered("/locks/l", key);
+        let key = actor.random_key();
+        let path = actor.numbered_path("/locks/l", key);
         let lock = Lock::new(&actor.client, path);
         acquire_and_release(actor, lock.acquire(), Some(key)).await?;
     }
@@ -32,8 +32,8 @@ pub(super) async fn lock(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Acquires read and write locks, and writes to a fenced resource under the write locks.
 pub(super) async fn read_write(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let key = actor.key();
-        let path = actor.numbered("/read-write/l", key);
+        let key = actor.random_key();
+        let path = actor.numbered_path("/read-write/l", key);
         let lock = ReadWriteLock::new(&actor.client, path);
         match actor.stream.per_mille(700) {
             true => acquire_and_release(actor, lock.read(), None).await?,
@@ -48,7 +48,9 @@ pub(super) async fn read_write(actor: &mut Actor) -> Result<(), SessionOver> {
 pub(super) async fn multi_lock(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let count = actor.stream.range((2, 3));
-        let paths: Vec<_> = (0..count).map(|_| actor.any("/multi-locks/l")).collect();
+        let paths: Vec<_> = (0..count)
+            .map(|_| actor.random_path("/multi-locks/l"))
+            .collect();
         let locks = MultiLock::new(&actor.client, paths);
         let outcome = match actor.stream.per_mille(500) {
             true => select(locks.acquire(), actor.client.sleep(WAIT_TIMEOUT)).await,
@@ -73,7 +75,7 @@ const PERMITS: u32 = 2;
 /// Acquires semaphore permits, either by waiting or with `try_acquire`.
 pub(super) async fn semaphore(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/semaphores/s");
+        let path = actor.random_path("/semaphores/s");
         let semaphore = Semaphore::new(&actor.client, path, PERMITS);
         if actor.stream.per_mille(600) {
             acquire_and_release(actor, semaphore.acquire(), None).await?;
@@ -91,7 +93,7 @@ pub(super) async fn semaphore(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Acquires reentrant locks twice, and releases them early if another client demands them.
 pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/reentrant/l");
+        let path = actor.random_path("/reentrant/l");
         let lock = ReentrantLock::new(&actor.client, path);
         let outcome = match actor.stream.per_mille(300) {
             true => lock.demand().await,
@@ -125,7 +127,7 @@ const BARRIER_SIZE: u32 = 3;
 /// stopped, but leaving has none.
 pub(super) async fn barrier(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/barriers/b");
+        let path = actor.random_path("/barriers/b");
         let barrier = Barrier::new(&actor.client, path, BARRIER_SIZE);
         let entered = select(barrier.enter(), actor.client.sleep(WAIT_TIMEOUT)).await;
         if let Either::First(outcome) = entered
@@ -146,12 +148,13 @@ pub(super) async fn barrier(actor: &mut Actor) -> Result<(), SessionOver> {
 /// How often the gate workload polls the stop signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Closes a gate for a while in one step out of four, and otherwise passes through one. Half of the
-/// waits have no timeout, so that a lost wakeup shows up as a stuck run. Every client therefore
-/// opens all gates at the end.
+/// In one step out of four, closes a gate for a while. In the others, waits to pass through a gate.
+///
+/// Half of the waits have no timeout, so that a lost wakeup shows up as a stuck run. Every client
+/// opens all gates after the stop signal, so that those waits can end.
 pub(super) async fn gate(actor: &mut Actor) -> Result<(), SessionOver> {
     let (client, stopping) = (actor.client.clone(), actor.stopping.clone());
-    let gates = (0..actor.workload.keys).map(|key| actor.numbered("/gates/g", key));
+    let gates = (0..actor.workload.keys).map(|key| actor.numbered_path("/gates/g", key));
     let gates: Vec<Gate> = gates.map(|path| Gate::new(&client, path)).collect();
     let open_all = async {
         while !stopping.is_set() {
@@ -168,9 +171,10 @@ pub(super) async fn gate(actor: &mut Actor) -> Result<(), SessionOver> {
     used.and(opened)
 }
 
+/// Closes, opens and passes through random gates until the stop signal.
 async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/gates/g");
+        let path = actor.random_path("/gates/g");
         let gate = Gate::new(&actor.client, path);
         let is_gatekeeper = actor.stream.per_mille(250);
         if is_gatekeeper {
@@ -198,12 +202,12 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
     Ok(())
 }
 
-/// Acquires `hold`, keeps it for a while and releases it. `guards` is the index of the fenced
-/// resource to write to, if any.
+/// Waits for the future `hold` to acquire a lock, keeps the lock for a while and releases it.
+/// `resource_index` selects the fenced resource to write to, if any.
 async fn acquire_and_release(
     actor: &mut Actor,
     hold: impl Future<Output = Result<Guard, ClientError>>,
-    guards: Option<u32>,
+    resource_index: Option<u32>,
 ) -> Result<(), SessionOver> {
     let outcome = match actor.stream.per_mille(500) {
         true => match select(hold, actor.client.sleep(WAIT_TIMEOUT)).await {
@@ -213,13 +217,13 @@ async fn acquire_and_release(
         false => hold.await.map(Some),
     };
     if let Some(Some(guard)) = actor.unless_session_over(outcome)? {
-        write_under(actor, guards, guard.token(), || guard.is_certain());
+        write_under_lock(actor, resource_index, guard.token(), || guard.is_certain());
         let hold = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
         select(guard.lost(), actor.client.sleep(hold)).await;
-        write_under(actor, guards, guard.token(), || guard.is_certain());
+        write_under_lock(actor, resource_index, guard.token(), || guard.is_certain());
         let token = guard.token();
         let outcome = guard.release().await;
-        write_late(actor, guards, token).await;
+        write_late(actor, resource_index, token).await;
         actor.unless_session_over(outcome)?;
     }
     actor.think().await;
@@ -229,31 +233,36 @@ async fn acquire_and_release(
 /// Writes to the fenced resource if the client still holds the lock. One write in four skips that
 /// check, like a process that was paused between checking and acting, so the fencing token must
 /// protect the resource.
-fn write_under(actor: &mut Actor, guards: Option<u32>, token: Zxid, certain: impl Fn() -> bool) {
-    let Some(key) = guards else { return };
-    let careless = actor.stream.per_mille(250);
-    if careless || certain() {
+fn write_under_lock(
+    actor: &mut Actor,
+    resource_index: Option<u32>,
+    token: Zxid,
+    certain: impl Fn() -> bool,
+) {
+    let Some(key) = resource_index else { return };
+    let skips_check = actor.stream.per_mille(250);
+    if skips_check || certain() {
         // Rejection is the expected result for a stale token, and the history records it.
-        let _ = actor.outside.resources[key as usize].write(&actor.client, token);
+        let _ = actor.external_resources.resources[key as usize].write(&actor.client, token);
     }
 }
 
 /// Occasionally models a delayed write that arrives after the release, when another client may hold
 /// the lock.
-async fn write_late(actor: &mut Actor, guards: Option<u32>, token: Zxid) {
-    let Some(key) = guards else { return };
+async fn write_late(actor: &mut Actor, resource_index: Option<u32>, token: Zxid) {
+    let Some(key) = resource_index else { return };
     if actor.stream.per_mille(100) {
         actor.think().await;
         // Rejection is the expected result for a stale token, and the history records it.
-        let _ = actor.outside.resources[key as usize].write(&actor.client, token);
+        let _ = actor.external_resources.resources[key as usize].write(&actor.client, token);
     }
 }
 
 /// Enters leader elections, and writes to a fenced resource while leading.
 pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let key = actor.key();
-        let path = actor.numbered("/elections/e", key);
+        let key = actor.random_key();
+        let path = actor.numbered_path("/elections/e", key);
         let election = Election::new(&actor.client, path, format!("candidate {}", actor.process));
         let outcome = match actor.stream.per_mille(500) {
             true => match select(election.campaign(), actor.client.sleep(WAIT_TIMEOUT)).await {
@@ -263,7 +272,7 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
             false => election.campaign().await.map(Some),
         };
         if let Some(Some(leadership)) = actor.unless_session_over(outcome)? {
-            write_under(actor, Some(key), leadership.term(), || {
+            write_under_lock(actor, Some(key), leadership.term(), || {
                 leadership.is_certain()
             });
             let term = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
@@ -287,7 +296,7 @@ pub(super) async fn sessions(actor: &mut Actor) -> Result<(), SessionOver> {
     actor.unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
         let path = format!("/sessions/of-{}-", actor.process);
-        let value = actor.value();
+        let value = actor.unique_value();
         let outcome = actor
             .client
             .create(path, value, CreateMode::EphemeralSequential)

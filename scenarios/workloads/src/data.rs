@@ -13,12 +13,12 @@ use zabsim_types::{CreateMode, ZPath};
 
 /// Reads and writes a few nodes that all clients share.
 pub(super) async fn registers(actor: &mut Actor) -> Result<(), SessionOver> {
-    prepare(actor, "/registers", "/registers/r").await?;
+    create_nodes(actor, "/registers", "/registers/r").await?;
     while !actor.stopping.is_set() {
-        let path = actor.any("/registers/r");
+        let path = actor.random_path("/registers/r");
         match actor.stream.below(10) {
             0..=2 => {
-                let value = actor.value();
+                let value = actor.unique_value();
                 let outcome = actor.client.set_data(path, value, -1).await;
                 actor.unless_session_over(outcome)?;
             }
@@ -43,7 +43,7 @@ pub(super) async fn registers(actor: &mut Actor) -> Result<(), SessionOver> {
 async fn compare_and_set(actor: &mut Actor, path: ZPath) -> Result<(), SessionOver> {
     let outcome = actor.client.get_data(path.clone()).await;
     if let Some((_, stat)) = actor.unless_session_over(outcome)? {
-        let value = actor.value();
+        let value = actor.unique_value();
         let outcome = actor.client.set_data(path, value, stat.version).await;
         actor.unless_session_over(outcome)?;
     }
@@ -51,7 +51,7 @@ async fn compare_and_set(actor: &mut Actor, path: ZPath) -> Result<(), SessionOv
 }
 
 /// Creates a directory and the workload's nodes in it, unless another client already has.
-pub(super) async fn prepare(
+pub(super) async fn create_nodes(
     actor: &mut Actor,
     directory: &'static str,
     prefix: &'static str,
@@ -59,7 +59,7 @@ pub(super) async fn prepare(
     let outcome = actor.client.ensure_path(directory).await;
     actor.unless_session_over(outcome)?;
     for key in 0..actor.workload.keys {
-        let path = actor.numbered(prefix, key);
+        let path = actor.numbered_path(prefix, key);
         let outcome = actor.client.create(path, "0", CreateMode::Persistent).await;
         actor.unless_session_over(outcome)?;
     }
@@ -71,12 +71,12 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// One client in three writes configuration nodes, and the others watch them.
 pub(super) async fn config(actor: &mut Actor) -> Result<(), SessionOver> {
-    prepare(actor, "/config", "/config/c").await?;
-    let sets = actor.process.is_multiple_of(3);
+    create_nodes(actor, "/config", "/config/c").await?;
+    let is_writer = actor.process.is_multiple_of(3);
     while !actor.stopping.is_set() {
-        let path = actor.any("/config/c");
-        if sets {
-            let value = actor.value();
+        let path = actor.random_path("/config/c");
+        if is_writer {
+            let value = actor.unique_value();
             let outcome = actor.client.set_data(path, value, -1).await;
             actor.unless_session_over(outcome)?;
         } else {
@@ -93,10 +93,10 @@ pub(super) async fn config(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Puts elements on shared queues and takes them off.
 pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/queues/q");
+        let path = actor.random_path("/queues/q");
         let queue = Queue::new(&actor.client, path);
         if actor.stream.per_mille(500) {
-            let value = actor.value();
+            let value = actor.unique_value();
             let outcome = queue.put(value).await;
             actor.unless_session_over(outcome)?;
         } else {
@@ -114,10 +114,10 @@ pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Claims queue elements, processes them for a while and usually removes them.
 pub(super) async fn locking_queue(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/locking-queues/q");
+        let path = actor.random_path("/locking-queues/q");
         let queue = LockingQueue::new(&actor.client, path);
         if actor.stream.per_mille(500) {
-            let value = actor.value();
+            let value = actor.unique_value();
             let outcome = queue.put(value).await;
             actor.unless_session_over(outcome)?;
         } else {
@@ -142,7 +142,7 @@ pub(super) async fn locking_queue(actor: &mut Actor) -> Result<(), SessionOver> 
 /// Updates shared counters by addition and by compare-and-set.
 pub(super) async fn counter(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/counters/c");
+        let path = actor.random_path("/counters/c");
         let counter = Counter::new(&actor.client, path);
         let by = actor.stream.range((1, 9)) as i64;
         if actor.stream.per_mille(800) {
@@ -163,10 +163,10 @@ pub(super) async fn counter(actor: &mut Actor) -> Result<(), SessionOver> {
 /// Uses priority queues with ranks from 8 to 11, so that both one-digit and two-digit ranks occur.
 pub(super) async fn priority_queue(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
-        let path = actor.any("/priority-queues/q");
+        let path = actor.random_path("/priority-queues/q");
         let queue = PriorityQueue::new(&actor.client, path);
         if actor.stream.per_mille(550) {
-            let (rank, value) = (actor.stream.range((8, 11)) as u32, actor.value());
+            let (rank, value) = (actor.stream.range((8, 11)) as u32, actor.unique_value());
             let outcome = queue.put(rank, value).await;
             actor.unless_session_over(outcome)?;
         } else {
@@ -181,12 +181,12 @@ pub(super) async fn priority_queue(actor: &mut Actor) -> Result<(), SessionOver>
 }
 
 /// The number of IDs that a client reserves at a time.
-const BLOCK: u32 = 3;
+const BLOCK_SIZE: u32 = 3;
 
 /// Allocates unique numbers from a shared generator.
 pub(super) async fn numbers(actor: &mut Actor) -> Result<(), SessionOver> {
-    let path = actor.any("/numbers/n");
-    let mut numbers = Numbers::new(&actor.client, path, BLOCK);
+    let path = actor.random_path("/numbers/n");
+    let mut numbers = Numbers::new(&actor.client, path, BLOCK_SIZE);
     while !actor.stopping.is_set() {
         let outcome = numbers.next().await;
         actor.unless_session_over(outcome)?;

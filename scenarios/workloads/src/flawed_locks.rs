@@ -1,8 +1,8 @@
 //! Broken lock recipes from published articles. Each is implemented as described there, and works
 //! as long as nothing fails. See `zabsim_client::recipes::lock` for a correct lock.
 //!
-//! Holders record their holds in the history, so the check that verifies the correct recipes
-//! applies to these too.
+//! Clients record each acquisition and release in the history, so the check that verifies the
+//! correct recipes applies to these too.
 
 use super::{Actor, SessionOver};
 use std::time::Duration;
@@ -58,14 +58,14 @@ impl Article {
 const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The polling interval of the lock that uses no watch.
-const SPIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Repeatedly acquires the lock, holds it for a while and releases it.
 pub(super) async fn run(actor: &mut Actor, article: Article) -> Result<(), SessionOver> {
     let outcome = actor.client.ensure_path("/articles").await;
     actor.unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
-        let path = actor.any("/articles/lock-");
+        let path = actor.random_path("/articles/lock-");
         let report = |step| {
             let object = path.clone();
             actor.client.record(RecipeEvent { object, step });
@@ -91,7 +91,7 @@ pub(super) async fn run(actor: &mut Actor, article: Article) -> Result<(), Sessi
 }
 
 /// Returns the owner name that the client writes into the node.
-fn name_of(client: &Client) -> String {
+fn owner_name(client: &Client) -> String {
     format!("session {}", client.session())
 }
 
@@ -102,7 +102,7 @@ async fn lock(client: &Client, article: Article, path: &ZPath) -> Result<Zxid, C
         Article::PersistentNode => CreateMode::Persistent,
         Article::VersionOne => return lock_by_version(client, path).await,
     };
-    let name = name_of(client);
+    let name = owner_name(client);
     // Whether a request with a lost response may have created the node.
     let mut in_doubt = false;
     loop {
@@ -131,6 +131,7 @@ async fn lock(client: &Client, article: Article, path: &ZPath) -> Result<Zxid, C
     }
 }
 
+/// Acquires an [`Article::VersionOne`] lock and returns the zxid that acquired it.
 async fn lock_by_version(client: &Client, path: &ZPath) -> Result<Zxid, ClientError> {
     loop {
         match client.set_data(path.clone(), "locked", 0).await {
@@ -144,7 +145,7 @@ async fn lock_by_version(client: &Client, path: &ZPath) -> Result<Zxid, ClientEr
                 }
             }
             Err(error) if error.ends_session() => return Err(error),
-            Err(_) => client.sleep(SPIN).await,
+            Err(_) => client.sleep(POLL_INTERVAL).await,
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Scripted holds (`[[hold]]`). At a given time, a client requests a lock or enters an election. It
-//! holds it for a duration, makes a fenced write at the start and at the end, and releases it. The
-//! shrinker converts the `lock` and `election` workloads to holds.
+//! Scripted holds (`[[hold]]`). At a given time, a client requests a lock or enters an election.
+//! The client keeps the lock or leadership for a set duration, and makes a fenced write at the
+//! start and at the end. The shrinker converts the `lock` and `election` workloads to holds.
 //!
 //! A plain *claim* sends no request. The client just records that it holds the resource, regardless
 //! of its session. Together with explicit operations, that lets a script model a program's own
@@ -25,7 +25,7 @@ pub struct Hold {
     pub recipe: Recipe,
     /// The path of the lock or election, or the name of the claimed resource.
     pub path: String,
-    /// How long the client holds it once granted, in microseconds.
+    /// How long the client keeps the lock, leadership or claim once granted, in microseconds.
     pub for_us: u64,
 }
 
@@ -61,20 +61,20 @@ pub(super) type Holds = Vec<Option<ScriptedHold>>;
 pub(super) struct ScriptedHold {
     pub(super) hold: Hold,
     pub(super) resource: FencedResource,
-    pub(super) course: Course,
+    pub(super) record: Course,
 }
 
-/// A shared record of the periods in which a hold was held.
+/// The record of one hold: a shared handle to its [`Spans`], which grow during the run.
 #[derive(Clone, Default)]
 pub struct Course(Arc<Mutex<Spans>>);
 
-/// The periods in which a hold was held.
+/// The periods in which the client held the lock, leadership or claim.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Spans {
     /// The start, end and fencing token of each period. The end is `None` if the period is still
     /// open.
     pub held: Vec<(Time, Option<Time>, Zxid)>,
-    /// Whether the client still held it when its duration ended.
+    /// Whether the client was still the holder when the hold's duration ended.
     pub is_complete: bool,
 }
 
@@ -88,12 +88,12 @@ impl Course {
         self.lock().clone()
     }
 
-    fn begins(&self, now: Time, term: Zxid) {
+    fn begin_period(&self, now: Time, term: Zxid) {
         self.lock().held.push((now, None, term));
     }
 
     /// Closes the open period, if any, because the hold was lost or its duration ended.
-    fn ends(&self, now: Time, is_complete: bool) {
+    fn end_period(&self, now: Time, is_complete: bool) {
         let mut spans = self.lock();
         if let Some((_, until @ None, _)) = spans.held.last_mut() {
             *until = Some(now);
@@ -102,9 +102,9 @@ impl Course {
     }
 }
 
-/// Waits for the hold's start time and executes it. A brief disconnection does not end the hold,
-/// because the session regains it on reconnecting. If the session ends, the remainder goes back
-/// into `slot` for the next session.
+/// Waits for the hold's start time and then executes the hold. A brief disconnection does not end
+/// the hold, because the client is the holder again once it reconnects. If the session ends, the
+/// hold goes back into `slot` with its remaining duration, for the next session.
 pub(super) async fn run(client: &Client, process: u32, slot: &mut Option<ScriptedHold>) {
     let Some(ScriptedHold { hold, .. }) = slot else {
         return;
@@ -115,11 +115,11 @@ pub(super) async fn run(client: &Client, process: u32, slot: &mut Option<Scripte
     if let (Either::First(()), Some(mut held)) = (waited, slot.take()) {
         // The recipes record their outcomes in the history.
         let outcome = match held.hold.recipe {
-            Recipe::Lock => lock(client, &mut held).await,
-            Recipe::Election => election(client, process, &mut held).await,
+            Recipe::Lock => run_lock_hold(client, &mut held).await,
+            Recipe::Election => run_election_hold(client, process, &mut held).await,
             Recipe::Claim => unreachable!("claims run independently of sessions"),
         };
-        held.course.ends(client.now(), false);
+        held.record.end_period(client.now(), false);
         if outcome.is_err_and(|error| error.ends_session()) && held.hold.for_us > 0 {
             *slot = Some(held);
         }
@@ -132,17 +132,17 @@ pub(super) async fn claim_all(client: &Client, claims: Vec<(Hold, Course)>) {
         Box::pin(async move {
             sleep_until(client, Time(claim.at_us)).await;
             let held = client.claim(&claim.path);
-            hold_record.begins(client.now(), Zxid::ZERO);
+            hold_record.begin_period(client.now(), Zxid::ZERO);
             client.sleep(Duration::from_micros(claim.for_us)).await;
             drop(held);
-            hold_record.ends(client.now(), true);
+            hold_record.end_period(client.now(), true);
         })
     });
-    select(join_all(claims), Box::pin(sessions(client))).await;
+    select(join_all(claims), Box::pin(keep_session_open(client))).await;
 }
 
-/// Keeps a session open forever by replacing expired ones, as for a client without a program.
-pub(super) async fn sessions(client: &Client) {
+/// Keeps a session open forever by replacing each one that expires or fails to authenticate.
+pub(super) async fn keep_session_open(client: &Client) {
     loop {
         client.open().await;
         let is_lost = |state| matches!(state, SessionState::Expired | SessionState::AuthFailed);
@@ -150,17 +150,17 @@ pub(super) async fn sessions(client: &Client) {
     }
 }
 
-async fn lock(client: &Client, held: &mut ScriptedHold) -> Result<(), ClientError> {
+async fn run_lock_hold(client: &Client, held: &mut ScriptedHold) -> Result<(), ClientError> {
     let (resource, path) = (held.resource.clone(), held.hold.path.as_str());
     let guard = Lock::new(client, path).acquire().await?;
     let token = guard.token();
     let write = || resource.write(client, token);
     let is_certain = || guard.is_certain();
-    keep(client, held, token, write, is_certain, || guard.lost()).await?;
+    hold_for_duration(client, held, token, write, is_certain, || guard.lost()).await?;
     guard.release().await
 }
 
-async fn election(
+async fn run_election_hold(
     client: &Client,
     process: u32,
     held: &mut ScriptedHold,
@@ -171,13 +171,13 @@ async fn election(
     let term = leadership.term();
     let write = || resource.write(client, term);
     let is_certain = || leadership.is_certain();
-    keep(client, held, term, write, is_certain, || leadership.lost()).await?;
+    hold_for_duration(client, held, term, write, is_certain, || leadership.lost()).await?;
     leadership.resign().await
 }
 
 /// Keeps a granted hold for its duration. Writes to the resource at the start, after each
 /// reconnection and at the end. Fails if the session ends first.
-async fn keep<W, L: Future>(
+async fn hold_for_duration<W, L: Future>(
     client: &Client,
     held: &mut ScriptedHold,
     term: Zxid,
@@ -187,12 +187,13 @@ async fn keep<W, L: Future>(
 ) -> Result<(), ClientError> {
     let until = client.now().plus(held.hold.for_us);
     loop {
-        held.course.begins(client.now(), term);
+        held.record.begin_period(client.now(), term);
         // Rejection is the expected result for a stale token, and the history records it.
         let _ = write();
         select(lost(), sleep_until(client, until)).await;
         let is_over = client.now() >= until;
-        held.course.ends(client.now(), is_over && is_certain());
+        held.record
+            .end_period(client.now(), is_over && is_certain());
         if !wait_until_regained(client, &mut held.hold, until, &is_certain).await? {
             break;
         }
@@ -207,8 +208,8 @@ fn sleep_until(client: &Client, until: Time) -> impl Future<Output = ()> {
     client.sleep(Duration::from_micros(until.since(client.now())))
 }
 
-/// Waits until a hold that was in doubt is certain again. Returns false if its duration has ended,
-/// and fails if the session ends first.
+/// Waits until the client is certain again that it is the holder. Returns false if `until` passes
+/// first, and fails if the session ends first. Sets `hold.for_us` to the remaining duration.
 async fn wait_until_regained(
     client: &Client,
     hold: &mut Hold,

@@ -38,7 +38,7 @@ pub use holds::{Course, Spans};
 pub use holds::{Hold, Recipe};
 pub use mixed::MIXED;
 
-use caches::Followed;
+use caches::Caches;
 use claims::ClaimingOp;
 use holds::{Holds, ScriptedHold};
 use std::collections::BTreeMap;
@@ -68,7 +68,7 @@ pub struct Workload {
     /// up. Such an open loop does not reduce its load when the service is slow (Schroeder, Wierman
     /// and Harchol-Balter, "Open Versus Closed", NSDI 2006).
     pub is_open: bool,
-    /// The range of how long a lock or leadership is held, in microseconds.
+    /// The minimum and maximum time for which a lock or leadership is held, in microseconds.
     pub hold_us: (u64, u64),
     /// The kind of `sync` before a read that must be fresh.
     pub sync: SyncMode,
@@ -140,7 +140,7 @@ macro_rules! workloads {
         }
 
         impl Actor {
-            async fn session(&mut self) -> Result<(), SessionOver> {
+            async fn run_session(&mut self) -> Result<(), SessionOver> {
                 match self.workload.kind {
                     $(WorkloadKind::$kind => $run(self).await,)+
                     WorkloadKind::Article(article) => flawed_locks::run(self, article).await,
@@ -263,6 +263,7 @@ pub fn with_operator(workloads: &[Workload], mut plan: Plan) -> Plan {
     plan
 }
 
+/// Whether a workload reconfigures the ensemble.
 fn has_operator(workloads: &[Workload]) -> bool {
     workloads.iter().any(|w| w.kind == WorkloadKind::Members)
 }
@@ -332,7 +333,7 @@ pub fn scripted_programs(
         .map(|(hold, hold_record)| ScriptedHold {
             hold: hold.clone(),
             resource: resource(hold.path.clone()),
-            course: hold_record.clone(),
+            record: hold_record.clone(),
         });
     let mut held: Vec<ScriptedHold> = held.collect();
     let (servers, bugs) = (plan.ensemble.servers(), plan.bugs);
@@ -343,7 +344,7 @@ pub fn scripted_programs(
                 client_holds.partition(|held| held.hold.recipe == Recipe::Claim);
             let claims: Vec<(Hold, Course)> = claims
                 .into_iter()
-                .map(|held| (held.hold, held.course))
+                .map(|held| (held.hold, held.record))
                 .collect();
             let client_holds: Holds = client_holds.into_iter().map(Some).collect();
             let claiming: Vec<_> = claims::of_client(plan, op_claims, client).collect();
@@ -411,13 +412,13 @@ impl ExternalResources {
     }
 }
 
-/// One workload of one client.
+/// The state of one workload as run by one client. It outlives the client's sessions.
 struct Actor {
     client: Client,
     stream: Stream,
     stopping: Stopping,
     workload: Workload,
-    outside: ExternalResources,
+    external_resources: ExternalResources,
     /// The `airflow` configuration that this client has seen, across sessions.
     configuration: applications::airflow::Configuration,
     /// The injected bugs.
@@ -425,11 +426,11 @@ struct Actor {
     /// Interned paths, by prefix and number.
     paths: BTreeMap<(&'static str, Option<u32>), ZPath>,
     /// The caches that outlive a session.
-    followed: Followed,
+    caches: Caches,
     /// A counter that makes every written value unique within the run.
     writes: u64,
     /// When the next step is scheduled to start.
-    due: Time,
+    next_step_at: Time,
     /// The 1-based client number.
     process: u32,
     /// The number of servers, including those that are not members.
@@ -448,22 +449,30 @@ impl Actor {
     /// Runs the workload for one session, unless it has finished.
     async fn run(&mut self) {
         if !self.is_done {
-            let outcome = self.session().await;
+            let outcome = self.run_session().await;
             self.is_done = outcome.is_ok() && self.stopping.is_set();
         }
     }
 
+    /// Sleeps until the next step is due. See [`Workload::think_us`] and [`Workload::is_open`].
     async fn think(&mut self) {
         let micros = self.stream.range(self.workload.think_us);
         let now = self.client.now();
-        let since = if self.workload.is_open { self.due } else { now };
-        self.due = since.plus(micros);
+        let since = if self.workload.is_open {
+            self.next_step_at
+        } else {
+            now
+        };
+        self.next_step_at = since.plus(micros);
         // Pause briefly even when catching up.
-        let pause = self.due.since(now).max(CATCH_UP_PAUSE_US.min(micros));
+        let pause = self
+            .next_step_at
+            .since(now)
+            .max(CATCH_UP_PAUSE_US.min(micros));
         self.client.sleep(Duration::from_micros(pause)).await;
     }
 
-    fn key(&mut self) -> u32 {
+    fn random_key(&mut self) -> u32 {
         self.stream.below(u64::from(self.workload.keys)) as u32
     }
 
@@ -474,21 +483,21 @@ impl Actor {
     }
 
     /// Returns the interned path made of `prefix` and `key`.
-    fn numbered(&mut self, prefix: &'static str, key: u32) -> ZPath {
+    fn numbered_path(&mut self, prefix: &'static str, key: u32) -> ZPath {
         let interned = self.paths.entry((prefix, Some(key)));
         interned
             .or_insert_with(|| format!("{prefix}{key}").into())
             .clone()
     }
 
-    /// Returns the path of a random one of the workload's nodes.
-    fn any(&mut self, prefix: &'static str) -> ZPath {
-        let key = self.key();
-        self.numbered(prefix, key)
+    /// Returns the path made of `prefix` and a random key.
+    fn random_path(&mut self, prefix: &'static str) -> ZPath {
+        let key = self.random_key();
+        self.numbered_path(prefix, key)
     }
 
     /// Returns a value that is unique within the run.
-    fn value(&mut self) -> String {
+    fn unique_value(&mut self) -> String {
         self.writes += 1;
         format!("{}.{}", self.process, self.writes)
     }
@@ -517,6 +526,7 @@ fn boxed<'a>(
     Box::pin(part)
 }
 
+/// Runs a client's workloads and holds concurrently, opening a new session whenever one ends.
 async fn run_client(
     mut context: ProgramContext,
     parts: Vec<(Workload, ExternalResources)>,
@@ -531,21 +541,21 @@ async fn run_client(
             stream: Stream::new(context.stream.next_u64(), streams::WORKLOAD, index as u64),
             stopping: context.stopping_flag(),
             workload,
-            outside: external,
+            external_resources: external,
             configuration: applications::airflow::Configuration::default(),
             bugs,
             paths: BTreeMap::new(),
-            followed: Followed::default(),
+            caches: Caches::default(),
             writes: 0,
-            due: context.client.now(),
+            next_step_at: context.client.now(),
             process: context.process.0,
             servers,
             is_done: false,
         })
         .collect();
     // The loops end with their session. Workloads with remaining work finish it in the next one.
-    let is_left = |actor: &Actor| actor.workload.kind.drains_after_stop() && !actor.is_done;
-    while !context.stopping() || actors.iter().any(is_left) {
+    let has_work_left = |actor: &Actor| actor.workload.kind.drains_after_stop() && !actor.is_done;
+    while !context.stopping() || actors.iter().any(has_work_left) {
         context.client.open().await;
         holds.retain(Option::is_some);
         if actors.is_empty() && holds.is_empty() {

@@ -38,6 +38,7 @@ const SEQUENCE_LENGTH: usize = 8;
 /// The number of distinct identities. It is small so that clients share them.
 const USERS: u64 = 3;
 
+/// Issues random operations until the stop signal.
 pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
     for directory in ["/mixed", "/mixed/seq"] {
         let outcome = actor.client.ensure_path(directory).await;
@@ -45,13 +46,13 @@ pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
     }
     while !actor.stopping.is_set() {
         if actor.stream.per_mille(150) && actor.workload.ops != [OpKind::AddAuth] {
-            burst(actor).await?;
+            send_burst(actor).await?;
         } else if actor.stream.per_mille(20) && is_allowed(actor, OpKind::AddAuth)
             || actor.workload.ops == [OpKind::AddAuth]
         {
             authenticate(actor).await?;
         } else {
-            let op = any_op(actor);
+            let op = random_allowed_op(actor);
             let outcome = actor.client.submit(op).await;
             require_session(&outcome)?;
         }
@@ -65,11 +66,11 @@ pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// Pipelines several requests, whose responses arrive in order.
-async fn burst(actor: &mut Actor) -> Result<(), SessionOver> {
+async fn send_burst(actor: &mut Actor) -> Result<(), SessionOver> {
     let length = actor.stream.range((2, 4));
     let calls: Vec<_> = (0..length)
         .map(|_| {
-            let op = any_op(actor);
+            let op = random_allowed_op(actor);
             actor.client.submit(op)
         })
         .collect();
@@ -105,7 +106,7 @@ pub(super) fn require_session(outcome: &Outcome) -> Result<(), SessionOver> {
 
 /// Samples operations until one is allowed. This ends quickly, because the rarest kind occurs once
 /// in a few hundred samples.
-fn any_op(actor: &mut Actor) -> Op {
+fn random_allowed_op(actor: &mut Actor) -> Op {
     loop {
         let op = random_op(actor);
         if is_allowed(actor, op.kind()) {
@@ -132,10 +133,10 @@ fn random_op(actor: &mut Actor) -> Op {
 
 /// Returns a standalone `check`, which servers normally accept only inside a multi.
 fn standalone_check(actor: &mut Actor) -> Op {
-    let path = actor.any(PLAIN);
+    let path = actor.random_path(PLAIN);
     Op::Check {
         path,
-        version: version(actor),
+        version: random_version(actor),
     }
 }
 
@@ -145,7 +146,8 @@ const GUARDED: &str = "/mixed/a";
 const CONTAINER: &str = "/mixed/c";
 const TTL: &str = "/mixed/t";
 
-fn version(actor: &mut Actor) -> i32 {
+/// Samples an expected version. It is usually -1, which matches any version.
+fn random_version(actor: &mut Actor) -> i32 {
     match actor.stream.per_mille(800) {
         true => -1,
         false => actor.stream.below(4) as i32,
@@ -154,23 +156,23 @@ fn version(actor: &mut Actor) -> i32 {
 
 /// Samples an operation on plain or sequential nodes.
 fn plain_op(actor: &mut Actor) -> Op {
-    let path = actor.any(PLAIN);
+    let path = actor.random_path(PLAIN);
     let watch = actor.stream.per_mille(300);
-    let version = version(actor);
+    let version = random_version(actor);
     let with_stat = actor.stream.per_mille(200);
     match actor.stream.below(20) {
-        0..=2 => create(actor, path, CreateMode::Persistent),
-        3 => create(actor, path, CreateMode::Ephemeral),
+        0..=2 => create_op(actor, path, CreateMode::Persistent),
+        3 => create_op(actor, path, CreateMode::Ephemeral),
         4 => {
             let path = actor.path("/mixed/seq/p-");
-            create(actor, path, CreateMode::PersistentSequential)
+            create_op(actor, path, CreateMode::PersistentSequential)
         }
         5 => {
             let path = actor.path("/mixed/seq/e-");
-            create(actor, path, CreateMode::EphemeralSequential)
+            create_op(actor, path, CreateMode::EphemeralSequential)
         }
         6 => Op::Delete { path, version },
-        7..=10 => set(actor, path, version),
+        7..=10 => set_data_op(actor, path, version),
         11..=13 => Op::GetData { path, watch },
         14 => Op::Exists { path, watch },
         15 => Op::GetChildren {
@@ -190,40 +192,40 @@ fn plain_op(actor: &mut Actor) -> Op {
             };
             Op::Sync { path, mode }
         }
-        _ => multi(actor, path, version),
+        _ => random_multi(actor, path, version),
     }
 }
 
-fn create(actor: &mut Actor, path: ZPath, mode: CreateMode) -> Op {
+fn create_op(actor: &mut Actor, path: ZPath, mode: CreateMode) -> Op {
     let acl = match actor.stream.per_mille(500) {
         true => unique_acl(actor),
         false => Acl::OPEN,
     };
-    create_for(actor, path, mode, acl)
+    create_op_with_acl(actor, path, mode, acl)
 }
 
-fn create_for(actor: &mut Actor, path: ZPath, mode: CreateMode, acl: Acl) -> Op {
+fn create_op_with_acl(actor: &mut Actor, path: ZPath, mode: CreateMode, acl: Acl) -> Op {
     Op::Create {
         path,
-        data: Some(actor.value().into_bytes().into()),
+        data: Some(actor.unique_value().into_bytes().into()),
         mode,
         with_stat: actor.stream.per_mille(200) || mode.replies_with_stat(),
         acl,
     }
 }
 
-fn set(actor: &mut Actor, path: ZPath, version: i32) -> Op {
+fn set_data_op(actor: &mut Actor, path: ZPath, version: i32) -> Op {
     Op::SetData {
         path,
-        data: Some(actor.value().into_bytes().into()),
+        data: Some(actor.unique_value().into_bytes().into()),
         version,
     }
 }
 
-fn multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
-    let other = actor.any(PLAIN);
+fn random_multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
+    let other = actor.random_path(PLAIN);
     let names = actor.path("/mixed/seq/m-");
-    let (value, another) = (actor.value(), actor.value());
+    let (value, another) = (actor.unique_value(), actor.unique_value());
     let multi = match actor.stream.below(4) {
         0 => Multi::new()
             .check(path.clone(), version)
@@ -244,12 +246,12 @@ fn multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
 
 /// Samples an operation on containers and TTL nodes, which servers delete automatically.
 fn container_or_ttl_op(actor: &mut Actor) -> Op {
-    let container = actor.any(CONTAINER);
+    let container = actor.random_path(CONTAINER);
     let child: ZPath = format!("{container}/x").into();
     match actor.stream.below(7) {
-        0 => create(actor, container, CreateMode::Container),
-        1 => create(actor, child, CreateMode::Persistent),
-        2 => create(actor, child, CreateMode::Ephemeral),
+        0 => create_op(actor, container, CreateMode::Container),
+        1 => create_op(actor, child, CreateMode::Persistent),
+        2 => create_op(actor, child, CreateMode::Ephemeral),
         3 => Op::Delete {
             path: child,
             version: -1,
@@ -260,8 +262,8 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
                 true => 0,
                 false => actor.stream.range((500, 5_000)) as i64,
             };
-            let path = actor.any(TTL);
-            create(actor, path, CreateMode::PersistentWithTtl { ttl_ms })
+            let path = actor.random_path(TTL);
+            create_op(actor, path, CreateMode::PersistentWithTtl { ttl_ms })
         }
         5 => Op::GetChildren {
             path: container,
@@ -269,8 +271,8 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
             with_stat: false,
         },
         _ => {
-            let path = actor.any(TTL);
-            set(actor, path, -1)
+            let path = actor.random_path(TTL);
+            set_data_op(actor, path, -1)
         }
     }
 }
@@ -278,20 +280,20 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
 /// Samples an operation on nodes with restrictive ACLs. Any client can delete them, because
 /// deletion needs permission only on the parent.
 fn acl_op(actor: &mut Actor) -> Op {
-    let path = actor.any(GUARDED);
-    let version = version(actor);
+    let path = actor.random_path(GUARDED);
+    let version = random_version(actor);
     match actor.stream.below(8) {
         0..=1 => {
-            let acl = acl(actor);
-            create_for(actor, path, CreateMode::Persistent, acl)
+            let acl = random_acl(actor);
+            create_op_with_acl(actor, path, CreateMode::Persistent, acl)
         }
         2 => Op::SetAcl {
             path,
-            acl: acl(actor),
+            acl: random_acl(actor),
             version,
         },
         3 => Op::GetAcl { path },
-        4 => set(actor, path, version),
+        4 => set_data_op(actor, path, version),
         5 => Op::GetData {
             path,
             watch: actor.stream.per_mille(500),
@@ -301,7 +303,7 @@ fn acl_op(actor: &mut Actor) -> Op {
     }
 }
 
-fn acl(actor: &mut Actor) -> Acl {
+fn random_acl(actor: &mut Actor) -> Acl {
     match actor.stream.below(10) {
         0..=2 => Acl::OPEN,
         // `auth` stands for the caller's identities, and is rejected if the caller has none.
@@ -333,8 +335,8 @@ fn watch_op(actor: &mut Actor) -> Op {
     let path = match actor.stream.below(4) {
         0 => actor.path("/mixed"),
         1 => actor.path("/mixed/seq"),
-        2 => actor.any(GUARDED),
-        _ => actor.any(PLAIN),
+        2 => actor.random_path(GUARDED),
+        _ => actor.random_path(PLAIN),
     };
     let kind = [
         WatcherType::Any,
@@ -359,10 +361,10 @@ fn watch_op(actor: &mut Actor) -> Op {
 
 /// Samples a read that covers several nodes.
 fn aggregate_read_op(actor: &mut Actor) -> Op {
-    let path = actor.any(PLAIN);
+    let path = actor.random_path(PLAIN);
     match actor.stream.below(6) {
         0..=1 => {
-            let guarded = actor.any(GUARDED);
+            let guarded = actor.random_path(GUARDED);
             let reads = MultiRead::new()
                 .get_data(path)
                 .get_data(guarded)
@@ -382,6 +384,7 @@ fn aggregate_read_op(actor: &mut Actor) -> Op {
     }
 }
 
+/// Deletes random children of `/mixed/seq` until [`SEQUENCE_LENGTH`] remain.
 async fn shorten_sequence(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.get_children("/mixed/seq").await;
     let Some(mut names) = actor.unless_session_over(outcome)? else {

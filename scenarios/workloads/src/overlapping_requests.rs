@@ -12,7 +12,7 @@ pub(super) async fn directories(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.ensure_path("/directories").await;
     actor.unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
-        let request = request(actor);
+        let request = random_directory_op(actor);
         let outcome = actor.client.submit(request).await;
         require_session(&outcome)?;
         actor.think().await;
@@ -21,14 +21,14 @@ pub(super) async fn directories(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// Samples a request. A directory has at most two children, so that deletions often find it empty.
-fn request(actor: &mut Actor) -> Op {
-    let directory = actor.any("/directories/d");
+fn random_directory_op(actor: &mut Actor) -> Op {
+    let directory = actor.random_path("/directories/d");
     let children = ["a", "b"].map(|name| ZPath::from(format!("{directory}/{name}")));
     let [child, other] = match actor.stream.per_mille(500) {
         true => children,
         false => [children[1].clone(), children[0].clone()],
     };
-    let value = actor.value();
+    let value = actor.unique_value();
     let create = |path, data: String, mode| Op::Create {
         path,
         data: Some(data.into_bytes().into()),
@@ -65,17 +65,17 @@ fn request(actor: &mut Actor) -> Op {
     }
 }
 
-/// The range of the number of requests in one client's burst.
-const IN_FLIGHT: (u64, u64) = (2, 8);
+/// The minimum and maximum number of requests that a client pipelines in one burst.
+const BURST_LENGTH: (u64, u64) = (2, 8);
 
 /// Reads and writes registers without waiting for responses. `think` is the time between two
 /// requests, not between a response and the next request.
 pub(super) async fn pipelined(actor: &mut Actor) -> Result<(), SessionOver> {
-    super::data::prepare(actor, "/pipelined", "/pipelined/r").await?;
+    super::data::create_nodes(actor, "/pipelined", "/pipelined/r").await?;
     while !actor.stopping.is_set() {
         let mut after = Duration::ZERO;
         let mut responses = Vec::new();
-        for _ in 0..actor.stream.range(IN_FLIGHT) {
+        for _ in 0..actor.stream.range(BURST_LENGTH) {
             let request = read_or_write(actor);
             let client = actor.client.clone();
             responses.push(async move {
@@ -93,7 +93,7 @@ pub(super) async fn pipelined(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 fn read_or_write(actor: &mut Actor) -> Op {
-    let path = actor.any("/pipelined/r");
+    let path = actor.random_path("/pipelined/r");
     match actor.stream.below(8) {
         0..=1 => Op::Sync {
             path,
@@ -101,7 +101,7 @@ fn read_or_write(actor: &mut Actor) -> Op {
         },
         2..=3 => Op::SetData {
             path,
-            data: Some(actor.value().into_bytes().into()),
+            data: Some(actor.unique_value().into_bytes().into()),
             version: -1,
         },
         _ => Op::GetData { path, watch: false },

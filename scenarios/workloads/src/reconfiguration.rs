@@ -11,6 +11,7 @@ use zabsim_types::Data;
 /// The credentials of the super user, who may reconfigure the ensemble.
 pub(super) const OPERATOR: &str = "super:test";
 
+/// Issues random reconfigurations as the super user until the stop signal.
 pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.add_auth("digest", OPERATOR).await;
     actor.unless_session_over(outcome)?;
@@ -37,6 +38,7 @@ pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
 struct Membership {
     voters: Vec<u32>,
     observers: Vec<u32>,
+    /// Whether quorums are simple majorities, as opposed to hierarchical groups.
     by_majority: bool,
 }
 
@@ -63,7 +65,8 @@ impl Membership {
     }
 }
 
-fn line(id: u32, votes: bool) -> String {
+/// Formats the configuration line of a voter or, unless `votes` is set, an observer.
+fn server_line(id: u32, votes: bool) -> String {
     let role = if votes { "participant" } else { "observer" };
     format!("server.{id}=s{id}:2888:3888:{role};2181")
 }
@@ -79,29 +82,30 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
     let votes = stream.per_mille(750);
     let change = Reconfig::new();
     // Whether a voter can be removed or demoted.
-    let spare = current.voters.len() > 3 || current.voters.len() == 3 && stream.per_mille(200);
-    let some = |stream: &mut zabsim_simulator::Stream, ids: &[u32]| {
+    let has_spare_voter =
+        current.voters.len() > 3 || current.voters.len() == 3 && stream.per_mille(200);
+    let pick_one = |stream: &mut zabsim_simulator::Stream, ids: &[u32]| {
         (!ids.is_empty()).then(|| *stream.pick(ids))
     };
     let (voter, observer) = (
-        some(stream, &current.voters),
-        some(stream, &current.observers),
+        pick_one(stream, &current.voters),
+        pick_one(stream, &current.observers),
     );
-    let (non_member, member) = (some(stream, &non_members), some(stream, &members));
+    let (non_member, member) = (pick_one(stream, &non_members), pick_one(stream, &members));
     match (stream.below(6), non_member, voter, observer) {
-        (0 | 1, Some(non_member), _, _) => change.join(&line(non_member, votes)),
+        (0 | 1, Some(non_member), _, _) => change.join(&server_line(non_member, votes)),
         (2, Some(non_member), Some(voter), _) => change
             .leave(&voter.to_string())
-            .join(&line(non_member, true)),
-        (3, _, _, Some(observer)) => change.join(&line(observer, true)),
-        (4, _, Some(voter), _) if spare => change.join(&line(voter, false)),
-        (_, _, Some(voter), _) if spare => change.leave(&voter.to_string()),
+            .join(&server_line(non_member, true)),
+        (3, _, _, Some(observer)) => change.join(&server_line(observer, true)),
+        (4, _, Some(voter), _) if has_spare_voter => change.join(&server_line(voter, false)),
+        (_, _, Some(voter), _) if has_spare_voter => change.leave(&voter.to_string()),
         (5, _, _, Some(observer)) => change.leave(&observer.to_string()),
         // Fall back to a change with no effect on the membership: re-add a member, or remove a
         // non-member.
         _ => match member {
             Some(member) if stream.per_mille(500) && observer != Some(member) => {
-                change.join(&line(member, true))
+                change.join(&server_line(member, true))
             }
             _ => change.leave("127"),
         },
@@ -119,11 +123,11 @@ fn bulk_reconfig(actor: &mut Actor) -> Reconfig {
     let (voters, rest) = servers.split_at(voters);
     let mut change = Reconfig::new();
     for id in voters {
-        change = change.member(&line(*id, true));
+        change = change.member(&server_line(*id, true));
     }
     for id in rest {
         if stream.per_mille(300) {
-            change = change.member(&line(*id, false));
+            change = change.member(&server_line(*id, false));
         }
     }
     if voters.len() > 2 && stream.per_mille(300) {

@@ -38,12 +38,12 @@ const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 /// results.
 pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
     // After this client's last write, each of its elements is either in the tree or never will be.
-    let mut flow = actor.key();
+    let mut flow = actor.random_key();
     let mut done = 0;
     while done < actor.workload.keys {
         let root = format!("/beam/flow-{flow}");
         if !actor.stopping.is_set() {
-            put(actor, &root).await?;
+            produce_element(actor, &root).await?;
             actor.think().await;
             if actor.stream.per_mille(850) {
                 continue;
@@ -55,7 +55,7 @@ pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
             Either::Second(()) => None,
         };
         let is_done = match guard {
-            Some(guard) => work(actor, &root, guard).await?,
+            Some(guard) => process_pipeline(actor, &root, guard).await?,
             None => false,
         };
         done = if is_done { done + 1 } else { 0 };
@@ -65,7 +65,7 @@ pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// Writes one element. A lost response needs no retry, because either outcome is valid.
-async fn put(actor: &mut Actor, root: &str) -> Result<(), SessionOver> {
+async fn produce_element(actor: &mut Actor, root: &str) -> Result<(), SessionOver> {
     let element = Element {
         value: actor.stream.range((1, 99)),
         at_ms: actor.client.now().as_ms(),
@@ -87,9 +87,13 @@ async fn put(actor: &mut Actor, root: &str) -> Result<(), SessionOver> {
 
 /// Processes a pipeline for a random time. Returns true if the client is stopping and no work
 /// remains.
-async fn work(actor: &mut Actor, root: &str, guard: Guard) -> Result<bool, SessionOver> {
-    let turn = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-    let until = actor.client.now().plus(turn.as_micros() as u64);
+async fn process_pipeline(
+    actor: &mut Actor,
+    root: &str,
+    guard: Guard,
+) -> Result<bool, SessionOver> {
+    let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
+    let until = actor.client.now().plus(hold_time.as_micros() as u64);
     let mut is_done = false;
     let mut sink = Sink::default();
     while guard.is_certain() && !is_done && actor.client.now() < until {
@@ -121,7 +125,8 @@ enum Progress {
 #[derive(Default)]
 struct Sink {
     /// A batch whose response was lost, which an injected bug writes again unconditionally.
-    again: Option<Vec<Element>>,
+    retry_batch: Option<Vec<Element>>,
+    /// Whether the worker has listed the elements since it acquired the lock.
     has_begun: bool,
 }
 
@@ -165,17 +170,17 @@ impl Sink {
         self.has_begun = true;
         let names = names.get(checkpoint.next as usize..).unwrap_or_default();
         let names = &names[..names.len().min(BATCH)];
-        if names.is_empty() && self.again.is_none() {
+        if names.is_empty() && self.retry_batch.is_none() {
             if !actor.stopping.is_set() {
                 select(more, actor.client.sleep(WAIT_TIMEOUT)).await;
             }
             return Ok(Progress::None);
         }
-        let Some(mut elements) = elements(actor, &source, names).await? else {
+        let Some(mut elements) = read_elements(actor, &source, names).await? else {
             return Ok(Progress::Unknown);
         };
         checkpoint.next += elements.len() as u64;
-        elements.extend(self.again.take().into_iter().flatten());
+        elements.extend(self.retry_batch.take().into_iter().flatten());
         self.write(actor, root, (checkpoint, stat), elements).await
     }
 
@@ -204,7 +209,7 @@ impl Sink {
         };
         let mut multi = Multi::new();
         for ((path, change), result) in paths.iter().zip(changes.values()).zip(&results) {
-            multi = match data(result) {
+            multi = match data_and_stat(result) {
                 Some((data, stat)) => {
                     let before = Aggregate::parse(data.as_deref().unwrap_or_default());
                     let before = before.unwrap_or_default();
@@ -230,7 +235,7 @@ impl Sink {
             Ok(_) => Ok(Progress::Some),
             Err(error) => {
                 if error.is_ambiguous() && !actor.bugs.rereads_after_lost_answer() {
-                    self.again = Some(elements);
+                    self.retry_batch = Some(elements);
                 }
                 actor.unless_session_over(Err::<(), _>(error))?;
                 Ok(Progress::Unknown)
@@ -240,7 +245,7 @@ impl Sink {
 }
 
 /// Reads the named elements. Returns `None` unless the server has all of them.
-async fn elements(
+async fn read_elements(
     actor: &Actor,
     source: &str,
     names: &[Arc<str>],
@@ -249,13 +254,13 @@ async fn elements(
     let reads = paths.fold(MultiRead::new(), MultiRead::get_data);
     let read = actor.client.multi_read(reads).await;
     let responses = actor.unless_session_over(read)?.unwrap_or_default();
-    let elements = responses.iter().filter_map(data);
+    let elements = responses.iter().filter_map(data_and_stat);
     let elements = elements.filter_map(|(data, _)| Element::parse(data.as_deref()?));
     let elements: Vec<Element> = elements.collect();
     Ok((elements.len() == names.len()).then_some(elements))
 }
 
-fn data(response: &OpResult) -> Option<(&Data, &Stat)> {
+fn data_and_stat(response: &OpResult) -> Option<(&Data, &Stat)> {
     match response {
         Ok(Reply::Data { data, stat }) => Some((data, stat)),
         _ => None,

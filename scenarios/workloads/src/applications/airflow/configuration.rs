@@ -11,10 +11,11 @@ use zabsim_types::{CreateMode, Data, RecipeEvent, RecipeStep, Stat, SyncMode, Zx
 
 /// The newest configuration that a host has seen. Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Configuration(Arc<Mutex<Known>>);
+pub(crate) struct Configuration(Arc<Mutex<Snapshot>>);
 
+/// One version of the configuration. All fields are zero until the host has read one.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Known {
+pub(super) struct Snapshot {
     /// The transaction that wrote the configuration.
     pub change: Zxid,
     /// The version of the configuration node.
@@ -24,11 +25,11 @@ pub(super) struct Known {
 }
 
 impl Configuration {
-    pub(super) fn known(&self) -> Known {
+    pub(super) fn known(&self) -> Snapshot {
         *self.lock()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, Snapshot> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -44,9 +45,9 @@ pub(super) async fn follow(host: &mut Host) -> Result<(), SessionOver> {
     let _membership = unless_session_over(membership)?;
     loop {
         match unless_session_over(host.client.get_data_watch(CONFIG).await)? {
-            Some(((data, stat), news)) => {
+            Some(((data, stat), notification)) => {
                 adopt(host, &data, &stat);
-                select(news, host.client.sleep(WAIT_TIMEOUT)).await;
+                select(notification, host.client.sleep(WAIT_TIMEOUT)).await;
             }
             None => {
                 let created = host.client.create(CONFIG, "1", CreateMode::Persistent);
@@ -62,7 +63,7 @@ fn adopt(host: &Host, data: &Data, stat: &Stat) {
     let mut known = host.configuration.lock();
     if stat.mzxid > known.change {
         let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
-        *known = Known {
+        *known = Snapshot {
             change: stat.mzxid,
             version: stat.version,
             workers: text.parse().unwrap_or(1),
@@ -74,20 +75,20 @@ fn adopt(host: &Host, data: &Data, stat: &Stat) {
     }
 }
 
-/// Updates the host's configuration to at least the transaction `with`. Returns false if that
+/// Updates the host's configuration to at least the transaction `min_zxid`. Returns false if that
 /// failed.
-pub(super) async fn catch_up(host: &Host, with: Zxid) -> Result<bool, SessionOver> {
-    if host.configuration.known().change < with
+pub(super) async fn catch_up(host: &Host, min_zxid: Zxid) -> Result<bool, SessionOver> {
+    if host.configuration.known().change < min_zxid
         && unless_session_over(host.client.sync(CONFIG, SyncMode::Quorum).await)?.is_some()
         && let Some((data, stat)) = unless_session_over(host.client.get_data(CONFIG).await)?
     {
         adopt(host, &data, &stat);
     }
-    Ok(host.configuration.known().change >= with)
+    Ok(host.configuration.known().change >= min_zxid)
 }
 
-/// Sets the workers per host from the number of hosts: fewer hosts each get more. The write needs
-/// no version, because a concurrent writer has equally recent information.
+/// Sets the number of workers per host, which is higher if there are few hosts. The write is
+/// unconditional, because a concurrent writer has equally recent information.
 pub(super) async fn tune(host: &Host) -> Result<(), SessionOver> {
     let mut hosts = Group::new(&host.client, HOSTS).members();
     if unless_session_over(hosts.refresh().await)?.is_none() {

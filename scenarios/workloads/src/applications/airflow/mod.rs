@@ -46,7 +46,7 @@ const ROOT: &str = "/airflow";
 const HOSTS: &str = "/airflow/hosts";
 const CONFIG: &str = "/airflow/config";
 
-/// The schedules of the workflows. Further workflows cycle through them.
+/// The schedules of the workflows. They are reused in order if there are more than three workflows.
 const SCHEDULES: [&str; 3] = ["*/3", "1-59/4", "0,5,17-23/2,40,52"];
 
 /// The tasks of each workflow, with their dependencies.
@@ -88,13 +88,15 @@ pub(crate) async fn airflow(actor: &mut Actor) -> Result<(), SessionOver> {
     }
 }
 
-/// The state of one concurrent part of a host.
+/// The state of one concurrent part of a host, such as its scheduler or a worker.
 struct Host {
     client: Client,
     stream: Stream,
     stopping: Stopping,
+    /// The 1-based client number.
     process: u32,
     think_us: (u64, u64),
+    /// The duration of a task, as a range in microseconds.
     work_us: (u64, u64),
     warehouse: Warehouse,
     configuration: Configuration,
@@ -113,7 +115,7 @@ impl Host {
             process: actor.process,
             think_us: actor.workload.think_us,
             work_us: actor.workload.hold_us,
-            warehouse: actor.outside.warehouse.clone(),
+            warehouse: actor.external_resources.warehouse.clone(),
             configuration: actor.configuration.clone(),
             workflows: workflows
                 .map(|number| format!("{ROOT}/flow-{number}").into())
@@ -123,17 +125,18 @@ impl Host {
         }
     }
 
-    async fn pause(&mut self, (least, most): (u64, u64)) {
-        let micros = self.stream.range((least, most));
+    async fn pause(&mut self, (min_us, max_us): (u64, u64)) {
+        let micros = self.stream.range((min_us, max_us));
         self.client.sleep(Duration::from_micros(micros)).await;
     }
 
+    /// Sleeps for the workload's random pause between two steps.
     async fn think(&mut self) {
         self.pause(self.think_us).await;
     }
 
     /// Reads a workflow. If the read fails, tries to create the node and returns `None`.
-    async fn workflow(
+    async fn read_workflow(
         &self,
         (path, schedule): &(ZPath, &str),
     ) -> Result<Option<(Workflow, Stat)>, SessionOver> {
@@ -170,9 +173,9 @@ async fn wait_until_done(host: &mut Host) -> Result<(), SessionOver> {
         host.client.sleep(POLL_INTERVAL).await;
     }
     loop {
-        let mut open = 0;
+        let mut unfinished = 0;
         for flow in &host.workflows {
-            match host.workflow(flow).await? {
+            match host.read_workflow(flow).await? {
                 Some((workflow, _)) if workflow.over => continue,
                 Some((mut workflow, stat)) if workflow.until_ms.is_none() => {
                     workflow.until_ms = Some(host.client.now().as_ms());
@@ -181,9 +184,9 @@ async fn wait_until_done(host: &mut Host) -> Result<(), SessionOver> {
                 }
                 _ => {}
             }
-            open += 1;
+            unfinished += 1;
         }
-        if open == 0 {
+        if unfinished == 0 {
             return Ok(());
         }
         host.client.sleep(POLL_INTERVAL).await;

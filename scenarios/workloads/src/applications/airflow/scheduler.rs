@@ -32,9 +32,9 @@ pub(super) async fn schedule(host: &mut Host) -> Result<(), SessionOver> {
     let name = format!("host {}", host.process);
     let election = Election::new(&host.client, format!("{ROOT}/scheduler"), name);
     // Stagger the hosts, so that scripts know which one leads first.
-    let turn = ELECTION_START + ELECTION_STAGGER * host.process;
+    let start = ELECTION_START + ELECTION_STAGGER * host.process;
     let now = Duration::from_micros(host.client.now().0);
-    host.client.sleep(turn.saturating_sub(now)).await;
+    host.client.sleep(start.saturating_sub(now)).await;
     loop {
         let Some(leadership) = unless_session_over(election.campaign().await)? else {
             host.think().await;
@@ -54,14 +54,15 @@ pub(super) async fn schedule(host: &mut Host) -> Result<(), SessionOver> {
     }
 }
 
-/// Makes one scheduling pass over a workflow. `done` caches the finished runs.
+/// Makes one scheduling pass over a workflow. `since_ms` is the time at which this host was
+/// elected, and `done` caches the finished runs.
 async fn scheduling_pass(
     host: &Host,
     flow: &(ZPath, &str),
     since_ms: u64,
     done: &mut BTreeSet<ZPath>,
 ) -> Result<(), SessionOver> {
-    let Some((mut workflow, stat)) = host.workflow(flow).await? else {
+    let Some((mut workflow, stat)) = host.read_workflow(flow).await? else {
         return Ok(());
     };
     let (path, _) = flow;
@@ -78,7 +79,7 @@ async fn scheduling_pass(
     if !host.bugs.follows_schedules() {
         dates = (0..=host.client.now().as_ms() / 1_000).collect();
     }
-    let mut open = false;
+    let mut has_unfinished_run = false;
     for date in dates {
         let run: ZPath = format!("{path}/{date}").into();
         if done.contains(&run) {
@@ -86,15 +87,15 @@ async fn scheduling_pass(
         }
         let is_planned = names.iter().any(|name| **name == *date.to_string());
         let is_done = match is_planned {
-            true => advance(host, &run, &workflow).await?,
-            false => plan(host, &run).await?,
+            true => queue_ready_tasks(host, &run, &workflow).await?,
+            false => plan_run(host, &run).await?,
         };
         match is_done {
             true => drop(done.insert(run)),
-            false => open = true,
+            false => has_unfinished_run = true,
         }
     }
-    if !open && workflow.until_ms.is_some() {
+    if !has_unfinished_run && workflow.until_ms.is_some() {
         workflow.over = true;
         let text = workflow.to_string();
         unless_session_over(host.client.set_data(path.clone(), text, stat.version).await)?;
@@ -104,17 +105,17 @@ async fn scheduling_pass(
 
 /// Atomically creates a run with all of its tasks, provided that the known configuration is
 /// current. Always returns false, because a new run is not done.
-async fn plan(host: &Host, run: &ZPath) -> Result<bool, SessionOver> {
-    let by = host.configuration.known();
-    if by.change == Zxid::ZERO {
+async fn plan_run(host: &Host, run: &ZPath) -> Result<bool, SessionOver> {
+    let config = host.configuration.known();
+    if config.change == Zxid::ZERO {
         return Ok(false); // The host has not read a configuration yet.
     }
     let mode = CreateMode::Persistent;
     let mut multi = match host.bugs.plans_by_current_configuration() {
-        true => Multi::new().check(CONFIG, by.version),
+        true => Multi::new().check(CONFIG, config.version),
         false => Multi::new(),
     };
-    multi = multi.create(run.clone(), by.change.0.to_string(), mode);
+    multi = multi.create(run.clone(), config.change.0.to_string(), mode);
     for (task, _) in TASKS {
         multi = multi.create(format!("{run}/{task}"), WAITING, mode);
     }
@@ -125,7 +126,11 @@ async fn plan(host: &Host, run: &ZPath) -> Result<bool, SessionOver> {
 }
 
 /// Queues the ready tasks of a run. Returns whether all of its tasks are done.
-async fn advance(host: &Host, run: &ZPath, workflow: &Workflow) -> Result<bool, SessionOver> {
+async fn queue_ready_tasks(
+    host: &Host,
+    run: &ZPath,
+    workflow: &Workflow,
+) -> Result<bool, SessionOver> {
     let paths = workflow
         .tasks
         .iter()
@@ -136,32 +141,32 @@ async fn advance(host: &Host, run: &ZPath, workflow: &Workflow) -> Result<bool, 
     let Some(responses) = unless_session_over(host.client.multi_read(reads).await)? else {
         return Ok(false);
     };
-    let states: Vec<(&[u8], Stat)> = responses.iter().filter_map(state).collect();
+    let states: Vec<(&[u8], Stat)> = responses.iter().filter_map(task_state).collect();
     if states.len() < paths.len() {
         return Ok(false); // The server is lagging and lacks some of the tasks.
     }
-    let is = |at: usize, word: &str| states[at].0 == word.as_bytes();
+    let has_state = |at: usize, word: &str| states[at].0 == word.as_bytes();
     let is_done = |name: &String| {
         let mut names = workflow.tasks.iter().map(|task| &task.name);
         names
             .position(|other| other == name)
-            .is_some_and(|at| is(at, DONE))
+            .is_some_and(|at| has_state(at, DONE))
     };
     for (at, task) in workflow.tasks.iter().enumerate() {
         let may_run = match host.bugs.waits_for_all_dependencies() {
             true => task.after.iter().all(is_done),
             false => task.after.is_empty() || task.after.iter().any(is_done),
         };
-        if is(at, WAITING) && may_run {
-            queue(host, &paths[at], states[at].1.version).await?;
+        if has_state(at, WAITING) && may_run {
+            enqueue_task(host, &paths[at], states[at].1.version).await?;
         }
     }
-    Ok((0..paths.len()).all(|at| is(at, DONE)))
+    Ok((0..paths.len()).all(|at| has_state(at, DONE)))
 }
 
 /// Queues a task and then marks it as queued. A crash in between only queues it twice, which is
 /// harmless. In the opposite order, a crash would lose the task.
-async fn queue(host: &Host, task: &ZPath, version: i32) -> Result<(), SessionOver> {
+async fn enqueue_task(host: &Host, task: &ZPath, version: i32) -> Result<(), SessionOver> {
     let queue = Queue::new(&host.client, QUEUE);
     let marks_first = !host.bugs.queues_before_marking();
     if marks_first {
@@ -175,7 +180,7 @@ async fn queue(host: &Host, task: &ZPath, version: i32) -> Result<(), SessionOve
     Ok(())
 }
 
-fn state(response: &OpResult) -> Option<(&[u8], Stat)> {
+fn task_state(response: &OpResult) -> Option<(&[u8], Stat)> {
     match response {
         Ok(Reply::Data { data, stat }) => Some((data.as_deref().unwrap_or_default(), *stat)),
         _ => None,

@@ -16,10 +16,10 @@ use zabsim_types::{RecipeEvent, RecipeStep, ZPath, Zxid};
 
 /// The warehouse shared by all hosts of a run. Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Warehouse(Arc<Mutex<BTreeMap<ZPath, Record>>>);
+pub(crate) struct Warehouse(Arc<Mutex<BTreeMap<ZPath, TaskState>>>);
 
 #[derive(Debug)]
-struct Record {
+struct TaskState {
     guard: FencedResource,
     is_effective: bool,
 }
@@ -34,7 +34,7 @@ impl Warehouse {
         token: Zxid,
     ) -> Result<bool, StaleToken> {
         let mut records = self.lock();
-        let record = records.entry(task.clone()).or_insert_with(|| Record {
+        let record = records.entry(task.clone()).or_insert_with(|| TaskState {
             guard: FencedResource::new(task.clone()),
             is_effective: false,
         });
@@ -61,7 +61,7 @@ impl Warehouse {
         Ok(())
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ZPath, Record>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<ZPath, TaskState>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -11,7 +11,8 @@ use zabsim_client::recipes::locking_queue::{Claimed, LockingQueue};
 use zabsim_client::{ClientError, Either, select};
 use zabsim_types::{ErrorCode, ZPath, Zxid, parent_of};
 
-/// Processes tasks whenever the configured number of workers exceeds `number`.
+/// Runs the worker with this 0-based `number`. It is idle unless the configuration allows more than
+/// `number` workers.
 pub(super) async fn work(host: &mut Host, number: u32) -> Result<(), SessionOver> {
     let queue = LockingQueue::new(&host.client, QUEUE);
     loop {
@@ -33,11 +34,11 @@ async fn attempt(host: &mut Host, claimed: &Claimed) -> Result<bool, SessionOver
     let Some(run) = parent_of(&task) else {
         return Ok(true); // The entry does not name a task, so discard it.
     };
-    let Some((by, _)) = unless_session_over(host.client.get_data(run).await)? else {
+    let Some((config_zxid, _)) = unless_session_over(host.client.get_data(run).await)? else {
         return Ok(false);
     };
-    let by = String::from_utf8_lossy(by.as_deref().unwrap_or_default());
-    if !configuration::catch_up(host, Zxid(by.parse().unwrap_or(0))).await? {
+    let config_zxid = String::from_utf8_lossy(config_zxid.as_deref().unwrap_or_default());
+    if !configuration::catch_up(host, Zxid(config_zxid.parse().unwrap_or(0))).await? {
         return Ok(false);
     }
     let attempts = Counter::new(&host.client, format!("{ROOT}/attempts"));

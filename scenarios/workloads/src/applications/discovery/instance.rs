@@ -6,13 +6,13 @@ use crate::SessionOver;
 use zabsim_client::recipes::group::Group;
 use zabsim_types::discovery::READY;
 
-/// Registers this process as an instance whenever its number is within the release's instance
-/// count.
+/// Registers this process as an instance whenever the installed release selects it. A release with
+/// N instances selects processes 1 to N.
 pub(super) async fn run(process: &mut Process) -> Result<(), SessionOver> {
     let group = Group::new(&process.client, INSTANCES);
     let name = process.number.to_string();
     loop {
-        if !is_wanted(process) {
+        if !is_selected_by_release(process) {
             process.client.sleep(POLL_INTERVAL).await;
             continue;
         }
@@ -20,7 +20,7 @@ pub(super) async fn run(process: &mut Process) -> Result<(), SessionOver> {
             process.think().await;
             continue;
         };
-        while is_wanted(process) {
+        while is_selected_by_release(process) {
             process.think().await;
             if process.stream.per_mille(20) {
                 unless_session_over(instance.say("ailing").await)?;
@@ -35,6 +35,6 @@ pub(super) async fn run(process: &mut Process) -> Result<(), SessionOver> {
     }
 }
 
-fn is_wanted(process: &Process) -> bool {
-    process.number <= process.known().instances
+fn is_selected_by_release(process: &Process) -> bool {
+    process.number <= process.state().instances
 }

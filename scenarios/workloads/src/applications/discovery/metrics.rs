@@ -39,7 +39,7 @@ impl Default for Metrics {
 
 impl Metrics {
     /// Counts a call, distinguishing whether an instance was available.
-    pub(super) fn called(&self, has_instance: bool) {
+    pub(super) fn count_call(&self, has_instance: bool) {
         match has_instance {
             true => self.calls.inc(),
             false => self.calls_without_instance.inc(),
@@ -47,7 +47,7 @@ impl Metrics {
     }
 
     /// Records the number of the installed release.
-    pub(super) fn installed(&self, release: u32) {
+    pub(super) fn set_release(&self, release: u32) {
         self.release.set(i64::from(release));
     }
 }
@@ -66,9 +66,9 @@ mod tests {
     #[test]
     fn metrics_are_written_with_their_types() {
         let metrics = Metrics::default();
-        metrics.called(true);
-        metrics.called(true);
-        metrics.installed(7);
+        metrics.count_call(true);
+        metrics.count_call(true);
+        metrics.set_release(7);
         let text = metrics.to_string();
         for line in [
             "# TYPE discovery_calls_total counter",

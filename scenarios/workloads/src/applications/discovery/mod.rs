@@ -37,8 +37,8 @@ use zabsim_types::{RecipeEvent, RecipeStep, Time, Zxid};
 
 const INSTANCES: &str = "/discovery/instances";
 
-/// The maximum age of a view of the instances. Sessions last at least a second if the tick is 500
-/// ms.
+/// The maximum age of a view of the instances. It is shorter than a session timeout, which is at
+/// least a second if the tick is 500 ms.
 const VIEW_AGE_MAX: Duration = Duration::from_millis(500);
 
 /// How often a process polls its local state.
@@ -58,13 +58,13 @@ pub(crate) async fn discovery(actor: &mut Actor) -> Result<(), SessionOver> {
     let parts = [
         boxed(async {
             // The only error is the end of the session, which every part notices.
-            let _: Result<(), SessionOver> = call(&mut caller).await;
+            let _: Result<(), SessionOver> = call_instances(&mut caller).await;
         }),
         boxed(async {
             let _: Result<(), SessionOver> = publish_metrics(&mut monitor).await;
         }),
         boxed(async {
-            let _: Result<(), SessionOver> = release::decide(&mut controller).await;
+            let _: Result<(), SessionOver> = release::publish_releases(&mut controller).await;
         }),
         boxed(async {
             let _: Result<(), SessionOver> = release::install(&mut installer).await;
@@ -73,17 +73,18 @@ pub(crate) async fn discovery(actor: &mut Actor) -> Result<(), SessionOver> {
             let _: Result<(), SessionOver> = instance::run(&mut instance).await;
         }),
     ];
-    match select(release::until_last(&mut end), join_all(parts)).await {
+    match select(release::wait_for_last_release(&mut end), join_all(parts)).await {
         Either::First(over) => over,
         Either::Second(_) => Err(SessionOver),
     }
 }
 
-/// The state of one concurrent part of a process.
+/// The state of one concurrent part of a process, such as its controller or its installer.
 struct Process {
     client: Client,
     stream: Stream,
     stopping: Stopping,
+    /// The 1-based client number.
     number: u32,
     think_us: (u64, u64),
     /// The duration of an installation or of draining, as a range in microseconds.
@@ -94,10 +95,10 @@ struct Process {
 
 /// The state of a process that outlives its sessions. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Memory(Arc<Mutex<Known>>);
+pub(crate) struct Memory(Arc<Mutex<ProcessState>>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct ProcessState {
     /// The transaction that wrote the installed release.
     installed: Zxid,
     /// The number of instances that the installed release requires.
@@ -116,28 +117,30 @@ impl Process {
             number: actor.process,
             think_us: actor.workload.think_us,
             work_us: actor.workload.hold_us,
-            memory: actor.followed.services.clone(),
+            memory: actor.caches.services.clone(),
             bugs: actor.bugs,
         }
     }
 
+    /// Sleeps for the workload's random pause between two steps.
     async fn think(&mut self) {
         let micros = self.stream.range(self.think_us);
         self.client.sleep(Duration::from_micros(micros)).await;
     }
 
+    /// Sleeps for a random time in `work_us`.
     async fn work(&mut self) {
         let micros = self.stream.range(self.work_us);
         self.client.sleep(Duration::from_micros(micros)).await;
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn state(&self) -> MutexGuard<'_, ProcessState> {
         self.memory.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Repeatedly calls instances that are registered and ready.
-async fn call(process: &mut Process) -> Result<(), SessionOver> {
+async fn call_instances(process: &mut Process) -> Result<(), SessionOver> {
     let mut instances = Group::new(&process.client, INSTANCES).members();
     // The time up to which the view is known to be complete.
     let mut seen: Option<Time> = None;
@@ -158,10 +161,10 @@ async fn call(process: &mut Process) -> Result<(), SessionOver> {
         let takes_any = !process.bugs.calls_only_ready();
         let wants_calls =
             |status: &zabsim_types::Data| takes_any || status.as_deref() == Some(READY.as_bytes());
-        let other = process.known().is_hedged.then_some(key + KEYS);
+        let other = process.state().is_hedged.then_some(key + KEYS);
         for key in [Some(key), other].into_iter().flatten() {
             let instance = instances.route_among(key, wants_calls).cloned();
-            process.known().metrics.called(instance.is_some());
+            process.state().metrics.count_call(instance.is_some());
             if let Some(object) = instance {
                 let step = RecipeStep::Called;
                 process.client.record(RecipeEvent { object, step });
@@ -180,10 +183,11 @@ async fn publish_metrics(process: &mut Process) -> Result<(), SessionOver> {
     }
 }
 
+/// Writes the current metrics to this process's metrics node.
 async fn publish(process: &Process) -> Result<(), ClientError> {
     let (path, text) = (
         format!("/discovery/metrics/{}", process.number),
-        process.known().metrics.to_string(),
+        process.state().metrics.to_string(),
     );
     config::set(&process.client, path, text).await
 }

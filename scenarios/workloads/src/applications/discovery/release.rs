@@ -33,10 +33,10 @@ struct Release {
 impl Release {
     fn parse(data: &[u8]) -> Option<Release> {
         let text = std::str::from_utf8(data).ok()?.strip_prefix("release ")?;
-        let is_last = text.ends_with(LAST);
-        let text = text.trim_end_matches(LAST);
-        let is_hedged = text.ends_with(HEDGED);
-        let text = text.trim_end_matches(HEDGED);
+        let is_last = text.ends_with(LAST_SUFFIX);
+        let text = text.trim_end_matches(LAST_SUFFIX);
+        let is_hedged = text.ends_with(HEDGED_SUFFIX);
+        let text = text.trim_end_matches(HEDGED_SUFFIX);
         let (number, instances) = text.split_once(" on ")?;
         Some(Release {
             number: number.parse().ok()?,
@@ -47,13 +47,13 @@ impl Release {
     }
 }
 
-const HEDGED: &str = " with hedged calls";
-const LAST: &str = ", the last";
+const HEDGED_SUFFIX: &str = " with hedged calls";
+const LAST_SUFFIX: &str = ", the last";
 
 impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hedged = if self.is_hedged { HEDGED } else { "" };
-        let last = if self.is_last { LAST } else { "" };
+        let hedged = if self.is_hedged { HEDGED_SUFFIX } else { "" };
+        let last = if self.is_last { LAST_SUFFIX } else { "" };
         let (number, instances) = (self.number, self.instances);
         write!(f, "release {number} on {instances}{hedged}{last}")
     }
@@ -74,7 +74,7 @@ async fn read(process: &Process) -> Result<Option<(Release, Stat)>, SessionOver>
 
 /// Enters the election and publishes releases while this process is the leader. Each write is
 /// conditional on the version read, so a deposed leader that has not noticed yet does no harm.
-pub(super) async fn decide(process: &mut Process) -> Result<(), SessionOver> {
+pub(super) async fn publish_releases(process: &mut Process) -> Result<(), SessionOver> {
     let name = process.number.to_string();
     let election = Election::new(&process.client, "/discovery/controller", name);
     loop {
@@ -103,7 +103,7 @@ pub(super) async fn decide(process: &mut Process) -> Result<(), SessionOver> {
     }
 }
 
-/// Installs each new release. Of the releases published during an installation, it may skip all but
+/// Installs each new release. If several are published during an installation, it may skip all but
 /// the latest.
 pub(super) async fn install(process: &mut Process) -> Result<(), SessionOver> {
     let mut view = View::new(&process.client, RELEASE, 0);
@@ -118,15 +118,15 @@ pub(super) async fn install(process: &mut Process) -> Result<(), SessionOver> {
         let release = Release::parse(node.data.as_deref().unwrap_or_default()).unwrap_or_default();
         let change = node.stat.mzxid;
         // A new session reports the installed release again.
-        if change <= process.known().installed {
+        if change <= process.state().installed {
             continue;
         }
         process.work().await;
         {
-            let mut known = process.known();
-            (known.installed, known.instances) = (change, release.instances);
-            known.is_hedged = release.is_hedged;
-            known.metrics.installed(release.number);
+            let mut state = process.state();
+            (state.installed, state.instances) = (change, release.instances);
+            state.is_hedged = release.is_hedged;
+            state.metrics.set_release(release.number);
         }
         process.client.record(RecipeEvent {
             object: RELEASE.into(),
@@ -141,7 +141,7 @@ pub(super) async fn install(process: &mut Process) -> Result<(), SessionOver> {
 
 /// Waits for the stop signal and the final release, and then up to [`WAIT_TIMEOUT`] for its
 /// installation.
-pub(super) async fn until_last(process: &mut Process) -> Result<(), SessionOver> {
+pub(super) async fn wait_for_last_release(process: &mut Process) -> Result<(), SessionOver> {
     while !process.stopping.is_set() {
         process.client.sleep(POLL_INTERVAL).await;
     }
@@ -156,7 +156,7 @@ pub(super) async fn until_last(process: &mut Process) -> Result<(), SessionOver>
         process.client.sleep(POLL_INTERVAL).await;
     };
     let until = process.client.now().plus(WAIT_TIMEOUT.as_micros() as u64);
-    while process.known().installed < last && process.client.now() < until {
+    while process.state().installed < last && process.client.now() < until {
         process.client.sleep(POLL_INTERVAL).await;
     }
     unless_session_over(publish(process).await)?;

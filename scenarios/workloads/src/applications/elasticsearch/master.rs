@@ -1,6 +1,6 @@
 //! The master. It assigns shards to the live nodes and publishes the cluster's health.
 
-use super::{NODES, Node, ROOT, ROUTING, unless_session_over, with_children};
+use super::{NODES, Node, ROOT, ROUTING, count_with_children, unless_session_over};
 use crate::SessionOver;
 use crate::applications::bugs::BreakableRules;
 use zabsim_client::recipes::election::Election;
@@ -110,10 +110,11 @@ fn round_robin(nodes: Vec<u32>, shards: u32) -> Routing {
     }
 }
 
-/// Publishes the number of shards without a primary whenever it changes.
+/// Publishes the number of shards without a primary if it differs from `unserved`, the number that
+/// was last published.
 async fn publish_health(node: &Node, unserved: &mut Option<usize>) -> Result<(), SessionOver> {
     let locks = (0..node.shards).map(|shard| format!("{ROOT}/primary-{shard}"));
-    let Some(served) = with_children(node, locks).await? else {
+    let Some(served) = count_with_children(node, locks).await? else {
         return Ok(());
     };
     let now = node.shards as usize - served;

@@ -10,9 +10,9 @@
 //! | `/elasticsearch/primary-0`, … | a shard's lock, whose fencing token is the primary's term |
 //! | `/elasticsearch/shard-0`, … | a locking queue of a shard's document changes |
 //!
-//! Documents are in a [`Store`] outside ZooKeeper. Each primary applies two changes at a time. If
-//! `think` produces changes faster than `hold` lets them be applied, the queues do not drain in
-//! time and the run is stuck.
+//! Documents are in a [`Store`] outside ZooKeeper. Each primary applies two changes at a time. The
+//! workload's `think` is the pause between changes, and its `hold` is the time to apply one. If
+//! changes arrive too fast, the queues do not drain in time and the run is stuck.
 //!
 //! # Guarantees
 //!
@@ -47,7 +47,7 @@ const ROOT: &str = "/elasticsearch";
 const NODES: &str = "/elasticsearch/nodes";
 const ROUTING: &str = "/elasticsearch/routing";
 
-/// Few documents, so that their changes conflict.
+/// The number of documents in each shard. It is small so that changes conflict.
 const DOCUMENTS_PER_SHARD: u64 = 3;
 
 /// The member data of a node that has stopped submitting changes.
@@ -78,20 +78,22 @@ pub(crate) async fn elasticsearch(actor: &mut Actor) -> Result<(), SessionOver> 
         let _: Result<(), SessionOver> = join(&mut member).await;
     });
     let service = join_all(primaries.chain([master, member]));
-    match select(write(&mut writer), service).await {
+    match select(submit_changes(&mut writer), service).await {
         Either::First(over) => over,
         Either::Second(_) => Err(SessionOver),
     }
 }
 
-/// The state of one concurrent part of a cluster node.
+/// The state of one concurrent part of a cluster node, such as its master or a primary.
 struct Node {
     client: Client,
     stream: Stream,
     stopping: Stopping,
+    /// The 1-based client number, which identifies the node in the routing table.
     number: u32,
     shards: u32,
     think_us: (u64, u64),
+    /// The time to apply one change, as a range in microseconds.
     work_us: (u64, u64),
     store: Store,
     /// The routing table that this node last read.
@@ -109,12 +111,13 @@ impl Node {
             shards: actor.workload.keys,
             think_us: actor.workload.think_us,
             work_us: actor.workload.hold_us,
-            store: actor.outside.store.clone(),
+            store: actor.external_resources.store.clone(),
             routing: routing.clone(),
             bugs: actor.bugs,
         }
     }
 
+    /// Sleeps for the workload's random pause between two steps.
     async fn think(&mut self) {
         let micros = self.stream.range(self.think_us);
         self.client.sleep(Duration::from_micros(micros)).await;
@@ -138,7 +141,7 @@ async fn join(node: &mut Node) -> Result<(), SessionOver> {
         }
     };
     let leave = mark_leaving(node.client.clone(), node.stopping.clone(), &member);
-    let (Either::First(over) | Either::Second(over)) = select(leave, follow(node)).await;
+    let (Either::First(over) | Either::Second(over)) = select(leave, follow_routing(node)).await;
     over
 }
 
@@ -155,7 +158,7 @@ async fn mark_leaving(
 }
 
 /// Keeps the node's copy of the routing table up to date.
-async fn follow(node: &mut Node) -> Result<(), SessionOver> {
+async fn follow_routing(node: &mut Node) -> Result<(), SessionOver> {
     let mut table = Config::new(&node.client, ROUTING);
     loop {
         let Some(data) = unless_session_over(table.next().await)? else {
@@ -169,7 +172,7 @@ async fn follow(node: &mut Node) -> Result<(), SessionOver> {
 
 /// Submits document changes until the stop signal. Then waits until all changes are applied and
 /// each shard has a primary.
-async fn write(node: &mut Node) -> Result<(), SessionOver> {
+async fn submit_changes(node: &mut Node) -> Result<(), SessionOver> {
     while !node.stopping.is_set() {
         let shard = node.stream.below(u64::from(node.shards));
         let document = node.stream.below(DOCUMENTS_PER_SHARD);
@@ -185,14 +188,14 @@ async fn write(node: &mut Node) -> Result<(), SessionOver> {
     }
     // This node submits nothing more. Other nodes wait for their own remaining changes.
     let mut members = Group::new(&node.client, NODES).members();
-    while !is_quiet(node, &mut members).await? {
+    while !is_drained(node, &mut members).await? {
         node.client.sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
 /// Whether all queues are empty and each shard has a live primary.
-async fn is_quiet(node: &Node, members: &mut Members) -> Result<bool, SessionOver> {
+async fn is_drained(node: &Node, members: &mut Members) -> Result<bool, SessionOver> {
     if unless_session_over(members.refresh().await)?.is_none() {
         return Ok(false);
     }
@@ -205,13 +208,13 @@ async fn is_quiet(node: &Node, members: &mut Members) -> Result<bool, SessionOve
     let shards = 0..node.shards;
     let queues = shards.clone().map(|shard| format!("{ROOT}/shard-{shard}"));
     let locks = shards.map(|shard| format!("{ROOT}/primary-{shard}"));
-    let changes = with_children(node, queues).await?;
-    let served = with_children(node, locks).await?;
+    let changes = count_with_children(node, queues).await?;
+    let served = count_with_children(node, locks).await?;
     Ok(changes == Some(0) && served == Some(node.shards as usize))
 }
 
 /// Counts the `paths` that have children, in one atomic read. Returns `None` if the read fails.
-async fn with_children(
+async fn count_with_children(
     node: &Node,
     paths: impl Iterator<Item = String>,
 ) -> Result<Option<usize>, SessionOver> {

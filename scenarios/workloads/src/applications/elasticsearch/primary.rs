@@ -57,11 +57,11 @@ async fn apply_changes(
         let Some(change) = claimed else { continue };
         let work = Duration::from_micros(stream.range(node.work_us));
         if !node.bugs.stores_before_removing() {
-            let known = known(&change);
+            let versioned_document = document_and_version(&change);
             unless_session_over(change.done().await)?;
             node.client.sleep(work).await;
             // The change has already left the queue, so it is lost if the store rejects it.
-            let _ = store(node, lock, guard, known);
+            let _ = store_change(node, lock, guard, versioned_document);
             continue;
         }
         let lost = select(guard.lost(), node.client.sleep(work)).await;
@@ -70,7 +70,7 @@ async fn apply_changes(
         if matches!(lost, Either::First(())) && !stream.per_mille(250) {
             continue;
         }
-        if store(node, lock, guard, known(&change)) {
+        if store_change(node, lock, guard, document_and_version(&change)) {
             unless_session_over(change.done().await)?;
         }
     }
@@ -78,14 +78,14 @@ async fn apply_changes(
 }
 
 /// Returns the document and the version of a change.
-fn known(change: &Claimed) -> (ZPath, Zxid) {
+fn document_and_version(change: &Claimed) -> (ZPath, Zxid) {
     let text = String::from_utf8_lossy(change.data().as_deref().unwrap_or_default());
     let document = text.split(' ').next().unwrap_or_default();
     (document.into(), change.id())
 }
 
 /// Applies a change. Returns false if the store rejected the primary's term as stale.
-fn store(node: &Node, lock: &Lock, guard: &Guard, change: (ZPath, Zxid)) -> bool {
+fn store_change(node: &Node, lock: &Lock, guard: &Guard, change: (ZPath, Zxid)) -> bool {
     let ignore_version = !node.bugs.compares_document_versions();
     let term = (lock.path(), guard.token());
     node.store

@@ -35,12 +35,12 @@ use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, ZPath};
 const ROOT: &str = "/superset";
 
 /// The view ID of the tables in the history. A client's other views are numbered from 1.
-const TABLES: u64 = 0;
+const TABLES_VIEW_ID: u64 = 0;
 
 /// The number of attempts at an update that conflicts with other writers.
-const TRIES: u32 = 5;
+const ATTEMPTS_MAX: u32 = 5;
 
-/// Counts one view of a chart.
+/// Increments the view count of a chart.
 const COUNT_VIEW: &str = "UPDATE znodes SET data = data + 1 WHERE path = ?1";
 /// Creates a chart.
 const CREATE_CHART: &str = "INSERT INTO znodes (path, data) VALUES (?1, '0')";
@@ -52,13 +52,14 @@ pub(crate) struct Database {
     client: Client,
     tables: Tables,
     view: View,
+    /// Whether the rows of deleted nodes are removed. It is false only with an injected bug.
     drops_deleted: bool,
 }
 
 /// Serves users for one session. After the stop signal, refreshes the tables and saves the
 /// database.
 pub(crate) async fn superset(actor: &mut Actor) -> Result<(), SessionOver> {
-    let kept = actor.followed.database.get_mut();
+    let kept = actor.caches.database.get_mut();
     let kept = kept.unwrap_or_else(PoisonError::into_inner).take();
     let mut database = kept.unwrap_or_else(|| Database::new(actor));
     let mut outcome = serve(actor, &mut database).await;
@@ -67,16 +68,20 @@ pub(crate) async fn superset(actor: &mut Actor) -> Result<(), SessionOver> {
     }
     if outcome.is_ok() {
         let name = format!("superset-{}.sqlite", actor.process);
-        actor.outside.left.put(name, sqlite(database.tables.file()));
+        actor
+            .external_resources
+            .left
+            .put(name, unwrap_sqlite(database.tables.to_bytes()));
     }
-    actor.followed.database = Mutex::new(Some(database));
+    actor.caches.database = Mutex::new(Some(database));
     outcome
 }
 
+/// Executes random user statements until the stop signal.
 async fn serve(actor: &mut Actor, database: &mut Database) -> Result<(), SessionOver> {
     unless_session_over(actor.client.ensure_path(ROOT).await)?;
     while !actor.stopping.is_set() {
-        let chart = actor.any("/superset/chart-");
+        let chart = actor.random_path("/superset/chart-");
         match actor.stream.below(10) {
             0 => database.execute(actor, DELETE_CHART, &chart).await?,
             1..=2 => database.execute(actor, CREATE_CHART, &chart).await?,
@@ -94,20 +99,20 @@ impl Database {
     fn new(actor: &Actor) -> Database {
         let database = Database {
             client: actor.client.clone(),
-            tables: sqlite(Tables::new()),
+            tables: unwrap_sqlite(Tables::new()),
             view: View::new(&actor.client, ROOT, 1),
             drops_deleted: actor.bugs.drops_deleted_rows(),
         };
-        let (view, levels) = (TABLES, 1);
+        let (view, levels) = (TABLES_VIEW_ID, 1);
         database.record(ROOT.into(), RecipeStep::ViewBegun { view, levels });
         database
     }
 
     /// Increments a chart's view count, retrying on version conflicts.
     async fn count_view(&mut self, actor: &Actor, chart: &ZPath) -> Result<(), SessionOver> {
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             self.record(chart.clone(), RecipeStep::AddWanted { by: 1 });
-            if sqlite(self.tables.execute(COUNT_VIEW, chart)) == 0 {
+            if unwrap_sqlite(self.tables.execute(COUNT_VIEW, chart)) == 0 {
                 break; // The chart does not exist.
             }
             if !self.flush_writes(actor).await? {
@@ -119,13 +124,14 @@ impl Database {
         Ok(())
     }
 
+    /// Executes a SQL statement for `chart` and sends the resulting writes to ZooKeeper.
     async fn execute(
         &mut self,
         actor: &Actor,
         statement: &str,
         chart: &ZPath,
     ) -> Result<(), SessionOver> {
-        sqlite(self.tables.execute(statement, chart));
+        unwrap_sqlite(self.tables.execute(statement, chart));
         self.flush_writes(actor).await?;
         Ok(())
     }
@@ -133,8 +139,8 @@ impl Database {
     /// Sends the pending SQL writes to ZooKeeper. Returns whether any failed with a version
     /// conflict.
     async fn flush_writes(&mut self, actor: &Actor) -> Result<bool, SessionOver> {
-        let mut was_late = false;
-        while let Some(write) = sqlite(self.tables.next_write()) {
+        let mut had_conflict = false;
+        while let Some(write) = unwrap_sqlite(self.tables.next_write()) {
             let outcome = self.write(actor, &write).await;
             let word = match &outcome {
                 Ok(()) => "done".to_owned(),
@@ -142,13 +148,14 @@ impl Database {
                 // The write may have taken effect, in which case the rows will show it.
                 Err(_) => "unknown".to_owned(),
             };
-            was_late |= word == "BadVersion";
-            sqlite(self.tables.settle(&write, &word));
+            had_conflict |= word == "BadVersion";
+            unwrap_sqlite(self.tables.record_outcome(&write, &word));
             unless_session_over(outcome)?;
         }
-        Ok(was_late)
+        Ok(had_conflict)
     }
 
+    /// Sends one SQL write to ZooKeeper.
     async fn write(&mut self, actor: &Actor, write: &Write) -> Result<(), ClientError> {
         let path = write.path.clone();
         match &write.op {
@@ -163,7 +170,7 @@ impl Database {
                     false => -1,
                 };
                 if !actor.bugs.shows_only_answered_writes() {
-                    sqlite(self.tables.put(&path, data));
+                    unwrap_sqlite(self.tables.put(&path, data));
                 }
                 self.client.set_data(path.clone(), data, version).await?;
                 let to = data.parse().unwrap_or_default();
@@ -175,7 +182,7 @@ impl Database {
 
     /// Brings the tables up to date with the current tree.
     async fn refresh(&mut self) -> Result<(), SessionOver> {
-        let view = TABLES;
+        let view = TABLES_VIEW_ID;
         self.record(ROOT.into(), RecipeStep::ViewAsked { view });
         if unless_session_over(self.view.refresh().await)?.is_some() {
             self.follow();
@@ -188,8 +195,8 @@ impl Database {
     fn follow(&mut self) {
         let (nodes, now) = (self.view.iter(), self.client.now().as_ms());
         let seen = self.tables.follow(nodes, now, self.drops_deleted);
-        for (path, version) in sqlite(seen) {
-            let view = TABLES;
+        for (path, version) in unwrap_sqlite(seen) {
+            let view = TABLES_VIEW_ID;
             self.record(path, RecipeStep::ViewShown { view, version });
         }
     }
@@ -201,6 +208,6 @@ impl Database {
 
 /// Unwraps a SQLite result. The database is in memory and the statements are fixed, so an error is
 /// a bug.
-fn sqlite<T>(outcome: rusqlite::Result<T>) -> T {
+fn unwrap_sqlite<T>(outcome: rusqlite::Result<T>) -> T {
     outcome.unwrap_or_else(|error| panic!("SQLite failed: {error}"))
 }

@@ -15,6 +15,7 @@ pub(super) struct Tables {
 /// A write requested through SQL.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Write {
+    /// The key of the write's row in the `writes` table.
     pub(super) number: i64,
     pub(super) path: ZPath,
     pub(super) op: WriteOp,
@@ -29,7 +30,7 @@ pub(super) enum WriteOp {
 }
 
 /// A changed path and its new `mzxid`, which is 0 if the node was deleted.
-pub(super) type Seen = (ZPath, Zxid);
+pub(super) type NodeChange = (ZPath, Zxid);
 
 impl Tables {
     pub(super) fn new() -> Result<Tables> {
@@ -83,10 +84,10 @@ impl Tables {
     }
 
     /// Records the outcome of a write.
-    pub(super) fn settle(&mut self, write: &Write, outcome: &str) -> Result<()> {
-        let settle = "UPDATE writes SET outcome = ?2 WHERE number = ?1";
+    pub(super) fn record_outcome(&mut self, write: &Write, outcome: &str) -> Result<()> {
+        let record_outcome = "UPDATE writes SET outcome = ?2 WHERE number = ?1";
         self.connection
-            .execute(settle, params![write.number, outcome])?;
+            .execute(record_outcome, params![write.number, outcome])?;
         Ok(())
     }
 
@@ -104,7 +105,7 @@ impl Tables {
         nodes: impl Iterator<Item = (&'a ZPath, &'a Node)>,
         now_ms: u64,
         drops_deleted: bool,
-    ) -> Result<Vec<Seen>> {
+    ) -> Result<Vec<NodeChange>> {
         let transaction = self.connection.transaction()?;
         transaction
             .prepare_cached("UPDATE clock SET now_ms = ?1")?
@@ -131,7 +132,7 @@ impl Tables {
                 transaction.execute("DELETE FROM mirror WHERE path = ?1", [path])?;
             }
         }
-        let seen: Vec<(i64, Seen)> = transaction
+        let seen: Vec<(i64, NodeChange)> = transaction
             .prepare_cached(
                 "SELECT number, path, ifnull(mzxid, 0) FROM events WHERE number > ?1 ORDER BY number",
             )?
@@ -146,7 +147,7 @@ impl Tables {
     }
 
     /// Serializes the database to the bytes of a SQLite file.
-    pub(super) fn file(&mut self) -> Result<Vec<u8>> {
+    pub(super) fn to_bytes(&mut self) -> Result<Vec<u8>> {
         Ok(self.connection.serialize(MAIN_DB)?.to_vec())
     }
 }
@@ -196,7 +197,9 @@ mod tests {
             version: 3,
         };
         assert_eq!((&*write.path, &write.op), ("/a", &op));
-        tables.settle(&write, "BadVersion").expect("valid SQL");
+        tables
+            .record_outcome(&write, "BadVersion")
+            .expect("valid SQL");
         assert_eq!(tables.next_write().expect("valid SQL"), None);
         let read = "SELECT data FROM znodes";
         let data: String = tables
