@@ -19,10 +19,12 @@ pub(super) struct CpuWait {
     /// reach.
     cpu_time: Option<Duration>,
     waited: Duration,
+    /// Whether the worker had child processes at the last sample.
     has_programs: bool,
 }
 
 impl CpuWait {
+    /// Starts tracking the process with this PID.
     pub(super) fn since_now(process: u32) -> CpuWait {
         CpuWait {
             process,

@@ -119,12 +119,12 @@ impl Campaign {
                 budget: BUDGET,
                 hands: &shrink_runs,
             };
-            let which = format!(
+            let label = format!(
                 "shrinking {} of {all}: {named}, seed {}",
                 at + 1,
                 display_seed(seed)
             );
-            let remark = shrink_into(&file, &request, &which, log);
+            let remark = shrink_into(&file, &request, &label, log);
             ended.remarks.extend(remark);
             ended
                 .remarks
@@ -151,20 +151,21 @@ impl Campaign {
 /// The interval between progress messages while shrinking.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Shrinks one failure into `file`. Returns an error message if that fails.
+/// Shrinks one failure into `file`, and logs progress under the prefix `label`. Returns an error
+/// message if shrinking or writing fails.
 fn shrink_into(
     file: &Path,
     request: &Request<'_>,
-    which: &str,
+    label: &str,
     log: &mut dyn Write,
 ) -> Option<String> {
     let mut kept = Kept::new(file, request.hands);
     let (mut write_error, mut reported_at) = (None, clock::now());
-    let _ = writeln!(log, "{which}");
+    let _ = writeln!(log, "{label}");
     let shrunk = shrink::shrink(request, &mut |best| {
         if reported_at.elapsed() >= PROGRESS_INTERVAL {
             reported_at = clock::now();
-            let _ = writeln!(log, "{which}: run {}: {}", best.runs, sizes(&best.scenario));
+            let _ = writeln!(log, "{label}: run {}: {}", best.runs, sizes(&best.scenario));
         }
         write_error = kept.put(best).err();
         write_error.is_none()
@@ -173,13 +174,13 @@ fn shrink_into(
         Ok(shrunk) => {
             let _ = writeln!(
                 log,
-                "{which}: {} runs: {}",
+                "{label}: {} runs: {}",
                 shrunk.runs,
                 sizes(&shrunk.scenario)
             );
             write_error.or_else(|| kept.put(&shrunk).err())
         }
         Err(_) if request.hands.is_over() => None,
-        Err(reason) => Some(format!("{which}: {reason}")),
+        Err(reason) => Some(format!("{label}: {reason}")),
     }
 }

@@ -14,17 +14,17 @@ use zabsim_types::visible::{shown, visible_json};
 
 /// The file name of the machine-readable summary.
 pub const SUMMARY: &str = "summary.json";
-const TEXT: &str = "summary.txt";
+const SUMMARY_TEXT: &str = "summary.txt";
 const JUNIT: &str = "junit.xml";
 const LOCK: &str = "campaign.lock";
 /// The file that describes a run without a report, because the run hung or aborted its process.
 pub const WHY: &str = "why.txt";
 
 /// The maximum number of file names in the error for a directory without a campaign.
-const FOUND_MAX: usize = 5;
+const LISTED_FILES_MAX: usize = 5;
 
 /// The parent of the numbered directories that campaigns use without `--out`.
-const DEFAULT: &str = "campaigns";
+const DEFAULT_PARENT: &str = "campaigns";
 
 /// A campaign's directory, locked until this value is dropped.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Directory {
     /// Creates the directory if necessary and locks it. Fails if another campaign holds the lock.
     pub fn open(path: &Path) -> Result<Directory, String> {
         let name = path.display();
-        let mut campaign_files = [SUMMARY, TEXT, JUNIT].into_iter();
+        let mut campaign_files = [SUMMARY, SUMMARY_TEXT, JUNIT].into_iter();
         if !path.join(JOURNAL).exists()
             && let Some(file) = campaign_files.find(|file| path.join(file).exists())
         {
@@ -71,7 +71,7 @@ impl Directory {
 
     /// Locks the directory of an existing campaign. For any other directory, the error lists its
     /// contents.
-    pub fn begun(path: &Path) -> Result<Directory, String> {
+    pub fn open_existing(path: &Path) -> Result<Directory, String> {
         let name = path.display();
         if path.join(JOURNAL).exists() || path.join(LOCK).exists() {
             return Directory::open(path);
@@ -83,11 +83,11 @@ impl Directory {
                 names.sort();
                 match names.len() {
                     0 => "it is empty".to_string(),
-                    1..=FOUND_MAX => format!("it contains {}", names.join(", ")),
+                    1..=LISTED_FILES_MAX => format!("it contains {}", names.join(", ")),
                     n => format!(
                         "it contains {} and {} more",
-                        names[..FOUND_MAX].join(", "),
-                        n - FOUND_MAX
+                        names[..LISTED_FILES_MAX].join(", "),
+                        n - LISTED_FILES_MAX
                     ),
                 }
             }
@@ -100,7 +100,7 @@ impl Directory {
 
     /// Opens the next numbered directory, or the last existing one if `resume` is set.
     pub fn numbered(resume: bool) -> Result<Directory, String> {
-        let mut numbers: Vec<u32> = match fs::read_dir(DEFAULT) {
+        let mut numbers: Vec<u32> = match fs::read_dir(DEFAULT_PARENT) {
             Ok(entries) => entries
                 .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
                 .collect(),
@@ -110,11 +110,11 @@ impl Directory {
         let last = numbers.last().copied();
         match last {
             None if resume => Err(format!(
-                "there is no campaign in {DEFAULT}/ to resume\n\
+                "there is no campaign in {DEFAULT_PARENT}/ to resume\n\
                  hint: specify its directory with --out"
             )),
-            Some(number) if resume => Directory::open(&numbered(number)),
-            last => Directory::open(&numbered(last.unwrap_or(0) + 1)),
+            Some(number) if resume => Directory::open(&numbered_path(number)),
+            last => Directory::open(&numbered_path(last.unwrap_or(0) + 1)),
         }
     }
 
@@ -137,8 +137,8 @@ impl Directory {
     }
 }
 
-fn numbered(number: u32) -> PathBuf {
-    Path::new(DEFAULT).join(format!("{number:03}"))
+fn numbered_path(number: u32) -> PathBuf {
+    Path::new(DEFAULT_PARENT).join(format!("{number:03}"))
 }
 
 /// Returns the path of the journal in `dir`, or of its gzipped copy if only that exists.
@@ -168,7 +168,7 @@ pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> 
     let json = serde_json::to_string_pretty(summary).map_err(|error| error.to_string())?;
     for (name, text) in [
         (SUMMARY, visible_json(&json) + "\n"),
-        (TEXT, render_campaign(summary) + &shown(notes)),
+        (SUMMARY_TEXT, render_campaign(summary) + &shown(notes)),
         (JUNIT, junit(summary)?),
     ] {
         replace(&dir.join(name), &text)?;
@@ -181,26 +181,26 @@ const SUMMARY_BYTES_MAX: u64 = 64 << 20;
 
 /// Reads a campaign's `summary.json`.
 pub fn read_summary(file: &Path) -> Result<Summary, String> {
-    let wrong = |reason: String| format!("{}: {reason}", file.display());
-    let text = read_bounded(file, SUMMARY_BYTES_MAX, "summary").map_err(wrong)?;
+    let with_file_name = |reason: String| format!("{}: {reason}", file.display());
+    let text = read_bounded(file, SUMMARY_BYTES_MAX, "summary").map_err(with_file_name)?;
     let value = json::document(&text)
-        .map_err(|error| wrong(format!("invalid campaign summary: {error}")))?;
+        .map_err(|error| with_file_name(format!("invalid campaign summary: {error}")))?;
     match value.get("schema").and_then(serde_json::Value::as_u64) {
         Some(schema) if (1..=u64::from(CAMPAIGN_SCHEMA)).contains(&schema) => {}
         Some(schema) => {
-            return Err(wrong(format!(
+            return Err(with_file_name(format!(
                 "written with schema {schema}; this build reads schemas 1 to {CAMPAIGN_SCHEMA}\n\
                  hint: upgrade zabsim"
             )));
         }
         None => {
-            return Err(wrong(
+            return Err(with_file_name(
                 "invalid campaign summary: `schema` is missing".to_string(),
             ));
         }
     }
     serde_json::from_value(value)
-        .map_err(|error| wrong(format!("invalid campaign summary: {error}")))
+        .map_err(|error| with_file_name(format!("invalid campaign summary: {error}")))
 }
 
 #[cfg(test)]
@@ -212,7 +212,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("campaign");
         let held = Directory::open(&path).expect("the directory is unlocked");
-        let error = Directory::open(&path).expect_err("it is in use");
+        let error = Directory::open(&path).expect_err("the directory is locked");
         assert!(error.contains("in use by another campaign"), "{error}");
         drop(held);
         Directory::open(&path).expect("the directory is unlocked");

@@ -19,14 +19,14 @@ pub struct HeaderIndex {
     pub scenarios: Vec<String>,
     /// The names of the marks.
     pub marks: Vec<Arc<str>>,
-    /// The hash of the corpus, if any. It applies to the scenarios that `whole` marks as fully
-    /// generated.
+    /// The hash of the corpus, if any. Only fully generated scenarios use the corpus.
     pub(super) corpus: Option<String>,
+    /// Whether each scenario is fully generated.
     pub(super) whole: Vec<bool>,
     /// The bugs that are injected in each scenario.
     pub(super) planted: Vec<Vec<String>>,
     /// The `--bug` and `--zookeeper` options of each scenario.
-    added: Vec<String>,
+    run_options: Vec<String>,
     /// The commit of the build that executed the runs.
     pub commit: String,
     /// The [`CampaignSpec::identity`] of each scenario, in hexadecimal.
@@ -53,7 +53,7 @@ impl HeaderIndex {
             planted: plans()
                 .map(|plan| plan.map(bugs).unwrap_or_default())
                 .collect(),
-            added: plans()
+            run_options: plans()
                 .map(|plan| plan.map(added_to).unwrap_or_default())
                 .collect(),
             subjects: HeaderSubjects::of(spec),
@@ -64,7 +64,7 @@ impl HeaderIndex {
         }
     }
 
-    /// Describes a run of one of its scenarios for a summary in the directory `campaign_dir`.
+    /// Describes a run for the summary of the campaign in `campaign_dir`.
     pub(super) fn describe(&self, line: &RunLine, campaign_dir: &Path) -> FailedRun {
         FailedRun {
             events: line.events,
@@ -87,7 +87,7 @@ impl HeaderIndex {
             scenario,
             &seed_text(line.seed),
             corpus.as_deref(),
-            &self.added[line.scenario],
+            &self.run_options[line.scenario],
         ))
     }
 }

@@ -1,14 +1,14 @@
 //! Measures how many seeds of a scenario it takes to detect an injected bug.
 //!
 //! A hunt splits the seeds into nine consecutive ranges and searches each up to its first
-//! detection, called a catch. The bug counts as detected if five ranges catch it. The number of
-//! seeds that the fifth fastest range needed is the *median*, with ranges that caught nothing
-//! counted as infinite. The ranges advance in lockstep, so the hunt can stop at the fifth catch:
-//! later ones cannot change the median.
+//! detection, called a catch. The bug counts as detected if five ranges catch it. The *median* is
+//! the number of seeds that the fifth fastest range needed. A range without a catch ranks last. The
+//! ranges advance in lockstep, so the hunt can stop at the fifth catch: later ones cannot change
+//! the median.
 //!
-//! The scenario is not tuned for the bug, and is the ordinary generator wherever possible. Runs
-//! execute in campaign workers. Scheduling does not affect the result, because catches are ranked
-//! in a fixed order.
+//! Wherever possible, a hunt uses the ordinary `swarm` scenario, which is not tuned for the bug.
+//! Runs execute in campaign workers. Scheduling does not affect the result, because catches are
+//! ranked in a fixed order.
 
 use super::journal::RunLine;
 use super::pool::{self, Job};
@@ -32,7 +32,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The verdicts that count as a detection. `hung` does not, because a faster machine might have
 /// finished the run.
-const CATCHES: [&str; 3] = ["fail", "stuck", "crashed"];
+const DETECTING_VERDICTS: [&str; 3] = ["fail", "stuck", "crashed"];
 
 /// The configuration of a hunt for one bug.
 #[derive(Clone, Debug)]
@@ -79,7 +79,7 @@ struct State {
 impl Hunt {
     /// Maps a run number to its range and seed, in round-robin order over the ranges. `None` past
     /// the last seed.
-    fn place(&self, number: u64) -> Option<(u64, u64)> {
+    fn range_and_seed(&self, number: u64) -> Option<(u64, u64)> {
         let (range, offset) = (number % RANGES, number / RANGES);
         (offset < self.seeds).then(|| (range, self.from + range * self.seeds + offset))
     }
@@ -107,7 +107,7 @@ impl Hunt {
                 recheck: false,
             })
         };
-        let seen = |line: &RunLine| locked().take(self, line);
+        let seen = |line: &RunLine| locked().record_run(self, line);
         let config = WorkerConfig {
             subjects: vec![self.subject.clone()],
             corpus: None,
@@ -137,7 +137,7 @@ impl State {
     /// Returns the next seed to try, or `None` if the hunt is complete.
     fn next(&mut self, hunt: &Hunt) -> Option<u64> {
         while self.caught.len() < hunt.enough {
-            let (range, seed) = hunt.place(self.next)?;
+            let (range, seed) = hunt.range_and_seed(self.next)?;
             self.next += 1;
             if !self.caught.contains_key(&range) {
                 return Some(seed);
@@ -146,9 +146,10 @@ impl State {
         None
     }
 
-    fn take(&mut self, hunt: &Hunt, line: &RunLine) {
+    /// Records the run as its range's catch if it detected the bug with the lowest seed so far.
+    fn record_run(&mut self, hunt: &Hunt, line: &RunLine) {
         let Some(failure) = &line.failure else { return };
-        if !CATCHES.contains(&line.verdict.as_str()) {
+        if !DETECTING_VERDICTS.contains(&line.verdict.as_str()) {
             return;
         }
         let index = line.seed - hunt.from;
@@ -167,8 +168,8 @@ impl State {
         }
     }
 
-    /// Returns the fastest `enough` catches. All runs before them have been executed, but which
-    /// later runs were executed depends on scheduling, so those are ignored.
+    /// Returns the `enough` catches that needed the fewest seeds. Later catches are ignored,
+    /// because whether their runs were executed depends on scheduling.
     fn first_catches(self, enough: usize) -> Vec<Catch> {
         let mut catches: Vec<Catch> = self.caught.into_values().collect();
         catches.sort_by_key(|catch| (catch.after, catch.seed));
@@ -233,7 +234,7 @@ mod tests {
             // The run that started last finishes first.
             let Some(seed) = in_flight.pop() else { break };
             if detecting.contains(&seed) {
-                state.take(&hunt, &line(seed, "fail"));
+                state.record_run(&hunt, &line(seed, "fail"));
             }
         }
         (state.first_catches(hunt.enough), runs)
@@ -276,7 +277,7 @@ mod tests {
             caught: BTreeMap::new(),
         };
         assert_eq!([state.next(&hunt), state.next(&hunt)], [501, 511].map(Some));
-        state.take(&hunt, &line(513, "fail"));
+        state.record_run(&hunt, &line(513, "fail"));
         assert_eq!(state.caught[&1].after, 3);
     }
 
@@ -288,12 +289,12 @@ mod tests {
             caught: BTreeMap::new(),
         };
         for verdict in ["hung", "undecided", "diverged", "pass"] {
-            state.take(&hunt, &line(1, verdict));
+            state.record_run(&hunt, &line(1, verdict));
         }
-        state.take(&hunt, &passed(2));
+        state.record_run(&hunt, &passed(2));
         assert!(state.caught.is_empty());
         for (seed, verdict) in [(1, "fail"), (11, "stuck"), (21, "crashed")] {
-            state.take(&hunt, &line(seed, verdict));
+            state.record_run(&hunt, &line(seed, verdict));
         }
         assert_eq!(state.caught.len(), 3);
     }

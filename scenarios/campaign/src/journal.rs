@@ -32,7 +32,7 @@ pub const JOURNAL: &str = "campaign.jsonl";
 /// The maximum line length. The longest line is a header with several large scenarios.
 const LINE_BYTES_MAX: usize = 64 << 20;
 
-/// The valid verdicts of a run line: those of a run, and `hung` for a run that the watchdog killed.
+/// The valid verdicts of a run line: every [`Verdict`], and `hung` if the watchdog killed the run.
 const VERDICTS: [&str; 7] = [
     Verdict::Pass.word(),
     Verdict::Fail.word(),
@@ -128,10 +128,11 @@ fn open(path: &Path) -> io::Result<JsonLines<Utf8<File>>> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum HeaderState {
     /// No header or run has been read yet.
-    Nothing,
+    Start,
     /// The header is damaged or missing, so its runs are skipped.
     Lost,
-    Charter,
+    /// The last header was valid, so its runs are accepted.
+    Valid,
 }
 
 /// Reads a journal and passes each valid line to `take`. An error from `take` ends the read and is
@@ -149,7 +150,7 @@ pub fn read(
     let mut is_edited =
         reader.is_changed().map_err(cannot)? || !reader.get_mut().is_verbatim().map_err(cannot)?;
     let (mut bytes, mut number, mut text) = (0, 0_u64, Vec::new());
-    let (mut damaged, mut state, mut has_header) = (Vec::new(), HeaderState::Nothing, false);
+    let (mut damaged, mut state, mut has_header) = (Vec::new(), HeaderState::Start, false);
     let torn = loop {
         text.clear();
         let limit = LINE_BYTES_MAX as u64;
@@ -165,37 +166,39 @@ pub fn read(
         }
         number += 1;
         bytes += length as u64;
-        let wrong = |reason: String| format!("{name}:{number}: {reason}");
+        let with_location = |reason: String| format!("{name}:{number}: {reason}");
         let text = text.trim_ascii();
         if is_around(text) {
             continue;
         }
         match parse(text) {
             Ok(line @ Line::Charter(_)) => {
-                (state, has_header) = (HeaderState::Charter, true);
-                take(line).map_err(wrong)?;
+                (state, has_header) = (HeaderState::Valid, true);
+                take(line).map_err(with_location)?;
             }
-            Ok(line) if state == HeaderState::Charter => take(line).map_err(wrong)?,
+            Ok(line) if state == HeaderState::Valid => take(line).map_err(with_location)?,
             Ok(_) if state == HeaderState::Lost => {}
             Ok(_) => {
                 state = HeaderState::Lost;
-                damaged.push(wrong(
+                damaged.push(with_location(
                     "missing header; skipping the runs up to the next one".to_string(),
                 ));
             }
-            Err(ParseError::UnsupportedSchema(reason)) => return Err(wrong(reason)),
+            Err(ParseError::UnsupportedSchema(reason)) => return Err(with_location(reason)),
             Err(ParseError::Damaged(reason)) if begins_with(text, b"\"charter\"") => {
                 state = HeaderState::Lost;
-                damaged.push(wrong(format!("{reason}; skipping the runs of this header")));
+                damaged.push(with_location(format!(
+                    "{reason}; skipping the runs of this header"
+                )));
             }
             // A file that starts with neither a header nor a run is not a journal.
             Err(ParseError::Damaged(reason))
-                if state == HeaderState::Nothing && !begins_with(text, b"\"run\"") =>
+                if state == HeaderState::Start && !begins_with(text, b"\"run\"") =>
             {
-                return Err(wrong(reason));
+                return Err(with_location(reason));
             }
             Err(ParseError::Damaged(reason)) => {
-                damaged.push(wrong(format!("{reason}; skipping this run")));
+                damaged.push(with_location(format!("{reason}; skipping this run")));
             }
         }
     };
@@ -232,11 +235,11 @@ enum ParseError {
 }
 
 fn parse(text: &[u8]) -> Result<Line, ParseError> {
-    let no_line = |error| {
+    let invalid_line = |error| {
         let what = said_of_json(&error);
         ParseError::Damaged(format!("invalid journal line: {what}"))
     };
-    let value = json::parse(text).map_err(no_line)?;
+    let value = json::parse(text).map_err(invalid_line)?;
     if let Some(spec) = value.get("charter") {
         let schema = spec.get("schema");
         let number = schema.and_then(serde_json::Value::as_u64);
@@ -248,7 +251,7 @@ fn parse(text: &[u8]) -> Result<Line, ParseError> {
             )));
         }
     }
-    let line = serde_json::from_value(value).map_err(no_line)?;
+    let line = serde_json::from_value(value).map_err(invalid_line)?;
     match &line {
         Line::Run(run) if !VERDICTS.contains(&run.verdict.as_str()) => {
             Err(ParseError::Damaged(format!(

@@ -1,7 +1,8 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! The fingerprints of a campaign older than schema 3 are recomputed. One that cannot be recomputed
-//! is coarse: a failure that resembles it gets a note, but still counts as new.
+//! The fingerprints of a campaign older than schema 3 are recomputed. An old failure is called
+//! *coarse* if its fingerprint cannot be recomputed. A current failure that resembles a coarse one
+//! gets a note, but still counts as new.
 
 use super::files::{SUMMARY, journal_in, write_summary_with};
 use super::journal::FailureLine;
@@ -20,6 +21,7 @@ const BYTES_MAX: u64 = 64 << 20;
 /// The failures that earlier campaigns had.
 pub struct Known {
     fingerprints: BTreeSet<String>,
+    /// The old failures whose fingerprints could not be recomputed.
     coarse: Vec<Failure>,
 }
 
@@ -93,7 +95,8 @@ impl Known {
         })
     }
 
-    /// A paragraph for each new failure that resembles a coarse one. It is empty if there is none.
+    /// Returns a paragraph for each new failure that resembles a coarse failure, or an empty
+    /// string.
     pub fn notes(&self, summary: &Summary) -> String {
         let new = summary.failures.iter().filter(|one| self.is_new(one));
         let notes = new.filter_map(|new| {
@@ -138,7 +141,9 @@ mod tests {
         let mut new_after = |earlier: &Summary| {
             write_summary(dir.path(), earlier).expect("the write succeeds");
             let known = Known::read(&[dir.path().to_path_buf()]).expect("a summary");
-            let marked = known.expect("it exists").mark(&mut summary, None);
+            let marked = known
+                .expect("an earlier campaign was given")
+                .mark(&mut summary, None);
             marked.expect("nothing is written");
             summary.new_failures.clone().unwrap_or_default().len()
         };
@@ -163,7 +168,7 @@ mod tests {
         assert!(Known::read(&[]).expect("nothing to read").is_none());
         let missing = Known::read(&[dir.path().join("none")])
             .err()
-            .expect("it is not there");
+            .expect("a missing summary is an error");
         assert!(missing.starts_with("--after "), "{missing}");
     }
 }

@@ -158,7 +158,7 @@ pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
         Some(path)
             if options.resume && (options.shard.is_none() || options.scenarios.is_none()) =>
         {
-            Directory::begun(path)?
+            Directory::open_existing(path)?
         }
         Some(path) => Directory::open(path)?,
         None => Directory::numbered(options.resume)?,
@@ -187,8 +187,8 @@ pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
         memory_mib: options.memory_mib,
         test_failures: options.plants.clone(),
     };
-    let was_over = campaign.is_over(options);
-    if options.resume && was_over.is_none() {
+    let finished_remark = campaign.already_finished_remark(options);
+    if options.resume && finished_remark.is_none() {
         campaign.spec.check_programs()?;
         campaign.remove_corpus_additions(&dir)?;
     }
@@ -197,7 +197,7 @@ pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
     // Write the summary even after an error, so that the results so far are not lost.
     let mut ended = campaign.conclude(&dir, &config, &stop, cut_short);
     ended.broken = broken.or(ended.broken);
-    ended.remarks.extend(was_over);
+    ended.remarks.extend(finished_remark);
     if ended.summary.cut_short.is_none() && ended.broken.is_none() {
         ended.remarks.extend(campaign.add_to_corpus(&dir).err());
     }
@@ -217,6 +217,7 @@ struct Campaign {
     corpus: Option<Corpus>,
     journal: Journal,
     items: Items,
+    /// The numbers of the runs that were already in the journal when this process started.
     done: Intervals,
     totals: Totals,
     header_index: HeaderIndex,
@@ -226,6 +227,8 @@ struct Campaign {
 }
 
 impl Campaign {
+    /// Starts or resumes the campaign in `dir`. Also returns a message for each damaged journal
+    /// line.
     fn open(options: &Wanted, dir: &Directory) -> Result<(Campaign, Vec<String>), String> {
         let path = dir.journal();
         match (path.exists(), options.resume) {
@@ -241,6 +244,7 @@ impl Campaign {
         }
     }
 
+    /// Starts a new campaign: takes a snapshot of the corpus and creates the journal.
     fn begin(options: &Wanted, dir: &Directory) -> Result<Campaign, String> {
         let path = &dir.journal();
         let scenarios = options.scenarios.clone().ok_or_else(|| {
@@ -302,15 +306,15 @@ impl Campaign {
         self.before_ms + self.started.elapsed().as_millis() as u64
     }
 
-    fn for_ms(&self, options: &Wanted) -> Option<u64> {
+    fn time_limit_ms(&self, options: &Wanted) -> Option<u64> {
         let requested_ms = options.duration.map(|d| d.as_millis() as u64);
         requested_ms.or(self.spec.for_ms)
     }
 
     /// Returns a remark if a resumed campaign has nothing left to do.
-    fn is_over(&self, options: &Wanted) -> Option<String> {
+    fn already_finished_remark(&self, options: &Wanted) -> Option<String> {
         let is_complete = self.totals.runs() == self.items.count();
-        match self.for_ms(options) {
+        match self.time_limit_ms(options) {
             _ if !options.resume => None,
             _ if is_complete => Some(format!(
                 "the campaign has already finished all {} runs",
@@ -333,19 +337,24 @@ impl Campaign {
         broken: Option<&str>,
     ) -> Option<String> {
         let is_complete = self.totals.runs() == self.items.count();
-        let is_late = self
-            .for_ms(options)
+        let is_past_time_limit = self
+            .time_limit_ms(options)
             .is_some_and(|all| self.elapsed_ms() >= all);
         match broken {
             Some(reason) => Some(reason.to_string()),
             None if stop.is_set() => Some("interrupted by a signal".to_string()),
-            None if options.fail_fast && self.totals.failures() > 0 && !is_complete && !is_late => {
+            None if options.fail_fast
+                && self.totals.failures() > 0
+                && !is_complete
+                && !is_past_time_limit =>
+            {
                 Some("stopped at the first failure (--fail-fast)".to_string())
             }
             None => None,
         }
     }
 
+    /// Executes and journals the pending runs until none remain or the campaign must stop.
     fn execute_runs(
         &mut self,
         options: &Wanted,
@@ -353,7 +362,7 @@ impl Campaign {
         stop: &Stop,
         log: &mut dyn Write,
     ) -> Result<(), String> {
-        let for_ms = self.for_ms(options);
+        let for_ms = self.time_limit_ms(options);
         let goal = Goal {
             runs: self.items.count(),
             for_ms,
@@ -361,9 +370,9 @@ impl Campaign {
         let before = (self.totals.runs(), self.before_ms);
         let mut progress = Progress::new(goal, before, log);
         let left = for_ms.map(|all| Duration::from_millis(all.saturating_sub(self.before_ms)));
-        let enough = Stop::default();
+        let fail_fast_stop = Stop::default();
         if options.fail_fast && self.totals.failures() > 0 {
-            enough.set();
+            fail_fast_stop.set();
         }
         let mut pending = PendingRuns {
             items: self.items,
@@ -371,12 +380,12 @@ impl Campaign {
             number: 0,
         };
         let (started, recheck) = (self.started, self.spec.recheck_per_mille);
-        // A campaign without runs could not fail, so the time limit does not apply to the first.
+        // The first run ignores the time limit, because a campaign without runs could never fail.
         let mut has_begun = self.totals.runs() > 0;
         let next = || {
             let over = has_begun && left.is_some_and(|left| started.elapsed() >= left);
             has_begun = true;
-            if over || enough.is_set() {
+            if over || fail_fast_stop.is_set() {
                 return None;
             }
             let item = pending.next()?;
@@ -388,7 +397,7 @@ impl Campaign {
         let mut synced_ms = 0;
         let seen = |line: &RunLine| {
             if options.fail_fast && line.failure.is_some() {
-                enough.set();
+                fail_fast_stop.set();
             }
         };
         let result = pool::run_all(config, stop, next, seen, |line| {
@@ -451,6 +460,7 @@ impl Campaign {
         }
     }
 
+    /// Generates the concrete scenario for `seed`, using the corpus if there is one.
     fn draw(&self, scenario: &Scenario, seed: u64) -> Scenario {
         match &self.corpus {
             Some(corpus) => corpus.draw(scenario, seed),
@@ -511,6 +521,7 @@ fn is_rechecked(item: Item, per_mille: u32) -> bool {
 struct PendingRuns {
     items: Items,
     done: Intervals,
+    /// The lowest run number that has not been considered yet.
     number: u64,
 }
 

@@ -38,8 +38,8 @@ pub struct Merged {
 
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
-pub fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
-    let journals = in_canonical_order(named)?;
+pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
+    let journals = in_canonical_order(inputs)?;
     let (resolved, remarks) = Resolved::of(&journals)?;
     if let Some(out) = out
         && out.join(JOURNAL).exists()
@@ -58,23 +58,24 @@ pub fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
     match write(&journals, &resolved, &dir) {
         Ok(summary) => Ok(Merged { summary, remarks }),
         Err(reason) => {
-            let _ = fs::remove_file(unfinished(&dir));
+            let _ = fs::remove_file(temporary_journal(&dir));
             dir.remove_if_new();
             Err(reason)
         }
     }
 }
 
+/// Writes the merged campaign to `dir`: its saved runs, corpora, summary and journal.
 fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<Summary, String> {
-    let merger = Merger::read(journals, resolved, Some(unfinished(dir)))?;
+    let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
     for ToSave { dir: saved, .. } in merger.totals.to_save() {
         let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
-        let there = campaign_dirs
+        let source = campaign_dirs
             .map(|campaign_dir| campaign_dir.join(&saved))
             .find(|dir| is_saved(dir));
         // An old journal saved the run under its old fingerprint.
         let renamed = || merger.saved.same_as(Path::new(&saved));
-        if let Some(from) = there.as_deref().or_else(renamed) {
+        if let Some(from) = source.as_deref().or_else(renamed) {
             copy_files(from, &dir.path.join(&saved))?;
         }
     }
@@ -96,7 +97,7 @@ fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<S
     let summary = merger.totals.summary(merger.wall_ms, &dir.path);
     write_summary(&dir.path, &summary)?;
     // Rename the journal last, because its presence marks the directory as a campaign.
-    if let Some(mut journal) = merger.into {
+    if let Some(mut journal) = merger.output {
         journal.sync()?;
         journal.rename(&dir.journal())?;
     }
@@ -104,14 +105,14 @@ fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<S
 }
 
 /// Returns the temporary path of the merged journal.
-fn unfinished(dir: &Directory) -> PathBuf {
+fn temporary_journal(dir: &Directory) -> PathBuf {
     dir.path.join("merged.jsonl")
 }
 
 /// Returns the journals sorted by content hash, so that the order of the arguments does not matter.
-fn in_canonical_order(named: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
+fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
     let mut journals = Vec::new();
-    for path in named {
+    for path in inputs {
         let path = match path.is_dir() {
             true => journal_in(path),
             false => path.clone(),
@@ -155,13 +156,13 @@ impl Resolved {
     /// are kept in memory only for the few conflicts.
     fn of(journals: &[PathBuf]) -> Result<(Resolved, Vec<String>), String> {
         let mut seen: BTreeMap<u64, Intervals> = BTreeMap::new();
-        let mut again: BTreeMap<u64, Intervals> = BTreeMap::new();
+        let mut duplicates: BTreeMap<u64, Intervals> = BTreeMap::new();
         let (mut remarks, mut runs) = (Vec::new(), 0_u64);
         for path in journals {
             let extent = each_run(path, |(of, seed), _| {
                 runs += 1;
                 if !seen.entry(of).or_default().insert(seed) {
-                    again.entry(of).or_default().insert(seed);
+                    duplicates.entry(of).or_default().insert(seed);
                 }
             })?;
             let name = path.display();
@@ -190,10 +191,11 @@ impl Resolved {
             let reason = "the journals contain no runs to merge";
             return Err(journal::without_runs(reason, &remarks));
         }
-        let is_duplicate = |(of, seed): Key| again.get(&of).is_some_and(|seeds| seeds.has(seed));
+        let is_duplicate =
+            |(of, seed): Key| duplicates.get(&of).is_some_and(|seeds| seeds.has(seed));
         let (mut hashes, mut conflicting) = (BTreeMap::new(), BTreeSet::new());
         let each = |take: &mut dyn FnMut(Key, RunLine)| -> Result<(), String> {
-            for path in journals.iter().filter(|_| !again.is_empty()) {
+            for path in journals.iter().filter(|_| !duplicates.is_empty()) {
                 each_run(path, |key, run| {
                     if is_duplicate(key) {
                         take(key, run);
@@ -203,7 +205,7 @@ impl Resolved {
             Ok(())
         };
         each(&mut |key, run| {
-            let what = without_times(&run);
+            let what = hash_without_times(&run);
             if *hashes.entry(key).or_insert(what) != what {
                 conflicting.insert(key);
             }
@@ -224,6 +226,7 @@ impl Resolved {
     }
 }
 
+/// Calls `take` with each run in the journal at `path`.
 fn each_run(path: &Path, mut take: impl FnMut(Key, RunLine)) -> Result<journal::Extent, String> {
     let mut spec: Option<CampaignSpec> = None;
     journal::read(path, |line| {
@@ -240,7 +243,7 @@ fn each_run(path: &Path, mut take: impl FnMut(Key, RunLine)) -> Result<journal::
 }
 
 /// Hashes a run line, ignoring its wall-clock times.
-fn without_times(run: &RunLine) -> u64 {
+fn hash_without_times(run: &RunLine) -> u64 {
     xxh3_64(&canonical_bytes(run)) ^ u64::from(run.rechecked)
 }
 
@@ -265,7 +268,8 @@ fn worse_result(one: RunLine, other: RunLine) -> RunLine {
         true => (0, canonical_bytes(run)),
         false => (severity(run), canonical_bytes(run)),
     };
-    let (mut kept, gone) = match (differ, one.hash < other.hash, order(&one) <= order(&other)) {
+    let (mut kept, discarded) = match (differ, one.hash < other.hash, order(&one) <= order(&other))
+    {
         (true, true, _) | (false, _, true) => (one, other),
         _ => (other, one),
     };
@@ -274,11 +278,11 @@ fn worse_result(one: RunLine, other: RunLine) -> RunLine {
         // The worse result has no report because its worker crashed, so take the data from the
         // other one.
         kept = RunLine {
-            hash: gone.hash,
-            events: gone.events,
-            virtual_ms: gone.virtual_ms,
-            marks: gone.marks,
-            measures: gone.measures,
+            hash: discarded.hash,
+            events: discarded.events,
+            virtual_ms: discarded.virtual_ms,
+            marks: discarded.marks,
+            measures: discarded.measures,
             ..kept
         };
     }
@@ -309,6 +313,7 @@ fn severity(run: &RunLine) -> usize {
     }
 }
 
+/// Adds up the runs of several journals, counting each run once.
 struct Merger<'a> {
     totals: Totals,
     resolved: &'a Resolved,
@@ -316,7 +321,8 @@ struct Merger<'a> {
     /// The seeds merged so far, by [`CampaignSpec::identity`].
     seen: BTreeMap<u64, Intervals>,
     wall_ms: u64,
-    into: Option<Journal>,
+    /// The merged journal. `None` until its first run is written.
+    output: Option<Journal>,
     /// The path of the merged journal. `None` if the result is not written.
     path: Option<PathBuf>,
 }
@@ -325,12 +331,14 @@ struct Merger<'a> {
 struct Section {
     spec: CampaignSpec,
     header_index: HeaderIndex,
+    /// The campaign time at which the section's last merged run finished.
     last_ms: u64,
     /// Whether the header has been written to the merged journal.
     is_written: bool,
 }
 
 impl<'a> Merger<'a> {
+    /// Merges `journals`, and writes the merged journal to `path` if one is given.
     fn read(
         journals: &[PathBuf],
         resolved: &'a Resolved,
@@ -349,7 +357,7 @@ impl<'a> Merger<'a> {
             saved: SavedRuns::of(journals.iter().filter_map(|journal| journal.parent())),
             seen: BTreeMap::new(),
             wall_ms: 0,
-            into: None,
+            output: None,
             path,
         };
         for journal in journals {
@@ -361,13 +369,13 @@ impl<'a> Merger<'a> {
             {
                 merger.totals.move_to(campaign_dir);
             }
-            journal::read(journal, |line| merger.take(line, &mut section))?;
-            merger.end(section);
+            journal::read(journal, |line| merger.add_line(line, &mut section))?;
+            merger.end_section(section);
         }
         Ok(merger)
     }
 
-    fn take(&mut self, line: Line, section: &mut Option<Section>) -> Result<(), String> {
+    fn add_line(&mut self, line: Line, section: &mut Option<Section>) -> Result<(), String> {
         match line {
             Line::Charter(spec) => {
                 let next = Section {
@@ -376,17 +384,17 @@ impl<'a> Merger<'a> {
                     last_ms: 0,
                     is_written: false,
                 };
-                self.end(section.replace(next));
+                self.end_section(section.replace(next));
                 Ok(())
             }
             Line::Run(run) => match section {
-                Some(section) => self.take_run(run, section),
+                Some(section) => self.add_run(run, section),
                 None => Err("a run precedes the journal's header".to_string()),
             },
         }
     }
 
-    fn take_run(&mut self, mut run: RunLine, section: &mut Section) -> Result<(), String> {
+    fn add_run(&mut self, mut run: RunLine, section: &mut Section) -> Result<(), String> {
         let identity = section.spec.identity(run.scenario);
         let identity = identity.ok_or("the run's scenario is not in the journal's header")?;
         if !self.seen.entry(identity).or_default().insert(run.seed) {
@@ -411,14 +419,15 @@ impl<'a> Merger<'a> {
         self.write(run, section)
     }
 
+    /// Appends a run to the merged journal, if any. A section's first run also writes its header.
     fn write(&mut self, run: RunLine, section: &mut Section) -> Result<(), String> {
         let Some(path) = &self.path else {
             return Ok(());
         };
-        let journal = match &mut self.into {
+        let journal = match &mut self.output {
             None => {
                 section.is_written = true;
-                self.into.insert(Journal::begin(path, &section.spec)?)
+                self.output.insert(Journal::begin(path, &section.spec)?)
             }
             Some(journal) => journal,
         };
@@ -431,7 +440,7 @@ impl<'a> Merger<'a> {
 
     /// Adds the section's duration, which is the end time of its last new run, or 0 if all were
     /// duplicates.
-    fn end(&mut self, section: Option<Section>) {
+    fn end_section(&mut self, section: Option<Section>) {
         self.wall_ms += section.map_or(0, |section| section.last_ms);
     }
 }

@@ -34,7 +34,7 @@ impl<'a> Progress<'a> {
     pub(super) fn new(goal: Goal, before: (u64, u64), log: &'a mut dyn Write) -> Progress<'a> {
         let bar = std::io::stderr().is_terminal().then(|| {
             let style = ProgressStyle::with_template("{bar:20} {percent:>3} %  {wide_msg}");
-            let bar = ProgressBar::new(PARTS);
+            let bar = ProgressBar::new(PROGRESS_MAX);
             bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
             bar
         });
@@ -67,7 +67,7 @@ impl<'a> Progress<'a> {
                 bar.set_position(parts);
             }
             None => {
-                let _ = writeln!(self.log, "{}% {line}", parts * 100 / PARTS);
+                let _ = writeln!(self.log, "{}% {line}", parts * 100 / PROGRESS_MAX);
             }
         }
     }
@@ -87,17 +87,17 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// The resolution of the progress value.
-const PARTS: u64 = 1_000;
+/// The progress value of a finished campaign.
+const PROGRESS_MAX: u64 = 1_000;
 
-/// Returns the progress out of [`PARTS`] and the estimated remaining milliseconds.
+/// Returns the progress out of [`PROGRESS_MAX`] and the estimated remaining milliseconds.
 fn estimate(goal: Goal, runs: u64, elapsed_ms: u64, rate_milli: u64) -> (u64, u64) {
     let left_runs = goal.runs.saturating_sub(runs);
     let by_runs_ms = left_runs.saturating_mul(1_000_000) / rate_milli.max(1);
     let by_time_ms = goal.for_ms.map(|all| all.saturating_sub(elapsed_ms));
     let left_ms = by_time_ms.map_or(by_runs_ms, |by_time| by_time.min(by_runs_ms));
     let all_ms = u128::from(left_ms) + u128::from(elapsed_ms);
-    let parts = u128::from(elapsed_ms) * u128::from(PARTS) / all_ms.max(1);
+    let parts = u128::from(elapsed_ms) * u128::from(PROGRESS_MAX) / all_ms.max(1);
     (parts as u64, left_ms)
 }
 
@@ -141,7 +141,7 @@ mod tests {
             estimate(goal(Some(400_000)), 100, 10_000, rate),
             (100, 90_000)
         );
-        assert_eq!(estimate(goal(None), 1_000, 10_000, rate), (PARTS, 0));
+        assert_eq!(estimate(goal(None), 1_000, 10_000, rate), (PROGRESS_MAX, 0));
         // An unbounded campaign without runs must not divide by zero or overflow.
         let endless = Goal {
             runs: u64::MAX,

@@ -21,9 +21,9 @@ impl Campaign {
             totals: Totals::at(&dir.path),
             ..JournalState::default()
         };
-        let extent = journal::read(path, |line| read.take(line))?;
+        let extent = journal::read(path, |line| read.add_line(line))?;
         let JournalState {
-            of: Some((spec, items, header_index)),
+            header: Some((spec, items, header_index)),
             mut totals,
             done,
             last_ms,
@@ -58,23 +58,23 @@ impl Campaign {
                     path.display()
                 ));
             }
-            (Some(of), Some(other)) if !is_same(&of.dir, other) => {
+            (Some(stored), Some(other)) if !is_same_path(&stored.dir, other) => {
                 return Err(format!(
                     "{}: cannot resume: its corpus is {}, not {}\nhint: omit --corpus",
                     path.display(),
-                    of.dir.display(),
+                    stored.dir.display(),
                     other.display()
                 ));
             }
-            (Some(of), _) => {
-                let corpus = Corpus::read(&corpus_snapshot(&dir.path, &of.hash))?;
-                if corpus.hash() != of.hash {
+            (Some(stored), _) => {
+                let corpus = Corpus::read(&corpus_snapshot(&dir.path, &stored.hash))?;
+                if corpus.hash() != stored.hash {
                     return Err(format!(
                         "{}: the corpus snapshot was modified: its hash is {}, expected {}\n\
                          hint: restore the snapshot, or start a new campaign",
                         corpus.dir().display(),
                         corpus.hash(),
-                        of.hash
+                        stored.hash
                     ));
                 }
                 Some(corpus)
@@ -100,7 +100,7 @@ impl Campaign {
 }
 
 /// Whether two paths refer to the same file or directory.
-fn is_same(one: &Path, other: &Path) -> bool {
+fn is_same_path(one: &Path, other: &Path) -> bool {
     let canonical = |path: &Path| path.canonicalize().ok();
     one == other || canonical(one).is_some_and(|one| canonical(other) == Some(one))
 }
@@ -108,18 +108,21 @@ fn is_same(one: &Path, other: &Path) -> bool {
 /// The state of a resumed campaign, as rebuilt from its journal.
 #[derive(Default)]
 struct JournalState {
-    of: Option<(CampaignSpec, Items, HeaderIndex)>,
+    /// The journal's header and the tables derived from it. `None` until the header is read.
+    header: Option<(CampaignSpec, Items, HeaderIndex)>,
     totals: Totals,
+    /// The numbers of the runs in the journal.
     done: Intervals,
+    /// The campaign time at which the last run finished.
     last_ms: u64,
 }
 
 impl JournalState {
-    fn take(&mut self, line: Line) -> Result<(), String> {
-        match (line, &self.of) {
+    fn add_line(&mut self, line: Line) -> Result<(), String> {
+        match (line, &self.header) {
             (Line::Charter(spec), None) => {
                 let header_index = self.totals.begin(&spec);
-                self.of = Some((spec.clone(), spec.items(), header_index));
+                self.header = Some((spec.clone(), spec.items(), header_index));
                 Ok(())
             }
             (Line::Charter(_), Some(_)) => Err(
@@ -154,24 +157,24 @@ mod tests {
     fn a_journal_with_duplicate_or_unrelated_runs_is_not_resumed() {
         let journal = |runs: &[u64]| {
             let mut read = JournalState::default();
-            read.take(Line::Charter(spec((1, 6), Shard { index: 1, of: 2 })))?;
+            read.add_line(Line::Charter(spec((1, 6), Shard { index: 1, of: 2 })))?;
             runs.iter()
-                .try_for_each(|seed| read.take(Line::Run(passed(*seed))))
+                .try_for_each(|seed| read.add_line(Line::Run(passed(*seed))))
         };
         assert_eq!(journal(&[1, 5, 3]), Ok(()));
         assert!(
             journal(&[1, 1])
-                .expect_err("twice")
+                .expect_err("seed 1 appears twice")
                 .contains("duplicate run")
         );
         assert!(
             journal(&[2])
-                .expect_err("the other shard's")
+                .expect_err("seed 2 belongs to the other shard")
                 .contains("does not belong")
         );
         assert!(
             journal(&[7])
-                .expect_err("beyond")
+                .expect_err("seed 7 is out of range")
                 .contains("does not belong")
         );
     }

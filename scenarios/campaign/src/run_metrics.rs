@@ -22,8 +22,8 @@ pub struct Measures {
     /// first acknowledged.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recovery_ms: BTreeMap<String, Vec<u64>>,
-    /// The hits of each coverage mark of the programs' assertions. A journal's header cannot list
-    /// these marks, because only a run reveals them.
+    /// How often each assertion in the programs was hit, by the name of its coverage mark. A
+    /// journal's header cannot list these marks, because only a run reveals them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub assertions: BTreeMap<String, u64>,
 }
@@ -34,8 +34,8 @@ impl Measures {
         let report = &finished.report;
         Measures {
             ops: report.client_ops.ok + report.client_ops.failed,
-            election_ms: without_a_leader(&report.timeline),
-            recovery_ms: recoveries(&report.faults, &finished.history),
+            election_ms: leaderless_periods_ms(&report.timeline),
+            recovery_ms: recovery_times_ms(&report.faults, &finished.history),
             assertions: BTreeMap::new(),
         }
     }
@@ -46,7 +46,8 @@ impl Measures {
     }
 }
 
-fn without_a_leader(timeline: &[TimelineEntry]) -> Vec<u64> {
+/// Computes [`Measures::election_ms`].
+fn leaderless_periods_ms(timeline: &[TimelineEntry]) -> Vec<u64> {
     let (mut leading, mut since) = (BTreeSet::new(), Some(Time(0)));
     let mut gaps = Vec::new();
     for line in timeline {
@@ -65,7 +66,11 @@ fn without_a_leader(timeline: &[TimelineEntry]) -> Vec<u64> {
     gaps
 }
 
-fn recoveries(faults: &[FaultRecord], history: &[HistoryEvent]) -> BTreeMap<String, Vec<u64>> {
+/// Computes [`Measures::recovery_ms`].
+fn recovery_times_ms(
+    faults: &[FaultRecord],
+    history: &[HistoryEvent],
+) -> BTreeMap<String, Vec<u64>> {
     let mut recoveries: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     let writes = first_acknowledged(history);
     for fault in faults {
@@ -80,8 +85,9 @@ fn recoveries(faults: &[FaultRecord], history: &[HistoryEvent]) -> BTreeMap<Stri
     recoveries
 }
 
-/// Returns, for each acknowledged write in order of invocation, its invocation time and the
-/// earliest acknowledgment of it or any later write. Both are in milliseconds.
+/// Returns a pair of times in milliseconds for each acknowledged write, in order of invocation. The
+/// first is when the write was invoked. The second is the earliest acknowledgment of that write or
+/// any later one.
 fn first_acknowledged(history: &[HistoryEvent]) -> Vec<(u64, u64)> {
     let mut invoked = BTreeMap::new();
     let mut writes = Vec::new();
@@ -136,7 +142,7 @@ mod tests {
             line(95, "s2", Topic::Leader),
             line(99, "s2", Topic::Death),
         ];
-        assert_eq!(without_a_leader(&timeline), [30, 15]);
+        assert_eq!(leaderless_periods_ms(&timeline), [30, 15]);
     }
 
     /// Compares the metrics of a library scenario with its report.

@@ -206,13 +206,13 @@ mod tests {
     fn item_numbers_round_trip() {
         let part = items(100, 131, 3, 4, 3);
         for number in 0..part.count() {
-            let item = part.get(number).expect("it is counted");
+            let item = part.get(number).expect("the number is in range");
             assert_eq!(part.number(item), Some(number));
         }
         assert_eq!(part.get(part.count()), None);
         let of = |scenario, seed| part.number(Item { scenario, seed });
-        assert_eq!(of(0, 100), None, "of the first shard");
-        assert_eq!(of(0, 134), None, "beyond the last");
+        assert_eq!(of(0, 100), None, "the seed belongs to the first shard");
+        assert_eq!(of(0, 134), None, "the seed is out of range");
         assert_eq!(of(3, 102), None, "no such scenario");
     }
 

@@ -26,7 +26,7 @@ const HANG_WATCHDOG: Duration = Duration::from_secs(2);
 pub struct ShrinkRuns<'a> {
     config: WorkerConfig,
     stop: &'a Stop,
-    until: Option<Instant>,
+    deadline: Option<Instant>,
     workers: Vec<Mutex<Option<Slot>>>,
     /// The error from starting a worker, if that failed.
     broken: OnceLock<String>,
@@ -39,11 +39,11 @@ struct Slot {
 }
 
 impl<'a> ShrinkRuns<'a> {
-    /// Creates a runner that stops when `stop` is set or `until` passes.
+    /// Creates a runner that stops when `stop` is set or `deadline` passes.
     pub(super) fn new(
         config: &WorkerConfig,
         stop: &'a Stop,
-        until: Option<Instant>,
+        deadline: Option<Instant>,
     ) -> ShrinkRuns<'a> {
         let config = WorkerConfig {
             subjects: Vec::new(),
@@ -56,7 +56,7 @@ impl<'a> ShrinkRuns<'a> {
             workers: workers.collect(),
             config,
             stop,
-            until,
+            deadline,
             broken: OnceLock::new(),
         }
     }
@@ -80,7 +80,7 @@ impl<'a> ShrinkRuns<'a> {
         self.broken.get().map(String::as_str)
     }
 
-    fn worker(&self, worker: usize) -> MutexGuard<'_, Option<Slot>> {
+    fn lock_slot(&self, worker: usize) -> MutexGuard<'_, Option<Slot>> {
         let slot = &self.workers[worker % self.workers.len()];
         slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -98,7 +98,7 @@ impl Runner for ShrinkRuns<'_> {
         seed: u64,
         target: Option<&Fingerprint>,
     ) -> Attempt {
-        let mut slot = self.worker(worker);
+        let mut slot = self.lock_slot(worker);
         let mut busy = match slot.take() {
             Some(busy) => busy,
             None => match Worker::spawn(&self.config) {
@@ -151,13 +151,15 @@ impl Runner for ShrinkRuns<'_> {
     }
 
     fn is_over(&self) -> bool {
-        let is_late = self.until.is_some_and(|until| clock::now() >= until);
+        let is_late = self
+            .deadline
+            .is_some_and(|deadline| clock::now() >= deadline);
         is_late || self.stop.is_set() || self.broken.get().is_some()
     }
 }
 
-/// Converts a hang or abort to an attempt. Such a run has no history and no failure time, so the
-/// end of the fault period is used.
+/// Converts a hang or abort to an attempt. The run left no history and no failure time, so the
+/// violation is dated at the end of the fault period.
 fn to_attempt(
     candidate: &Scenario,
     (identity, message): Unreported,

@@ -110,8 +110,8 @@ impl CampaignSpec {
         Items::new(self.seeds, self.shard, self.scenarios.len())
     }
 
-    /// Hashes everything but the seed that determines a run of a scenario: the build, the scenario
-    /// and the corpus. Returns `None` if the index is out of range.
+    /// Hashes the build, the scenario at this index and the corpus. Together with a seed, they
+    /// determine a run. Returns `None` if the index is out of range.
     pub fn identity(&self, scenario: usize) -> Option<u64> {
         let subject = self.scenarios.get(scenario)?;
         let mut all = format!("{}\n{}\n{}", self.commit, subject.name, subject.toml);
@@ -129,7 +129,7 @@ impl CampaignSpec {
         if self.commit != requested.commit {
             return other("commit", &self.commit, &requested.commit);
         }
-        if let Some(difference) = self.other_scenarios(&requested.scenarios) {
+        if let Some(difference) = self.scenario_difference(&requested.scenarios) {
             return Some(difference);
         }
         if self.seeds != requested.seeds {
@@ -150,7 +150,8 @@ impl CampaignSpec {
         (*self != same_time).then(|| "another build of this commit started it".to_string())
     }
 
-    fn other_scenarios(&self, requested_scenarios: &[CampaignScenario]) -> Option<String> {
+    /// Describes how the requested scenarios differ from the stored ones, or returns `None`.
+    fn scenario_difference(&self, requested_scenarios: &[CampaignScenario]) -> Option<String> {
         let names = |subjects: &[CampaignScenario]| {
             let names: Vec<&str> = subjects.iter().map(|s| s.name.as_str()).collect();
             names.join(", ")

@@ -37,7 +37,7 @@ impl Stop {
         use zabsim_support::clock;
 
         /// Further signals within this time of the first count as the same request.
-        const ONE_REQUEST: Duration = Duration::from_secs(2);
+        const DEBOUNCE: Duration = Duration::from_secs(2);
 
         let stop = Stop::default();
         let flag = stop.clone();
@@ -51,7 +51,7 @@ impl Stop {
                         first = Some(clock::now());
                         flag.set();
                     }
-                    Some(first) if first.elapsed() < ONE_REQUEST => {}
+                    Some(first) if first.elapsed() < DEBOUNCE => {}
                     Some(_) => std::process::exit(128 + signal),
                 }
             }

@@ -1,14 +1,17 @@
-//! The marks `not-exercised-N`, by which a journal line lists the subjects that its run missed.
+//! Encodes the parts of a scenario ([`Subject`]s) that a run did not exercise. The run's journal
+//! line has the mark `not-exercised-N` if the run missed the subject with index N.
 
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::Finished;
 use zabsim_runner::run::subjects::Subject;
 use zabsim_simulator::NOT_EXERCISED;
 
-/// Marks have 16-bit indices. Any further subjects share the last mark.
+/// The maximum number of subject marks, which must fit 16-bit indices. Any further subjects share
+/// the last mark.
 const MARKS_MAX: usize = 60_000;
 
-/// Returns the mark names that a journal's header needs after the simulator's own.
+/// Returns the names of the subject marks. A journal's header lists them after the simulator's
+/// marks.
 pub(super) fn mark_names(scenarios: impl Iterator<Item = Scenario>) -> Vec<String> {
     let max_subjects = scenarios.map(|one| Subject::all(&one).len()).max();
     let indices = 0..max_subjects.unwrap_or(0).min(MARKS_MAX);

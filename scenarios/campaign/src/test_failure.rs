@@ -86,17 +86,17 @@ impl TestFailure {
             ..How::default()
         };
         match self.kind {
-            Kind::ZeroDelay => run_as(scenario, named, seed, with_program(endless())),
-            Kind::Panic => run_as(scenario, named, seed, with_program(panics())),
+            Kind::ZeroDelay => run_as(scenario, named, seed, with_program(zero_delay_program())),
+            Kind::Panic => run_as(scenario, named, seed, with_program(panicking_program())),
             _ => {
-                self.end();
+                self.abort_or_hang();
                 run_as(scenario, named, seed, options)
             }
         }
     }
 
-    /// Aborts or hangs the process if the failure is of such a kind.
-    pub(super) fn end(&self) {
+    /// Aborts or hangs the process. Does nothing for `ZeroDelay`, `Panic` and `Diverge`.
+    pub(super) fn abort_or_hang(&self) {
         let on_its_own_thread = |act: fn()| {
             let thread = std::thread::spawn(act);
             let _ = thread.join();
@@ -114,7 +114,7 @@ impl TestFailure {
     }
 }
 
-fn endless() -> Program {
+fn zero_delay_program() -> Program {
     Box::new(|context: ProgramContext| {
         Box::pin(async move {
             loop {
@@ -124,7 +124,7 @@ fn endless() -> Program {
     })
 }
 
-fn panics() -> Program {
+fn panicking_program() -> Program {
     Box::new(|_| Box::pin(async { panic!("injected by a test") }))
 }
 

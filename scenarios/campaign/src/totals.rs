@@ -38,9 +38,12 @@ pub struct Totals {
     rechecked: u64,
     /// Keyed by the scenario's name and its injected bugs.
     scenarios: BTreeMap<(String, Vec<String>), ScenarioTotals>,
+    /// Keyed by fingerprint.
     failures: BTreeMap<String, FailureTotals>,
     unexercised: Unexercised,
+    /// How often each coverage mark was reached.
     marks: BTreeMap<Arc<str>, u64>,
+    /// The pairs of distinct marks that some run reached together.
     pairs: BTreeSet<Pair>,
     /// Pairs that the corpora reached before the campaign.
     known_pairs: BTreeSet<Pair>,
@@ -66,6 +69,7 @@ struct ScenarioTotals {
     last: u64,
 }
 
+/// The aggregate of the runs that failed with one fingerprint.
 #[derive(Clone, Debug)]
 struct FailureTotals {
     line: FailureLine,
@@ -230,6 +234,7 @@ impl Totals {
         }
     }
 
+    /// Counts a run's marks and their pairs, and considers the run for the corpus.
     fn add_marks(&mut self, header_index: &HeaderIndex, line: &RunLine) -> Result<(), String> {
         let mut reached = Vec::with_capacity(line.marks.len());
         for (index, count) in &line.marks {
@@ -331,7 +336,7 @@ impl Totals {
                 Some(ToSave {
                     scenario: run.scenario.clone(),
                     seed: parse_seed(&run.seed).ok()?,
-                    dir: directory(fingerprint, run),
+                    dir: saved_run_dir(fingerprint, run),
                     abort_reason,
                 })
             })
@@ -399,9 +404,9 @@ fn pairs(reached: &[Arc<str>]) -> impl Iterator<Item = Pair> {
     })
 }
 
-/// Returns the relative directory of a saved run. It includes the identity because the same seed
-/// gives a different run with another scenario or build.
-fn directory(fingerprint: &str, run: &FailedRun) -> String {
+/// Returns the relative directory of a saved run. It includes [`CampaignSpec::identity`] because
+/// the same seed gives a different run with another scenario or build.
+fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
     format!("failures/{fingerprint}-{}-{}", run.seed, &run.of[..8])
 }
 
@@ -412,7 +417,7 @@ impl FailureTotals {
             Some((_, (message, verdict))) => (message.clone(), verdict.clone()),
             None => (self.line.message.clone(), self.verdict.clone()),
         };
-        let saved = first.map(|(run, _)| directory(&self.line.fingerprint, run));
+        let saved = first.map(|(run, _)| saved_run_dir(&self.line.fingerprint, run));
         let minimal = saved.as_ref().map(|dir| format!("{dir}/{MINIMAL}"));
         let minimal = minimal.filter(|file| campaign_dir.join(file).exists());
         Failure {
@@ -528,14 +533,14 @@ mod tests {
         };
         totals
             .add(&header_index, &no_scenario)
-            .expect_err("one scenario");
+            .expect_err("the scenario index is out of range");
         let no_mark = RunLine {
             marks: vec![(9_999, 1)],
             ..passed(1)
         };
         totals
             .add(&header_index, &no_mark)
-            .expect_err("fewer marks");
+            .expect_err("the mark index is out of range");
         assert_eq!(totals.runs(), 0);
     }
 }

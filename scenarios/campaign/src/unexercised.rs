@@ -43,17 +43,18 @@ impl HeaderSubjects {
     }
 }
 
-/// What the runs so far have missed, by the hash of their scenario and build.
+/// The subjects that no run has exercised so far, keyed by [`CampaignSpec::identity`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct Unexercised(BTreeMap<String, Tally>);
 
+/// The missed subjects of one scenario.
 #[derive(Clone, Debug)]
 struct Tally {
     subjects: Arc<[Subject]>,
     /// Indices of the subjects that every run has missed.
     missed: BTreeSet<usize>,
     runs: u64,
-    /// Of the runs that were as expected, the one with the fewest events.
+    /// The run with the fewest events that met its expectations. `None` if there is none yet.
     example: Option<FailedRun>,
 }
 
@@ -91,8 +92,9 @@ impl Unexercised {
         }
     }
 
-    /// Returns one failure for each subject that two or more runs all missed. A scenario whose runs
-    /// all failed gets none, because those failures may have cut the runs short.
+    /// Returns a failure for each subject that every run missed, if its scenario ran at least
+    /// twice. Skips a scenario whose runs all failed, because the failures may have cut the runs
+    /// short.
     pub(super) fn failures(&self) -> Vec<Failure> {
         let mut failures: BTreeMap<String, Failure> = BTreeMap::new();
         for tally in self.0.values().filter(|tally| tally.runs > 1) {

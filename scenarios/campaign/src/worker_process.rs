@@ -94,7 +94,9 @@ pub(super) enum Outcome {
 /// The supervisor's handle to a worker process.
 pub(super) struct Worker {
     process: Child,
+    /// The worker's stdin. `None` once it is closed, which makes the worker exit.
     requests: Option<ChildStdin>,
+    /// The lines of the worker's stdout.
     responses: Receiver<String>,
     stderr_tail: Arc<Mutex<Vec<u8>>>,
     stderr_reader: Option<thread::JoinHandle<()>>,
@@ -114,6 +116,7 @@ impl Worker {
         }
     }
 
+    /// Starts a worker, sends it the scenarios and the corpus, and waits until it is ready.
     pub(super) fn spawn(config: &WorkerConfig) -> Result<Worker, String> {
         let cannot = |error| format!("cannot start a worker: {error}");
         let mut command = Command::new(executable().map_err(cannot)?);
@@ -199,6 +202,8 @@ impl Worker {
         }
     }
 
+    /// Sends a request and waits up to `limit` for the response, or up to [`GRACE`] once `stop` is
+    /// set.
     pub(super) fn call(
         &mut self,
         request: &Request,
@@ -217,8 +222,8 @@ impl Worker {
             match self.responses.recv_timeout(POLL_INTERVAL) {
                 // Ignore stray output. It does not extend the time limit.
                 Ok(line) => {
-                    if let Ok(receive) = serde_json::from_str(&line) {
-                        return Outcome::Response(receive);
+                    if let Ok(response) = serde_json::from_str(&line) {
+                        return Outcome::Response(response);
                     }
                 }
                 Err(RecvTimeoutError::Disconnected) => return Outcome::Exited,

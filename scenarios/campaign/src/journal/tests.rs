@@ -40,7 +40,7 @@ pub(in super::super) fn passed(seed: u64) -> RunLine {
     }
 }
 
-fn lines(path: &Path) -> Result<(Vec<Line>, Extent), String> {
+fn read_lines(path: &Path) -> Result<(Vec<Line>, Extent), String> {
     let mut lines = Vec::new();
     let extent = read(path, |line| {
         lines.push(line);
@@ -54,23 +54,30 @@ fn lines(path: &Path) -> Result<(Vec<Line>, Extent), String> {
 fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("begins");
-    journal.append(&Line::Run(passed(1))).expect("writes");
+    let mut journal =
+        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
+    journal
+        .append(&Line::Run(passed(1)))
+        .expect("the write succeeds");
     let whole = journal.bytes;
-    journal.append(&Line::Run(passed(2))).expect("writes");
-    let all = std::fs::read(&path).expect("readable");
+    journal
+        .append(&Line::Run(passed(2)))
+        .expect("the write succeeds");
+    let all = std::fs::read(&path).expect("the read succeeds");
     for length in whole..journal.bytes - 1 {
-        std::fs::write(&path, &all[..length as usize]).expect("writes");
-        let (found, extent) = lines(&path).expect("reads");
+        std::fs::write(&path, &all[..length as usize]).expect("the write succeeds");
+        let (found, extent) = read_lines(&path).expect("the read succeeds");
         assert_eq!(found.len(), 2);
         let torn = length > whole;
         let bytes = whole;
         assert_eq!((extent.bytes, extent.torn), (bytes, torn));
     }
-    let (_, extent) = lines(&path).expect("reads");
-    let mut again = Journal::resume(&path, extent).expect("resumes");
-    again.append(&Line::Run(passed(2))).expect("writes");
-    assert_eq!(std::fs::read(&path).expect("readable"), all);
+    let (_, extent) = read_lines(&path).expect("the read succeeds");
+    let mut again = Journal::resume(&path, extent).expect("the journal reopens");
+    again
+        .append(&Line::Run(passed(2)))
+        .expect("the write succeeds");
+    assert_eq!(std::fs::read(&path).expect("the read succeeds"), all);
 }
 
 /// A reformatted journal keeps all of its runs, and is normalized when it is resumed.
@@ -78,38 +85,47 @@ fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
 fn a_reformatted_journal_can_be_resumed() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("begins");
-    journal.append(&Line::Run(passed(1))).expect("writes");
-    let before = std::fs::read_to_string(&path).expect("readable");
-    journal.append(&Line::Run(passed(2))).expect("writes");
-    let text = std::fs::read_to_string(&path).expect("readable");
+    let mut journal =
+        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
+    journal
+        .append(&Line::Run(passed(1)))
+        .expect("the write succeeds");
+    let before = std::fs::read_to_string(&path).expect("the read succeeds");
+    journal
+        .append(&Line::Run(passed(2)))
+        .expect("the write succeeds");
+    let text = std::fs::read_to_string(&path).expect("the read succeeds");
     let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes);
     let each: Vec<serde_json::Value> = (text.lines())
-        .map(|line| serde_json::from_str(line).expect("JSON"))
+        .map(|line| serde_json::from_str(line).expect("valid JSON"))
         .collect();
     let spread = each.iter().map(|line| format!("{line:#}\n"));
     let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
-    compressed.write_all(text.as_bytes()).expect("memory");
+    compressed
+        .write_all(text.as_bytes())
+        .expect("a write to memory succeeds");
     for saved in [
-        compressed.finish().expect("memory"),
+        compressed.finish().expect("a write to memory succeeds"),
         format!("[{}]", text.trim_end().replace('\n', ",")).into_bytes(),
         format!("[\n{}\n]\n", text.trim_end().replace('\n', ",\n")).into_bytes(),
-        serde_json::to_vec_pretty(&each).expect("JSON"),
+        serde_json::to_vec_pretty(&each).expect("valid JSON"),
         spread.collect::<String>().into_bytes(),
         format!("\u{feff}{before}").into_bytes(),
         before.trim_end().as_bytes().to_vec(),
         before.replace('\n', "\r").into_bytes(),
         [&b"\xff\xfe"[..], &utf16.collect::<Vec<u8>>()].concat(),
     ] {
-        std::fs::write(&path, &saved).expect("writes");
-        let (found, extent) = lines(&path).expect("reads");
+        std::fs::write(&path, &saved).expect("the write succeeds");
+        let (found, extent) = read_lines(&path).expect("the read succeeds");
         assert!(extent.is_edited && !extent.torn && extent.damaged.is_empty());
-        let mut again = Journal::resume(&path, extent).expect("resumes");
+        let mut again = Journal::resume(&path, extent).expect("the journal reopens");
         if found.len() == 2 {
-            again.append(&Line::Run(passed(2))).expect("writes");
+            again
+                .append(&Line::Run(passed(2)))
+                .expect("the write succeeds");
         }
         // The order of an object's fields does not matter.
-        let (again, extent) = lines(&path).expect("reads");
+        let (again, extent) = read_lines(&path).expect("the read succeeds");
         assert_eq!(again.len(), 3);
         assert!(!extent.is_edited && !extent.torn && extent.damaged.is_empty());
     }
@@ -120,7 +136,10 @@ fn a_reformatted_journal_can_be_resumed() {
 #[test]
 fn a_full_disk_is_an_error_that_names_the_file() {
     let path = PathBuf::from("/dev/full");
-    let file = OpenOptions::new().append(true).open(&path).expect("opens");
+    let file = OpenOptions::new()
+        .append(true)
+        .open(&path)
+        .expect("/dev/full opens");
     let mut journal = Journal {
         path,
         file,
@@ -128,7 +147,7 @@ fn a_full_disk_is_an_error_that_names_the_file() {
     };
     let error = journal
         .append(&Line::Run(passed(1)))
-        .expect_err("it is full");
+        .expect_err("the disk is full");
     assert!(error.starts_with("cannot write /dev/full: "), "{error}");
 }
 
@@ -137,15 +156,18 @@ fn a_full_disk_is_an_error_that_names_the_file() {
 fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("begins");
+    let mut journal =
+        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
     for seed in 1..=3 {
-        journal.append(&Line::Run(passed(seed))).expect("writes");
+        journal
+            .append(&Line::Run(passed(seed)))
+            .expect("the write succeeds");
     }
-    let text = std::fs::read_to_string(&path).expect("readable");
+    let text = std::fs::read_to_string(&path).expect("the read succeeds");
     assert!(text.contains(from), "{from}");
     let text = text.replacen(from, to, 1);
-    std::fs::write(&path, &text).expect("writes");
-    let (found, extent) = lines(&path)?;
+    std::fs::write(&path, &text).expect("the write succeeds");
+    let (found, extent) = read_lines(&path)?;
     // The extent must cover damaged lines too, so that new lines are appended after them.
     let length = text.trim_start_matches('\u{feff}').len() as u64;
     assert_eq!((extent.bytes, extent.torn), (length, false));
@@ -153,8 +175,9 @@ fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
 }
 
 #[test]
-fn a_damaged_line_is_left_out_and_named() {
-    let (left, damaged) = read_edited("\"events\":102", "\"events\":1x2").expect("reads");
+fn a_damaged_line_is_skipped_and_reported() {
+    let (left, damaged) =
+        read_edited("\"events\":102", "\"events\":1x2").expect("the read succeeds");
     let [reason] = &damaged[..] else {
         panic!("{damaged:?}");
     };
@@ -165,7 +188,7 @@ fn a_damaged_line_is_left_out_and_named() {
     );
     // Damage before the header is skipped too, for example a fragment of another journal.
     let (left, damaged) =
-        read_edited("{\"charter\"", "{\"run\":{\"sc\n{\"charter\"").expect("reads");
+        read_edited("{\"charter\"", "{\"run\":{\"sc\n{\"charter\"").expect("the read succeeds");
     assert_eq!((left, damaged.len()), (4, 1), "{damaged:?}");
     assert!(
         damaged[0].contains(":1: invalid journal line"),
@@ -195,11 +218,11 @@ fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
     }
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join(JOURNAL);
-    let run = serde_json::to_string(&Line::Run(passed(1))).expect("JSON");
-    std::fs::write(&path, run + "\n").expect("writes");
-    let error = lines(&path).expect_err("no header");
+    let run = serde_json::to_string(&Line::Run(passed(1))).expect("valid JSON");
+    std::fs::write(&path, run + "\n").expect("the write succeeds");
+    let error = read_lines(&path).expect_err("no header");
     assert!(error.contains("missing header"), "{error}");
-    std::fs::write(&path, "process,type,f,value\n").expect("writes");
-    let error = lines(&path).expect_err("not a journal");
+    std::fs::write(&path, "process,type,f,value\n").expect("the write succeeds");
+    let error = read_lines(&path).expect_err("not a journal");
     assert!(error.contains(":1: invalid journal line"), "{error}");
 }

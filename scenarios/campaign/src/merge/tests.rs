@@ -12,9 +12,12 @@ use std::io::Write;
 fn journal_of(temp_dir: &Path, name: &str, shard: Shard, runs: &[RunLine]) -> PathBuf {
     let dir = temp_dir.join(name);
     fs::create_dir(&dir).expect("the directory is created");
-    let mut journal = Journal::begin(&dir.join(JOURNAL), &spec((1, 40), shard)).expect("begins");
+    let mut journal =
+        Journal::begin(&dir.join(JOURNAL), &spec((1, 40), shard)).expect("the journal is created");
     for run in runs {
-        journal.append(&Line::Run(run.clone())).expect("writes");
+        journal
+            .append(&Line::Run(run.clone()))
+            .expect("the write succeeds");
     }
     dir
 }
@@ -66,11 +69,15 @@ fn merge_in_every_order(temp_dir: &Path, all: &[PathBuf; 3]) -> Summary {
     let mut found = Vec::new();
     for order in PERMUTATIONS {
         let named = order.map(|at| all[at].clone());
-        found.push(without_times(merge(&named, None).expect("merges")));
+        found.push(without_times(
+            merge(&named, None).expect("the merge succeeds"),
+        ));
         let half = temp_dir.join(format!("half-{order:?}"));
-        merge(&named[..2], Some(&half)).expect("merges");
+        merge(&named[..2], Some(&half)).expect("the merge succeeds");
         for nested in [[half.clone(), named[2].clone()], [named[2].clone(), half]] {
-            found.push(without_times(merge(&nested, None).expect("merges")));
+            found.push(without_times(
+                merge(&nested, None).expect("the merge succeeds"),
+            ));
         }
     }
     assert!(found.iter().all(|other| *other == found[0]), "{found:#?}");
@@ -141,10 +148,10 @@ fn one_run_with_two_trace_hashes_is_a_divergence() {
 fn invalid_and_empty_journals_are_rejected() {
     let temp_dir = tempfile::tempdir().expect("a directory");
     let one = campaign(temp_dir.path(), "one", Shard::WHOLE, &[1]);
-    let text = fs::read_to_string(one.join(JOURNAL)).expect("readable");
+    let text = fs::read_to_string(one.join(JOURNAL)).expect("the read succeeds");
     let written = |name: &str, text: &str| {
         let path = temp_dir.path().join(name);
-        fs::write(&path, text).expect("writes");
+        fs::write(&path, text).expect("the write succeeds");
         path
     };
     let spec = text.lines().next().expect("a header").len() + 1;
@@ -159,21 +166,23 @@ fn invalid_and_empty_journals_are_rejected() {
     }
     // A journal may be gzipped for archiving.
     let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
-    compressed.write_all(text.as_bytes()).expect("memory");
+    compressed
+        .write_all(text.as_bytes())
+        .expect("a write to memory succeeds");
     let kept = temp_dir.path().join("kept");
     fs::create_dir(&kept).expect("the directory is created");
     fs::write(
         kept.join("campaign.jsonl.gz"),
-        compressed.finish().expect("memory"),
+        compressed.finish().expect("a write to memory succeeds"),
     )
-    .expect("writes");
+    .expect("the write succeeds");
     assert_eq!(
         merge(&[kept], None),
         merge(std::slice::from_ref(&one), None)
     );
     // The last line of a killed campaign's journal may be torn.
     let killed = written("killed.jsonl", &text[..text.len() - 5]);
-    let merged = super::merge(&[one, killed], None).expect("merges");
+    let merged = super::merge(&[one, killed], None).expect("the merge succeeds");
     assert_eq!(merged.summary.runs, 1);
     assert!(merged.remarks[0].contains("killed.jsonl: skipping the incomplete last line"));
 }
@@ -182,17 +191,17 @@ fn invalid_and_empty_journals_are_rejected() {
 fn a_merge_that_is_refused_leaves_nothing_behind() {
     let temp_dir = tempfile::tempdir().expect("a directory");
     let damaged = temp_dir.path().join("damaged.jsonl");
-    fs::write(&damaged, "no journal\n").expect("writes");
+    fs::write(&damaged, "no journal\n").expect("the write succeeds");
     let out = temp_dir.path().join("out");
-    merge(&[damaged], Some(&out)).expect_err("it is damaged");
+    merge(&[damaged], Some(&out)).expect_err("the journal is damaged");
     assert!(!out.exists());
     // A merge that fails halfway also leaves nothing. Here a directory blocks the summary's path.
     let one = campaign(temp_dir.path(), "one", Shard::WHOLE, &[1]);
     fs::create_dir_all(out.join("summary.json")).expect("the directory is created");
-    merge(&[one], Some(&out)).expect_err("it cannot write");
+    merge(&[one], Some(&out)).expect_err("the summary cannot be written");
     let names: Vec<_> = fs::read_dir(&out)
-        .expect("readable")
-        .map(|entry| entry.expect("readable").file_name())
+        .expect("the read succeeds")
+        .map(|entry| entry.expect("the read succeeds").file_name())
         .collect();
     assert_eq!(names, ["summary.json"]);
 }
@@ -214,21 +223,21 @@ fn merging_is_commutative_associative_and_idempotent() {
     }
     let all: Vec<u64> = (1..=40).collect();
     let whole = campaign(temp_dir, "whole", Shard::WHOLE, &all);
-    let whole_summary = merge(std::slice::from_ref(&whole), None).expect("reads");
+    let whole_summary = merge(std::slice::from_ref(&whole), None).expect("the read succeeds");
     let whole_summary = without_times(whole_summary);
     assert_eq!(whole_summary.runs, 40);
 
-    let merged = merge(&shards, None).expect("merges");
+    let merged = merge(&shards, None).expect("the merge succeeds");
     assert_eq!(without_times(merged.clone()), whole_summary);
     let (a, b) = (temp_dir.join("a"), temp_dir.join("b"));
-    merge(&shards[..2], Some(&a)).expect("merges");
-    merge(&[shards[3].clone(), shards[2].clone()], Some(&b)).expect("merges");
+    merge(&shards[..2], Some(&a)).expect("the merge succeeds");
+    merge(&[shards[3].clone(), shards[2].clone()], Some(&b)).expect("the merge succeeds");
     // Duplicate and overlapping inputs do not change the result.
     let named = [b, a.clone(), shards[0].clone(), whole, a];
-    let nested = merge(&named, None).expect("merges");
+    let nested = merge(&named, None).expect("the merge succeeds");
     assert_eq!(without_times(nested), whole_summary);
     shards.reverse();
-    assert_eq!(merge(&shards, None).expect("merges"), merged);
+    assert_eq!(merge(&shards, None).expect("the merge succeeds"), merged);
 }
 
 #[test]
@@ -236,22 +245,23 @@ fn the_same_seed_of_another_commit_is_another_run() {
     let temp_dir = tempfile::tempdir().expect("a directory");
     let own_journal = campaign(temp_dir.path(), "ours", Shard::WHOLE, &[1, 2]);
     let other_journal = temp_dir.path().join("theirs.jsonl");
-    let text = fs::read_to_string(own_journal.join(JOURNAL)).expect("readable");
+    let text = fs::read_to_string(own_journal.join(JOURNAL)).expect("the read succeeds");
     let other = text.replace(zabsim_runner::version::COMMIT, "f00");
     assert_ne!(text, other);
-    fs::write(&other_journal, other).expect("writes");
-    let summary = merge(&[own_journal, other_journal], None).expect("merges");
+    fs::write(&other_journal, other).expect("the write succeeds");
+    let summary = merge(&[own_journal, other_journal], None).expect("the merge succeeds");
     assert_eq!(summary.runs, 4);
     assert!(summary.commit.contains("f00, ") || summary.commit.contains(", f00"));
 }
 
 #[test]
-fn a_campaign_is_not_merged_over_another() {
+fn an_existing_output_or_a_missing_input_is_rejected() {
     let temp_dir = tempfile::tempdir().expect("a directory");
     let one = campaign(temp_dir.path(), "one", Shard::WHOLE, &[1]);
-    let error = merge(std::slice::from_ref(&one), Some(&one)).expect_err("it exists");
+    let error = merge(std::slice::from_ref(&one), Some(&one))
+        .expect_err("the output already has a campaign");
     assert!(error.contains("already contains a campaign"), "{error}");
     let none = temp_dir.path().join("none");
-    let error = merge(&[none], None).expect_err("nothing there");
+    let error = merge(&[none], None).expect_err("the input does not exist");
     assert!(error.contains("cannot read"), "{error}");
 }

@@ -1,4 +1,4 @@
-//! Gives the failures of journals older than schema 3 the fingerprints that they would get now.
+//! Recomputes the fingerprints of failures in journals older than schema 3.
 //!
 //! The message of a failure is usually enough. For a failed program, the saved run is needed too.
 //! A failure that cannot be recomputed keeps its old fingerprint and is reported as coarse.
@@ -39,13 +39,15 @@ impl SavedRuns {
         SavedRuns(runs)
     }
 
-    /// Finds the run that belongs in `dir`, under whichever fingerprint it was saved.
+    /// Finds the saved run with the seed and identity in the name of `dir`, whatever its
+    /// fingerprint.
     pub(crate) fn same_as(&self, dir: &Path) -> Option<&Path> {
         self.0.get(key(dir)?).map(PathBuf::as_path)
     }
 
     /// Recomputes the fingerprint of an old failure. `seed` and `identity` name its run as
-    /// `FailedRun` does. Returns `None` if the failure is not old, or if it stays coarse.
+    /// `FailedRun` does. Returns `None` if the failure is not old, or if its fingerprint cannot be
+    /// recomputed.
     pub(crate) fn upgrade(
         &self,
         failure: &FailureLine,
@@ -68,6 +70,7 @@ impl SavedRuns {
     }
 }
 
+/// Returns the `SEED-IDENTITY` part of a saved run's directory name.
 fn key(dir: &Path) -> Option<&str> {
     let (_fingerprint, key) = dir.file_name()?.to_str()?.split_once('-')?;
     Some(key)
