@@ -37,7 +37,7 @@ const PACKAGE_MARKER: &str = "Cargo.toml.orig";
 /// zabsim crates too, because their versions are pinned exactly.
 fn package_source(package: &Path) -> String {
     let mut files = Vec::new();
-    collect(package, &mut files);
+    collect_sources(package, &mut files);
     files.sort();
     let info = fs::read_to_string(package.join(".cargo_vcs_info.json")).unwrap_or_default();
     let after = |key: &str| {
@@ -46,12 +46,12 @@ fn package_source(package: &Path) -> String {
     };
     let commit = after("\"sha1\"").and_then(|value| value.split('"').nth(1));
     let is_dirty = after("\"dirty\"").is_some_and(|value| value.starts_with("true"));
-    name(commit, !is_dirty, || hash(package, &files))
+    source_id(commit, !is_dirty, || hash(package, &files))
 }
 
 /// Returns the commit, followed by a hash of the sources if they are modified or not in a
 /// repository.
-fn name(commit: Option<&str>, is_clean: bool, hash: impl Fn() -> u64) -> String {
+fn source_id(commit: Option<&str>, is_clean: bool, hash: impl Fn() -> u64) -> String {
     match commit {
         Some(commit) if is_clean => commit.to_string(),
         Some(commit) => format!("{commit}+{:016x}", hash()),
@@ -63,7 +63,7 @@ fn name(commit: Option<&str>, is_clean: bool, hash: impl Fn() -> u64) -> String 
 fn workspace_source(workspace: &Path) -> String {
     let mut files = Vec::new();
     for name in SOURCES {
-        collect(&workspace.join(name), &mut files);
+        collect_sources(&workspace.join(name), &mut files);
     }
     files.sort();
     // Watch files rather than directories, which also contain tests. Adding a source file changes
@@ -79,7 +79,7 @@ fn workspace_source(workspace: &Path) -> String {
     };
     // Debug builds use only the hash, so that committing does not trigger a rebuild.
     if env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
-        return name(None, false, || hash(workspace, &files));
+        return source_id(None, false, || hash(workspace, &files));
     }
     // The reflog changes with every commit and checkout.
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {
@@ -91,11 +91,11 @@ fn workspace_source(workspace: &Path) -> String {
     let mut status = vec!["status", "--porcelain", "--untracked-files=all", "--"];
     status.extend(SOURCES);
     let is_clean = git(&status).is_some_and(|changes| changes.is_empty());
-    name(head.as_deref(), is_clean, || hash(workspace, &files))
+    source_id(head.as_deref(), is_clean, || hash(workspace, &files))
 }
 
 /// Collects the source files under `path`, except tests and benchmarks, which cannot affect a run.
-fn collect(path: &Path, files: &mut Vec<PathBuf>) {
+fn collect_sources(path: &Path, files: &mut Vec<PathBuf>) {
     if path.is_symlink() {
         return;
     }
@@ -105,7 +105,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) {
         }
         let entries = fs::read_dir(path).expect("the source is readable");
         for entry in entries {
-            collect(&entry.expect("readable").path(), files);
+            collect_sources(&entry.expect("readable").path(), files);
         }
     } else if path
         .extension()

@@ -5,12 +5,18 @@ pub(crate) mod claim_checks;
 pub mod commands;
 pub(crate) mod contradiction;
 pub(crate) mod expectations;
-pub mod fingerprint;
+#[cfg(test)]
+mod fingerprint_tests;
 pub mod inputs;
 pub(crate) mod queue_duplicates;
 pub mod subjects;
 pub(crate) mod unmet_expectations;
 pub mod znodes;
+
+/// Re-exports fingerprints, which identify a failure independently of the seed that found it.
+pub mod fingerprint {
+    pub use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+}
 
 use crate::version::build;
 use expectations::EXPECTATION;
@@ -87,8 +93,8 @@ pub fn run_scenario(scenario: &Scenario, named: &str, seed: u64, keep_trace: boo
 /// Builds the client programs of a generated scenario, in client order. `plan` must come from
 /// [`allowed`](workload::allowed).
 ///
-/// Keep the second value alive until the run ends, because dropping it releases what the clients
-/// still hold.
+/// Also returns a guard. Keep it alive until the run ends, because dropping it releases the
+/// clients' open claims.
 pub fn programs_of(generated: &Scenario, plan: &Plan) -> (Vec<Program>, impl Sized + use<>) {
     workload::scripted_programs(
         &generated.workloads,
@@ -192,10 +198,10 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>)
         recording.znodes = outcome.log.as_ref().map(znodes).unwrap_or_default();
     }
     let mut violations = report.violation.iter();
-    let is_of_scenario =
+    let is_unmet_expectation =
         violations.any(|found| [EXPECTATION, NOT_EXERCISED].contains(&&*found.check));
     if let (Some(recording), Verdict::Fail, false) =
-        (&mut recording, report.verdict, is_of_scenario)
+        (&mut recording, report.verdict, is_unmet_expectation)
     {
         let (history, log) = (&outcome.history, outcome.log.as_ref());
         contradiction::add_evidence(recording, &|out| {

@@ -17,6 +17,7 @@ const BYTES_MAX: u64 = 16 << 20;
 /// The `PATH` of all runs that were saved without this file.
 const FORMER_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
+/// The contents of `commands.json`.
 #[derive(Serialize, Deserialize)]
 struct File {
     schema: u32,
@@ -41,7 +42,7 @@ pub(crate) fn to_json(scenario: &Scenario) -> Option<Vec<u8>> {
     .ok()
 }
 
-/// `scenario` with the environment that is recorded in `file`, so that it starts the same
+/// Returns `scenario` with the environment that is recorded in `file`, so that it starts the same
 /// executables from any shell. Returns it unchanged if those executables are not on this machine.
 pub fn pinned(scenario: &Scenario, file: &Path) -> Scenario {
     let text = read_bounded(file, BYTES_MAX, "list of commands").ok();

@@ -13,8 +13,8 @@ use zabsim_types::{HistoryEvent, ProcessId, Time, phrases};
 /// Maximum number of transactions that the history checker may replay, about a second of work.
 const EFFORT: u64 = 200_000;
 
-/// The search needs two more copies of the history. Longer runs keep the evidence that the failed
-/// check supplied.
+/// The maximum number of operations in a history that is searched, because the search needs two
+/// more copies of it. Longer runs keep the evidence that the failed check supplied.
 const OPERATIONS_MAX: usize = 150_000;
 
 /// Adds the contradiction in the run's history to `run_recording`, if there is one. `write`
@@ -40,17 +40,19 @@ pub(crate) fn add_evidence(
     if let Ok(Some(conflict)) = checked.map(|checked| checked.conflict) {
         let lines: Vec<&[u8]> = text.split(|byte| *byte == b'\n').collect();
         run_recording.evidence = evidence(&conflict, run_recording, &lines);
-        run_recording.contradiction = Some(sentence(&conflict));
+        run_recording.contradiction = Some(describe_conflict(&conflict));
     }
 }
 
+/// Converts the parts of a conflict to evidence for the report. `lines` is the serialized history.
 fn evidence(conflict: &Conflict, recording: &Recording, lines: &[&[u8]]) -> Vec<Evidence> {
     // Process 0 is not a client, so it has no lane in the diagram. The violation mentions it.
     let parts = conflict.parts.iter();
     let parts = parts.filter(|part| part.process != ProcessId(0));
     let parts = parts.map(|part| {
-        let is_it = |id: u64| Some(id) == part.call;
-        let operation = (recording.operations.iter()).position(|operation| is_it(operation.id.0));
+        let is_this_call = |id: u64| Some(id) == part.call;
+        let operation =
+            (recording.operations.iter()).position(|operation| is_this_call(operation.id.0));
         Evidence {
             at: time_of(lines, part.line.max(part.answer_line)),
             client: part.process,
@@ -69,15 +71,17 @@ fn time_of(lines: &[&[u8]], line: u64) -> Time {
 }
 
 /// Describes the conflict, referring to its parts by number, as in `(2)`.
-fn sentence(conflict: &Conflict) -> String {
+fn describe_conflict(conflict: &Conflict) -> String {
     match conflict.culprit {
-        Some(culprit) if !conflict.differences.is_empty() => wrong_response(conflict, culprit),
+        Some(culprit) if !conflict.differences.is_empty() => {
+            describe_wrong_response(conflict, culprit)
+        }
         _ => with_part_numbers(conflict),
     }
 }
 
 /// Describes the actual response, the expected response and the preceding operations.
-fn wrong_response(conflict: &Conflict, culprit: usize) -> String {
+fn describe_wrong_response(conflict: &Conflict, culprit: usize) -> String {
     let caveat = conflict.caveat();
     let differences = conflict.differences.iter().map(|(what, actual, expected)| {
         let what = match what.as_str() {
@@ -168,7 +172,7 @@ mod tests {
         let conflict =
             conflict("call 5 of client 2 ({ delete = \"/a\" }) came after call 4 of client 2");
         assert_eq!(
-            sentence(&conflict),
+            describe_conflict(&conflict),
             "operation (2) came after operation (1)"
         );
     }
@@ -186,7 +190,7 @@ mod tests {
             "NoNode".to_string(),
         )];
         assert_eq!(
-            sentence(&conflict),
+            describe_conflict(&conflict),
             "after (2), operation (1) received an impossible response, in any log: \"x\", \
              expected NoNode"
         );

@@ -117,12 +117,14 @@ pub(super) fn evaluate(
 }
 
 impl Findings {
-    /// `key` identifies the expectation in fingerprints, and `what` names it in the message.
+    /// Records that an expectation could not be evaluated. `key` identifies it in fingerprints, and
+    /// `what` names it in the message.
     fn not_evaluated(&mut self, key: &str, what: &str, reason: &str) {
         let finding = diagnosis!("not-evaluated", "{what} was not evaluated: {reason}");
         self.unexercised.push(finding.with("key", key));
     }
 
+    /// Stores the findings in the report. An unmet expectation makes a passing run fail.
     fn write_to(mut self, report: &mut RunReport) {
         let (check, decisive) = match self.wrong.is_empty() {
             true => (NOT_EXERCISED, &self.unexercised),
@@ -175,13 +177,16 @@ impl Run<'_> {
             || (has_programs && self.fault_free_period(outcome).is_none())
     }
 
+    /// Returns the start and end of the programs' fault-free period, or `None` if the run stopped
+    /// before that period could be evaluated.
     fn fault_free_period(&self, outcome: &RunOutcome) -> Option<(Time, Time)> {
         let (programs, held) = (&self.generated.programs, &self.generated.expect.held);
         calm_period(programs, held, outcome.inputs.as_ref()?)
     }
 
-    /// Evaluates `held`, `within` and `as_holder_of`. A violation becomes the verdict of a run that
-    /// has passed so far. In a run that has already failed as expected, it must match that verdict.
+    /// Evaluates `held`, `within` and `as_holder_of`. If the run has passed so far, the first
+    /// violation sets its verdict. If the run has already failed as expected, a violation with a
+    /// different verdict counts as an unmet expectation.
     fn check_holders(&self, outcome: &mut RunOutcome, ended_early: bool, findings: &mut Findings) {
         let generated = self.generated;
         let within: Vec<_> = generated
@@ -238,7 +243,7 @@ impl Run<'_> {
             claim_checks::waits_for_itself(&waiting, self.generated, &outcome.history, log)
         {
             let deadlocked = reason.cause.presentation().waiting;
-            // The same client's other details add nothing to this explanation.
+            // If the original message is about the same client, the explanation replaces it.
             violation.message = match (deadlocked.first(), stuck.waiting.first()) {
                 (Some(one), Some(other)) if one.who == other.who => reason.message,
                 _ => format!("{}; {}", reason.message, violation.message),
@@ -262,7 +267,11 @@ impl Run<'_> {
             &outcome.report,
         ));
         wrong.extend(wrong_outcomes(plan, &expect.outcomes, &outcome.history));
-        wrong.extend(unmet_expectations::by_holds(expect, holds, hold_records));
+        wrong.extend(unmet_expectations::wrong_hold_outcomes(
+            expect,
+            holds,
+            hold_records,
+        ));
     }
 
     /// Evaluates the expectations that something ran: programs, triggers, `reach` and `examine`.
@@ -281,7 +290,7 @@ impl Run<'_> {
         }
         findings
             .unexercised
-            .extend(unmet_expectations::by_triggers(expect, report));
+            .extend(unmet_expectations::untriggered_faults(expect, report));
 
         let is_real = self.scenario.plan.ensemble.foreign.is_some();
         let is_reached = |mark: &&String| {
@@ -361,9 +370,11 @@ impl Run<'_> {
             Some(log) => Ok(log),
         };
         match log {
-            Ok(log) => {
-                (findings.wrong).extend(unmet_expectations::by_tree(expect, &outcome.history, log))
-            }
+            Ok(log) => (findings.wrong).extend(unmet_expectations::wrong_final_nodes(
+                expect,
+                &outcome.history,
+                log,
+            )),
             Err(reason) if !expect.tree.is_empty() => {
                 findings.not_evaluated("tree", "`tree`", reason)
             }
@@ -378,7 +389,7 @@ impl Run<'_> {
                 }
                 Ok(_) => findings
                     .wrong
-                    .extend(unmet_expectations::by_elements(expect, processed)),
+                    .extend(unmet_expectations::duplicate_elements(expect, processed)),
             }
         }
     }

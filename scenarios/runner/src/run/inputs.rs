@@ -27,6 +27,8 @@ const SCHEMA: u32 = 1;
 /// The maximum file size.
 const BYTES_MAX: u64 = 4 << 30;
 
+/// One line of the file. Apart from `Settings` and `End`, each variant stores an [`ExternalInput`]
+/// and its virtual time.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "type")]
 enum Line {
@@ -203,6 +205,7 @@ fn read_line(line: &str) -> serde_json::Result<Line> {
     serde_json::from_str(line).or_else(|_| serde_json::from_value(json::parse(line.as_bytes())?))
 }
 
+/// Parses a file that must have `count` inputs. An error has a line number and a message.
 fn parse(text: &str, count: u64) -> Result<RecordedInputs, (usize, String)> {
     let text = to_json_lines(text).map_err(|error| (0, error.to_string()))?;
     let mut lines = (1..)
@@ -327,7 +330,7 @@ mod tests {
 
     fn text_of(recorded: &RecordedInputs) -> String {
         let mut text = Vec::new();
-        write(&mut text, recorded).expect("memory");
+        write(&mut text, recorded).expect("a write to memory succeeds");
         String::from_utf8(text).expect("JSON is text")
     }
 
@@ -403,16 +406,16 @@ mod tests {
     #[test]
     fn truncated_or_mismatched_inputs_are_rejected() {
         let text = text_of(&recorded());
-        let (_, reason) = parse(&text, 5).expect_err("another count");
+        let (_, reason) = parse(&text, 5).expect_err("the number of inputs differs");
         assert!(reason.contains("9 inputs, expected 5"), "{reason}");
         let cut = text
             .rsplit_once("{\"type\":\"end\"")
-            .expect("its last line")
+            .expect("the text has an end line")
             .0;
-        let (line, reason) = parse(cut, 9).expect_err("no end");
+        let (line, reason) = parse(cut, 9).expect_err("the end line is missing");
         assert_eq!(line, 10);
         assert!(reason.contains("truncated"), "{reason}");
-        let (_, reason) = parse("", 0).expect_err("nothing");
+        let (_, reason) = parse("", 0).expect_err("the text is empty");
         assert!(reason.contains("`settings`"), "{reason}");
     }
 }

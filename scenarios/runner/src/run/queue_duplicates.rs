@@ -21,15 +21,17 @@ pub(crate) struct Processed {
 /// One period during which a client processed an element.
 struct Work {
     client: ProcessId,
+    /// The zxid that created the client's claim node.
     token: Zxid,
     from: Time,
+    /// `None` if the client was still processing the element at the end of the run.
     until: Option<Time>,
     /// Whether the period ended because the client was disconnected.
     is_lost: bool,
 }
 
-/// Finds the processed elements in the history. The claim nodes in `log` distinguish them from
-/// other shared holds.
+/// Finds the queue elements that clients processed. Locks and semaphores record the same history
+/// events, so an event counts only if its token is the zxid that created a claim node in `log`.
 pub(crate) fn processed(history: &[HistoryEvent], log: &CommittedLog) -> Processed {
     let is_held = |event: &HistoryEvent| matches!(&event.kind, HistoryKind::Recipe(recipe) if matches!(recipe.step, RecipeStep::ShareHeld { .. }));
     if !history.iter().any(is_held) {

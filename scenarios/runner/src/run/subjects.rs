@@ -1,5 +1,5 @@
-//! The parts of a scenario that a run may fail to exercise: scripted faults, operations, holds,
-//! claims and application properties.
+//! *Subjects* are the parts of a scenario that a run may fail to exercise: scripted faults,
+//! operations, holds, claims and application properties.
 //!
 //! One run that misses a subject only gets a note, because random faults can legitimately prevent
 //! it. A subject that no run of a series exercises fails the series: the scenario does not test
@@ -97,7 +97,7 @@ impl Subject {
         all
     }
 
-    /// Describes, in one line, that this subject was not exercised.
+    /// Returns the one-line message to report if this subject was not exercised.
     pub fn complaint(&self) -> &str {
         &self.complaint
     }
@@ -160,7 +160,7 @@ impl Subject {
     }
 }
 
-/// An index of a history.
+/// The calls, claims and lock requests in a history, indexed for lookup.
 #[derive(Default)]
 struct HistoryIndex<'a> {
     calls: BTreeSet<CallId>,

@@ -15,7 +15,7 @@ use zabsim_types::{HistoryEvent, HistoryKind, Zxid};
 use zabsim_workloads::{Course, Hold, Spans};
 
 /// Describes the faults that had to be triggered and were not.
-pub(crate) fn by_triggers(expect: &Expect, report: &RunReport) -> Vec<Diagnosis> {
+pub(crate) fn untriggered_faults(expect: &Expect, report: &RunReport) -> Vec<Diagnosis> {
     let outcome = |label: &String| expect.faults.get(label).copied();
     let missing = report.untriggered.iter();
     let missing = missing.filter(|label| outcome(label) != Some(FaultOutcome::Never));
@@ -64,7 +64,11 @@ pub(crate) fn forbidden_faults(expect: &Expect, plan: &Plan, report: &RunReport)
 }
 
 /// Describes the holds whose outcome is not allowed.
-pub(crate) fn by_holds(expect: &Expect, holds: &[Hold], hold_records: &[Course]) -> Vec<Diagnosis> {
+pub(crate) fn wrong_hold_outcomes(
+    expect: &Expect,
+    holds: &[Hold],
+    hold_records: &[Course],
+) -> Vec<Diagnosis> {
     let wrong = expect.holds.iter().filter_map(|(place, allowed)| {
         let (hold, spans) = (holds.get(*place)?, hold_records.get(*place)?.spans());
         let found = HoldOutcome::of(&spans);
@@ -107,7 +111,7 @@ fn format_spans(spans: &Spans) -> String {
 const BUILT_IN_NODES: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 
 /// Describes the nodes whose final state differs from `expect.tree`.
-pub(crate) fn by_tree(
+pub(crate) fn wrong_final_nodes(
     expect: &Expect,
     history: &[HistoryEvent],
     log: &CommittedLog,
@@ -150,8 +154,8 @@ pub(crate) fn by_tree(
             NodeInTheEnd::With(_) => quoted(value),
             _ => value.to_string(),
         };
-        // Without this field, the shrinker could replace a lost node with one that no client
-        // creates.
+        // The state is part of the fingerprint. Otherwise the shrinker could replace a lost node
+        // with one that no client creates.
         let state = match (found, last) {
             (Some(_), _) => "present",
             (None, Some(_)) => "deleted",
@@ -204,7 +208,7 @@ fn describe_writer(zxid: Zxid, history: &[HistoryEvent]) -> String {
 }
 
 /// Describes the queue elements that were processed twice, if `worked_on_once` forbids that.
-pub(crate) fn by_elements(expect: &Expect, processed: &Processed) -> Option<Diagnosis> {
+pub(crate) fn duplicate_elements(expect: &Expect, processed: &Processed) -> Option<Diagnosis> {
     let first = processed.twice.first().filter(|_| expect.worked_on_once)?;
     Some(diagnosis!(
         "element-processed-twice",

@@ -66,7 +66,7 @@ pub fn text(shrunk: &Shrunk) -> String {
     });
     let mut scenario = shrunk.scenario.clone();
     scenario.plan.name = name(shrunk);
-    scenario.plan.about = describe(shrunk);
+    scenario.plan.about = about_text(shrunk);
     let is_listed = zabsim_simulator::checks()
         .iter()
         .any(|(name, _)| name == check);
@@ -83,8 +83,8 @@ pub fn said_fingerprint(text: &str) -> Option<&str> {
     remarks(text).find_map(|line| line.strip_prefix("# Fingerprint ")?.strip_suffix('.'))
 }
 
-/// Longer messages are cut to their first clause. A stuck run, for example, lists every waiting
-/// client.
+/// The maximum length of the violation message in a comment. Longer messages, such as a list of all
+/// waiting clients, are cut to their first clause.
 const MESSAGE_CHARS_MAX: usize = 200;
 
 fn shorten_message(message: &str) -> String {
@@ -108,7 +108,7 @@ pub fn name(shrunk: &Shrunk) -> String {
     )
 }
 
-fn describe(shrunk: &Shrunk) -> String {
+fn about_text(shrunk: &Shrunk) -> String {
     format!(
         "A shrunk scenario that violates {}.",
         shrunk.fingerprint.check

@@ -37,29 +37,29 @@ pub(super) fn explicit_candidates(scenario: &Scenario, history: &[HistoryEvent])
     all
 }
 
-/// Converts all workloads except `kept` to explicit operations. If `held` is set, lock and election
-/// workloads become holds instead.
+/// Converts all workloads except `kept` to explicit operations. If `use_holds` is set, lock and
+/// election workloads become holds instead.
 fn with_ops(
     scenario: &Scenario,
     history: &[HistoryEvent],
     kept: &[WorkloadKind],
-    held: bool,
+    use_holds: bool,
 ) -> Scenario {
     let mut out = scenario.clone();
     // The operations need the same permissions as the workloads that they replace.
     out.plan = workload::with_operator(&scenario.workloads, out.plan);
-    if held {
-        out.holds.extend(holds(scenario, history));
+    if use_holds {
+        out.holds.extend(holds_from_history(scenario, history));
     }
     out.workloads
         .retain(|workload| kept.contains(&workload.kind));
     let plan = &scenario.plan;
     let scripted: BTreeSet<_> = (0..plan.ops.len()).map(|op| plan.op_call(op)).collect();
-    let not_converted = match held {
+    let not_converted = match use_holds {
         true => &RECIPES[..],
         false => kept,
     };
-    let of_kept: Vec<&str> = not_converted
+    let unconverted_roots: Vec<&str> = not_converted
         .iter()
         .map(|kind| kind.root().unwrap_or("/"))
         .collect();
@@ -67,11 +67,16 @@ fn with_ops(
         let HistoryKind::Invoke { id, request } = &event.kind else {
             continue;
         };
-        let stays = path(request).is_some_and(|path| of_kept.iter().any(|r| path.starts_with(r)));
-        // Skip the requests of user programs, which still run, requests after the fault period, and
-        // requests that the scenario format cannot express.
-        let is_programs = event.process.0 > plan.clients;
-        if scripted.contains(id) || stays || is_programs || event.time.0 > plan.safety_us {
+        let is_unconverted = basic_op_path(request)
+            .is_some_and(|path| unconverted_roots.iter().any(|r| path.starts_with(r)));
+        // Do not convert requests from user programs (which still run), requests after the fault
+        // period, or requests that the scenario format cannot express.
+        let is_from_program = event.process.0 > plan.clients;
+        if scripted.contains(id)
+            || is_unconverted
+            || is_from_program
+            || event.time.0 > plan.safety_us
+        {
             continue;
         }
         if format::is_sayable(request) {
@@ -87,11 +92,11 @@ fn with_ops(
 }
 
 /// The duration of a hold whose end is not in the history, in microseconds.
-const HELD_US: u64 = 50_000;
+const DEFAULT_HOLD_US: u64 = 50_000;
 
 /// Derives a hold from each lock request and election entry in the history, except for paths on
 /// which the scenario already has holds.
-fn holds(scenario: &Scenario, history: &[HistoryEvent]) -> Vec<Hold> {
+fn holds_from_history(scenario: &Scenario, history: &[HistoryEvent]) -> Vec<Hold> {
     let mut holds: Vec<Hold> = Vec::new();
     // For each client and path: the index of its latest hold, and when that was granted.
     let mut last: BTreeMap<(u32, &str), (usize, u64)> = BTreeMap::new();
@@ -114,7 +119,7 @@ fn holds(scenario: &Scenario, history: &[HistoryEvent]) -> Vec<Hold> {
                     at_us: now_us,
                     recipe,
                     path: object.to_string(),
-                    for_us: HELD_US,
+                    for_us: DEFAULT_HOLD_US,
                 });
             }
             (RecipeStep::LockAcquired { .. } | RecipeStep::LeaderElected { .. }, _) => {
@@ -139,7 +144,8 @@ fn holds(scenario: &Scenario, history: &[HistoryEvent]) -> Vec<Hold> {
     holds
 }
 
-fn path(op: &Op) -> Option<&str> {
+/// Returns the path of a basic read, write or sync, or `None` for any other operation.
+fn basic_op_path(op: &Op) -> Option<&str> {
     match op {
         Op::Create { path, .. }
         | Op::Delete { path, .. }

@@ -32,7 +32,8 @@
 //! - Every change makes the scenario smaller, earlier or simpler in a well-founded order, so the
 //!   search terminates.
 //! - A fault that waited for a removed fault inherits its trigger. A fault that waits for the 200th
-//!   reply would keep 200 operations alive, so that count is reduced along with them.
+//!   reply would prevent the removal of 200 operations, so its count is reduced as operations are
+//!   removed.
 //! - Explicit operations come from the history of the last run. They do not capture everything that
 //!   a recipe does, so if a recipe check fails, the workload may stay and be reduced instead.
 
@@ -74,10 +75,11 @@ pub const BUDGET: u64 = 5_000;
 /// The approximate number of runs that a coarse round divides among one list of candidates.
 const COARSE_RUNS: u64 = 64;
 
-/// Seeds per candidate that is simpler but not smaller. Missing such a candidate costs little.
+/// The number of seeds to try for a candidate that is simpler but not smaller. It is low because
+/// missing a simplification costs little.
 const SEEDS_FOR_SIMPLER: u64 = 4;
 
-/// Seeds per candidate that only rounds a time, which is cosmetic.
+/// The number of seeds to try for a candidate that only rounds a time, which is cosmetic.
 const SEEDS_FOR_ROUNDER: u64 = 1;
 
 /// The number of candidates built at a time. Smaller batches leave threads idle more often, and
@@ -166,11 +168,11 @@ fn describe_pass(unmet: Option<&str>) -> String {
     }
 }
 
-/// Shrinks a failing run. Calls `better` with the initial scenario and with each improvement, and
-/// stops early if it returns false.
+/// Shrinks a failing run. Calls `on_improved` with the initial scenario and with each improvement,
+/// and stops early if it returns false.
 pub fn shrink(
     request: &Request<'_>,
-    better: &mut dyn FnMut(&Shrunk) -> bool,
+    on_improved: &mut dyn FnMut(&Shrunk) -> bool,
 ) -> Result<Shrunk, NotShrunk> {
     let (runner, seed) = (request.hands, request.seed);
     let fingerprint = match runner.attempt(0, request.scenario, seed, None) {
@@ -199,21 +201,21 @@ pub fn shrink(
         runs: search.runs,
         state: State::UnderWay,
     };
-    if !better(&shrunk) {
+    if !on_improved(&shrunk) {
         search.stop();
     }
     let mut work = Shrinker {
         search,
         best: shrunk,
         history: failure.history,
-        better,
+        on_improved,
     };
     work.shrink();
     Ok(work.best)
 }
 
 /// Returns the scenario without permission to lose data.
-fn survivable(scenario: &Scenario) -> Option<Scenario> {
+fn without_data_loss(scenario: &Scenario) -> Option<Scenario> {
     let mut out = scenario.clone();
     out.plan.data_loss_allowed = false;
     Some(out)
@@ -238,23 +240,25 @@ struct Shrinker<'a> {
     best: Shrunk,
     /// The client history of the best scenario's run.
     history: Vec<HistoryEvent>,
-    better: &'a mut dyn FnMut(&Shrunk) -> bool,
+    /// Receives each new best scenario, and returns false to stop the search.
+    on_improved: &'a mut dyn FnMut(&Shrunk) -> bool,
 }
 
 impl Shrinker<'_> {
     fn shrink(&mut self) {
-        // Otherwise the search could drift to another expectation that fails in a similar way.
+        // Remove irrelevant expectations first, so that the search cannot drift to another one that
+        // fails in a similar way.
         self.remove_chunks(|_| 1, expectations::count, expectations::without);
         // If data loss is allowed, a few wiped disks can imitate any bug. Most failures do not need
         // that permission, so try to remove it before the search can exploit it.
         self.try_candidates(SEEDS, |best, at| {
-            (at == 0).then(|| survivable(&best.scenario))
+            (at == 0).then(|| without_data_loss(&best.scenario))
         });
         // Runs are expensive while the scenario is large, so use few seeds. Later rounds retry
         // whatever remains.
-        while self.improves(Shrinker::coarse_round) {}
+        while self.run_round(Shrinker::coarse_round) {}
         // A round that changes nothing has tried every candidate.
-        while self.improves(Shrinker::fine_round) {}
+        while self.run_round(Shrinker::fine_round) {}
         self.best.state = match (self.search.is_stopped, self.search.is_spent()) {
             (true, _) => State::UnderWay,
             (false, true) => State::Spent,
@@ -264,12 +268,13 @@ impl Shrinker<'_> {
     }
 
     /// Runs one round. Returns true if it improved the scenario and runs remain.
-    fn improves(&mut self, round: fn(&mut Self)) -> bool {
+    fn run_round(&mut self, round: fn(&mut Self)) -> bool {
         let before = self.best.scenario.clone();
         round(self);
         self.best.scenario != before && !self.search.is_spent()
     }
 
+    /// Tries the large reductions, with few seeds for each candidate.
     fn coarse_round(&mut self) {
         self.cut_fault_period(SEEDS_FOR_SIMPLER);
         self.make_explicit();
@@ -279,12 +284,13 @@ impl Shrinker<'_> {
         });
     }
 
+    /// Tries every reduction. Candidates that affect 1-minimality get all seeds.
     fn fine_round(&mut self) {
         self.cut_fault_period(SEEDS);
         self.make_explicit();
         self.remove_parts(|_| SEEDS);
-        self.shorter();
-        self.simpler();
+        self.shorten_times();
+        self.simplify_parts();
     }
 
     /// Tries to end the fault period just after the violation, or at half its length.
@@ -332,15 +338,14 @@ impl Shrinker<'_> {
         });
         self.remove_chunks(seeds, |s| s.plan.ops.len(), remove::without_ops);
         self.remove_chunks(seeds, |s| s.holds.len(), remove::without_holds);
-        // A fault that waits for the nth event keeps n operations alive, so reduce n along with
-        // them.
+        // A fault that waits for the nth event needs n operations, so reduce n as they are removed.
         self.remove_chunks(seeds, |s| s.plan.ops.len(), remove::without_ops_and_events);
         self.try_candidates(seeds(1), |best, at| {
             remove::handed_over(&best.scenario, at).map(Some)
         });
     }
 
-    fn shorter(&mut self) {
+    fn shorten_times(&mut self) {
         self.try_candidates(SEEDS, |best, at| {
             (at == 0).then(|| shorten::at_half_time(&best.scenario))
         });
@@ -358,7 +363,7 @@ impl Shrinker<'_> {
         });
     }
 
-    fn simpler(&mut self) {
+    fn simplify_parts(&mut self) {
         // Cache the list of changes until the best scenario changes, because most attempts fail.
         let changes: RefCell<Option<(u64, Vec<Change>)>> = RefCell::new(None);
         self.try_candidates(SEEDS_FOR_SIMPLER, |best, at| {
@@ -441,6 +446,7 @@ impl Shrinker<'_> {
         is_other && zabsim_simulator::validate(&new.plan).is_ok()
     }
 
+    /// Makes `scenario` the best one so far and reports it.
     fn accept(&mut self, scenario: Scenario, found: Found) {
         self.best.scenario = scenario;
         self.best.scenario.seed = Some(found.seed);
@@ -448,7 +454,7 @@ impl Shrinker<'_> {
         self.best.violation = found.failure.violation;
         self.best.runs = self.search.runs;
         self.history = found.failure.history;
-        if !(self.better)(&self.best) {
+        if !(self.on_improved)(&self.best) {
             self.search.stop();
         }
     }

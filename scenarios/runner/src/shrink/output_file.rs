@@ -17,9 +17,9 @@ type Size = (usize, usize, u64);
 pub struct Kept<'a> {
     file: PathBuf,
     runner: &'a dyn Runner,
-    /// The size to beat. The outer `None` means not yet checked, and the inner `None` means that
-    /// the file may be overwritten.
-    before: Option<Option<Size>>,
+    /// The size of the scenario that an earlier search left in the file. `None` until the file is
+    /// checked, and `Some(None)` if the file may be overwritten.
+    size_to_beat: Option<Option<Size>>,
 }
 
 impl<'a> Kept<'a> {
@@ -28,7 +28,7 @@ impl<'a> Kept<'a> {
         Kept {
             file: file.to_path_buf(),
             runner,
-            before: None,
+            size_to_beat: None,
         }
     }
 
@@ -36,18 +36,18 @@ impl<'a> Kept<'a> {
     /// written.
     pub fn put(&mut self, shrunk: &Shrunk) -> Result<bool, String> {
         let (file, runner) = (&self.file, self.runner);
-        let before = *self
-            .before
+        let size_to_beat = *self
+            .size_to_beat
             .get_or_insert_with(|| existing_size(file, shrunk, runner));
         let new = size(&shrunk.scenario);
-        let is_better = match before {
+        let is_better = match size_to_beat {
             None => true,
             // For equal sizes, prefer the result of a finished search.
             Some(old) => new < old || new == old && shrunk.state != State::UnderWay,
         };
         if is_better {
             replace(file, &text(shrunk))?;
-            self.before = Some(None);
+            self.size_to_beat = Some(None);
         }
         Ok(is_better)
     }

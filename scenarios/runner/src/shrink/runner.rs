@@ -60,8 +60,8 @@ pub struct FailingRun {
 pub fn attempt(candidate: &Scenario, seed: u64, target: Option<&Fingerprint>) -> Attempt {
     let finished = run_scenario(candidate, &candidate.plan.name, seed, false);
     let report = finished.report;
-    // An empty scenario also misses a coverage mark or an expected violation, so shrinking such a
-    // failure would explain nothing.
+    // Do not shrink a run that failed only because something did not happen, such as a coverage
+    // mark or an expected violation. An empty scenario would fail in the same way.
     let is_absence = |check: &str| {
         check == NOT_EXERCISED
             || (check == EXPECTATION && candidate.expect.verdict != Verdict::Pass)

@@ -17,8 +17,10 @@ pub const SEEDS: u64 = 16;
 pub(super) struct Search<'a> {
     runner: &'a dyn Runner,
     wanted: Fingerprint,
+    /// The first of the [`SEEDS`] consecutive seeds that candidates are tried with.
     first_seed: u64,
     runs_left: u64,
+    /// The number of runs used so far.
     pub(super) runs: u64,
     /// Whether the search was stopped before its budget was exhausted.
     pub(super) is_stopped: bool,
@@ -127,6 +129,7 @@ impl<'a> Search<'a> {
     }
 }
 
+/// Returns the index of the earliest job that has reproduced the failure so far.
 fn winner(won: &Mutex<Option<(usize, FailingRun)>>) -> Option<usize> {
     let won = won.lock().expect("the lock is not poisoned");
     won.as_ref().map(|(job, _)| *job)

@@ -48,7 +48,8 @@ pub(super) fn scheduled_times(scenario: &Scenario) -> Vec<u64> {
     points
 }
 
-/// Halves the gap before the time with index `point`, and moves all later events up.
+/// Halves the gap before entry `point` of [`scheduled_times`]. All later events move earlier by the
+/// same amount.
 pub(super) fn halve_gap(scenario: &Scenario, point: usize) -> Option<Scenario> {
     let points = scheduled_times(scenario);
     let at = *points.get(point)?;

@@ -1,7 +1,8 @@
 //! Candidates that simplify a scenario: named servers instead of random ones, fewer targets,
 //! default settings and plainer operations.
 //!
-//! Every change descends a well-founded order, so simplification terminates.
+//! Every change makes the scenario strictly simpler in a well-founded order, so simplification
+//! terminates.
 
 use zabsim_format::edit::visit::{each_client_list, each_target, ends};
 use zabsim_format::format::Scenario;
@@ -23,15 +24,15 @@ pub(super) type Change = Box<dyn Fn(&mut Scenario)>;
 /// Returns the changes that each simplify one setting, fault, operation or workload.
 pub(super) fn simpler(scenario: &Scenario) -> Vec<Change> {
     let mut all = Changes(Vec::new());
-    settings(&mut all);
+    simplify_settings(&mut all);
     for index in 0..scenario.plan.faults.len() {
-        for target in targets(scenario, index) {
+        for target in simpler_targets(scenario, index) {
             all.add(move |out| replace_target(out, index, &target));
         }
-        fault(scenario, index, &mut all);
-        groups(scenario, index, &mut all);
-        clients(scenario, index, &mut all);
-        programs(scenario, index, &mut all);
+        simplify_fault(scenario, index, &mut all);
+        simplify_partition(scenario, index, &mut all);
+        simplify_client_list(scenario, index, &mut all);
+        simplify_program_list(scenario, index, &mut all);
     }
     for (index, scripted) in scenario.plan.ops.iter().enumerate() {
         for op in simpler_ops(&scripted.op) {
@@ -39,11 +40,12 @@ pub(super) fn simpler(scenario: &Scenario) -> Vec<Change> {
         }
     }
     for index in 0..scenario.workloads.len() {
-        workload(index, &mut all);
+        simplify_workload(index, &mut all);
     }
     all.0
 }
 
+/// The candidate changes collected so far. Each `simplify_*` function adds to them.
 struct Changes(Vec<Change>);
 
 impl Changes {
@@ -53,7 +55,7 @@ impl Changes {
 }
 
 /// Resets ensemble and environment settings to their defaults, and removes clock skew.
-fn settings(all: &mut Changes) {
+fn simplify_settings(all: &mut Changes) {
     all.add(move |out| {
         let plain = Ensemble::of(out.plan.ensemble.voters);
         let (observers, joiners) = (out.plan.ensemble.observers, out.plan.ensemble.joiners);
@@ -95,7 +97,7 @@ fn settings(all: &mut Changes) {
 
 /// The complexity of a target. It grows if the target depends on the current roles, is random or
 /// selects several servers.
-fn rank(target: &Target) -> usize {
+fn complexity(target: &Target) -> usize {
     match target {
         Target::Server(_) | Target::Leader => 0,
         Target::Sender | Target::Receiver | Target::Rest => 1,
@@ -109,12 +111,12 @@ fn rank(target: &Target) -> usize {
             Some(HostTarget::Program(_)) => 0,
             _ => 3,
         },
-        Target::Several(targets) => 40 + targets.iter().map(|t| 1 + rank(t)).sum::<usize>(),
+        Target::Several(targets) => 40 + targets.iter().map(|t| 1 + complexity(t)).sum::<usize>(),
     }
 }
 
 /// Returns simpler targets for one fault, each with the index of the target that it replaces.
-fn targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
+fn simpler_targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
     let servers = scenario.plan.ensemble.voters + scenario.plan.ensemble.observers;
     let mut all = Vec::new();
     let mut index = 0;
@@ -127,7 +129,8 @@ fn targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
             .iter()
             .any(|member| member.as_hosts().is_some())
         {
-            // A fault of programs stays one, because that decides what `all` and `rest` mean.
+            // Replace a program only with another program. Otherwise `all` and `rest` would select
+            // different hosts.
             let exposed = scenario
                 .programs
                 .iter()
@@ -148,14 +151,16 @@ fn targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
         if let Target::Random(n) = target {
             replacements.extend((1..*n).map(Target::Random));
         }
-        replacements
-            .retain(|other| rank(other) < rank(target) && *other != Target::Several(vec![]));
+        replacements.retain(|other| {
+            complexity(other) < complexity(target) && *other != Target::Several(vec![])
+        });
         all.extend(replacements.into_iter().map(|other| (index, other)));
         index += 1;
     });
     all
 }
 
+/// Applies one replacement from [`simpler_targets`] to the fault at index `fault`.
 fn replace_target(scenario: &mut Scenario, fault: usize, (which, replacements): &(usize, Target)) {
     let mut index = 0;
     each_target(&mut scenario.plan.faults[fault], &mut |target| {
@@ -167,7 +172,7 @@ fn replace_target(scenario: &mut Scenario, fault: usize, (which, replacements): 
 }
 
 /// Simplifies the trigger and the action of one fault.
-fn fault(scenario: &Scenario, index: usize, all: &mut Changes) {
+fn simplify_fault(scenario: &Scenario, index: usize, all: &mut Changes) {
     all.add(move |out| {
         if let Trigger::On { not_before, .. } = &mut out.plan.faults[index].trigger {
             *not_before = Time(0);
@@ -194,13 +199,13 @@ fn fault(scenario: &Scenario, index: usize, all: &mut Changes) {
         });
     }
     for field in 0..scenario.plan.faults[index].action.clone().fields().len() {
-        all.add(move |out| simpler_field(&mut out.plan.faults[index].action, field));
+        all.add(move |out| reset_field(&mut out.plan.faults[index].action, field));
     }
 }
 
-/// Resets one optional field of an action to its default. Targets are simplified by [`rank`]
+/// Resets one optional field of an action to its default. Targets are simplified by [`complexity`]
 /// instead.
-fn simpler_field(action: &mut Action, index: usize) {
+fn reset_field(action: &mut Action, index: usize) {
     let mut blank = action.blank();
     let default = blank.fields().swap_remove(index);
     match action.fields().swap_remove(index).field {
@@ -215,7 +220,7 @@ fn simpler_field(action: &mut Action, index: usize) {
 }
 
 /// Removes a group, or a member of a group, from a partition.
-fn groups(scenario: &Scenario, index: usize, all: &mut Changes) {
+fn simplify_partition(scenario: &Scenario, index: usize, all: &mut Changes) {
     let Action::Partition { groups } = &scenario.plan.faults[index].action else {
         return;
     };
@@ -245,7 +250,7 @@ fn groups(scenario: &Scenario, index: usize, all: &mut Changes) {
 }
 
 /// Removes one client from an action that names several.
-fn clients(scenario: &Scenario, index: usize, all: &mut Changes) {
+fn simplify_client_list(scenario: &Scenario, index: usize, all: &mut Changes) {
     let mut named = 0;
     let mut action = scenario.plan.faults[index].action.clone();
     each_client_list(&mut action, &mut |clients| named = clients.len());
@@ -263,7 +268,7 @@ fn clients(scenario: &Scenario, index: usize, all: &mut Changes) {
 }
 
 /// Removes one program from a fault that names several.
-fn programs(scenario: &Scenario, index: usize, all: &mut Changes) {
+fn simplify_program_list(scenario: &Scenario, index: usize, all: &mut Changes) {
     let Action::Program { programs, .. } = &scenario.plan.faults[index].action else {
         return;
     };
@@ -318,14 +323,17 @@ fn simpler_ops(op: &Op) -> Vec<Op> {
 
 fn with_mode(create: &Op, mode: CreateMode) -> Op {
     let mut out = create.clone();
-    if let Op::Create { mode: its, .. } = &mut out {
-        *its = mode;
+    if let Op::Create {
+        mode: current_mode, ..
+    } = &mut out
+    {
+        *current_mode = mode;
     }
     out
 }
 
 /// Simplifies a workload: fewer keys, default timing and operations, and fewer clients.
-fn workload(index: usize, all: &mut Changes) {
+fn simplify_workload(index: usize, all: &mut Changes) {
     all.add(move |out| out.workloads[index].keys = 1);
     all.add(move |out| {
         let keys = &mut out.workloads[index].keys;

@@ -204,19 +204,20 @@ fn shortening_a_gap_moves_later_events_up() {
         shorten::scheduled_times(&scenario()),
         [1_000_000, 2_000_000, 3_000_000, 10_000_000]
     );
-    let earlier = shorten::halve_gap(&scenario(), 1).expect("there is a second before it");
+    let earlier = shorten::halve_gap(&scenario(), 1).expect("a gap of one second can be halved");
     assert_valid(&earlier);
     assert_eq!(
         shorten::scheduled_times(&earlier),
         [1_000_000, 1_500_000, 2_500_000, 9_500_000]
     );
-    let half = shorten::at_half_time(&scenario()).expect("it is long enough");
+    let half = shorten::at_half_time(&scenario()).expect("the times can be halved");
     assert_eq!(
         shorten::scheduled_times(&half),
         [500_000, 1_000_000, 1_500_000, 5_000_000]
     );
 
-    let ended = shorten::ended_at(&scenario(), 2_000_000).expect("it is longer");
+    let ended =
+        shorten::ended_at(&scenario(), 2_000_000).expect("the scenario lasts longer than 2 s");
     assert_valid(&ended);
     assert_eq!(
         (values_of(&ended, "duration"), ended.plan.ops.len()),
@@ -303,8 +304,8 @@ fn explicit_operations_keep_the_permission_to_reconfigure() {
     assert!(reconfigured.count() > 0, "{history:?}");
 }
 
-/// Asserts that the explicit form of a scenario issues the same requests, more than `least` of
-/// them. Returns its history.
+/// Asserts that a scenario issues more than `least` requests, and the same ones once its workloads
+/// become explicit operations. Returns the history of the explicit run.
 fn assert_same_requests_when_explicit(scenario: &Scenario, least: usize) -> Vec<HistoryEvent> {
     let requests = |history: &[HistoryEvent]| -> Vec<_> {
         let end = scenario.plan.safety_us;
@@ -394,7 +395,7 @@ fn a_recipe_may_stay_when_other_workloads_become_explicit() {
     let of_1 = held.holds.iter().filter(|hold| hold.client == 1).count();
     assert!(of_1 > 0);
     assert_eq!(without_1.holds.len(), count - of_1);
-    assert_valid(&shorten::at_half_time(held).expect("it can be shorter"));
+    assert_valid(&shorten::at_half_time(held).expect("the times can be halved"));
 }
 
 /// Faults that name a removed copy are dropped, and a renamed copy is renamed in its faults.
@@ -416,7 +417,12 @@ fn copies_are_removed_but_the_program_stays() {
         "#,
     );
     let fewer = |at| remove::with_fewer_copies(&scenario, at);
-    let actions = |at| values_of(&fewer(at).flatten().expect("there are fewer"), "do");
+    let actions = |at| {
+        values_of(
+            &fewer(at).flatten().expect("the candidate has fewer copies"),
+            "do",
+        )
+    };
     assert_eq!(actions(0), ["{ client_pause = [\"worker\"] }"]);
     assert_eq!(
         actions(1),
@@ -426,7 +432,10 @@ fn copies_are_removed_but_the_program_stays() {
         ]
     );
     assert_eq!(
-        values_of(&fewer(2).flatten().expect("three"), "copies"),
+        values_of(
+            &fewer(2).flatten().expect("a candidate with three copies"),
+            "copies"
+        ),
         ["3"]
     );
     assert_eq!(fewer(3), None);

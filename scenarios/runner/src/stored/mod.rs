@@ -12,13 +12,14 @@ use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::{RunReport, Topic};
 
-/// The check of a program that failed. Its fingerprint needs the program's output.
+/// The name of the check that reports a failed program. Its fingerprint needs the program's output.
 pub const PROGRAM: &str = "program";
 
 /// A line of `messages.tsv`.
 struct Pattern {
     check: &'static str,
     code: &'static str,
+    /// The regular expression that matches the message. Its named groups give the cause's fields.
     source: &'static str,
     compiled: OnceLock<Regex>,
 }
@@ -45,6 +46,7 @@ impl Pattern {
         (self.compiled).get_or_init(|| compile().expect("a test compiles every pattern"))
     }
 
+    /// Extracts the cause from `message`, or returns `None` if the pattern does not match.
     fn read(&self, message: &str) -> Option<Cause> {
         let groups = self.regex().captures(message)?;
         let mut found = Diagnosis::new(self.code, String::new());
@@ -112,9 +114,11 @@ pub fn fails_alike(saved: &RunReport, now: &RunReport) -> bool {
     }
 }
 
-/// Whether the comments of a shrunk scenario date from before violations had codes, and describe
-/// the failure with this fingerprint. They abbreviate the message, so if it is not recognized, only
-/// the checks are compared.
+/// Whether `scenario` is an old shrunk scenario whose comments describe the failure with this
+/// fingerprint. A file is old if it has no comment with a cause.
+///
+/// The comments abbreviate the message. If the message is not recognized, only the checks are
+/// compared.
 pub fn old_remarks_describe(scenario: &str, fingerprint: &Fingerprint) -> bool {
     static SHOWS: LazyLock<Regex> = LazyLock::new(|| {
         let pattern = concat!(

@@ -5,13 +5,14 @@ use zabsim_format::library;
 use zabsim_runner::run::run_scenario;
 use zabsim_types::run::{RunReport, Verdict};
 
+/// Runs a 20-second scenario with the additional TOML in `rest`.
 fn run(rest: &str) -> RunReport {
-    run_all_of(&format!(
+    run_toml(&format!(
         "name = \"own\"\nduration = \"20s\"\nsession_timeout = \"3s\"\n{rest}"
     ))
 }
 
-fn run_all_of(text: &str) -> RunReport {
+fn run_toml(text: &str) -> RunReport {
     let scenario = Scenario::parse("own", text).unwrap_or_else(|error| panic!("{error}"));
     let again = Scenario::parse("again", &scenario.to_toml());
     assert_eq!(
@@ -22,8 +23,9 @@ fn run_all_of(text: &str) -> RunReport {
     run_scenario(&scenario, "own", 1, false).report
 }
 
+/// Returns the verdict, the violated check and its message.
 fn violation(report: &RunReport) -> (Verdict, &str, &str) {
-    let found = report.violation.as_ref().expect("it exists");
+    let found = report.violation.as_ref().expect("the run has a violation");
     (report.verdict, &found.check, &found.message)
 }
 
@@ -33,7 +35,7 @@ fn op(client: u32, at_s: u32, what: &str, rest: &str) -> String {
 }
 
 const CREATE_EPHEMERAL: &str = "create = \"/office\", mode = \"ephemeral\"";
-const CUT: &str = "[[fault]]\nat = \"2s\"\ndo = { client_cut = [1] }\nfor = \"8s\"\n";
+const CUT_CLIENT_1: &str = "[[fault]]\nat = \"2s\"\ndo = { client_cut = [1] }\nfor = \"8s\"\n";
 
 #[test]
 fn an_operation_begins_and_ends_a_claim() {
@@ -41,7 +43,7 @@ fn an_operation_begins_and_ends_a_claim() {
     let until = |until: &str| {
         let claims = format!("claims = {{ what = \"office\"{until} }}");
         run(&[
-            CUT.to_string(),
+            CUT_CLIENT_1.to_string(),
             op(1, 1, CREATE_EPHEMERAL, &claims),
             op(2, 8, CREATE_EPHEMERAL, "claims = \"office\""),
         ]
@@ -76,7 +78,7 @@ fn an_operation_begins_and_ends_a_claim() {
 /// later.
 #[test]
 fn a_client_is_not_blamed_for_an_early_session_end() {
-    let report = run_all_of(
+    let report = run_toml(
         r#"
             name = "early"
             duration = "12s"
@@ -150,16 +152,16 @@ fn a_late_write_of_a_former_holder_fails_the_run() {
     assert!(report.unmet.is_empty(), "{:?}", report.unmet);
 }
 
-const IN_TURN: &str = "claims = { what = \"ledger\", in_turn = true, for = \"3s\" }";
-const QUEUES: &str = "create = \"/lock/n-\", mode = \"ephemeral_sequential\"";
+const CLAIM_WHEN_FIRST: &str = "claims = { what = \"ledger\", in_turn = true, for = \"3s\" }";
+const CREATE_LOCK_NODE: &str = "create = \"/lock/n-\", mode = \"ephemeral_sequential\"";
 
 #[test]
 fn a_scripted_lock_passes_between_clients_in_order() {
     let report = run(&[
         op(1, 1, "create = \"/lock\"", ""),
-        op(1, 2, QUEUES, IN_TURN),
-        op(2, 3, QUEUES, IN_TURN),
-        op(3, 4, QUEUES, IN_TURN),
+        op(1, 2, CREATE_LOCK_NODE, CLAIM_WHEN_FIRST),
+        op(2, 3, CREATE_LOCK_NODE, CLAIM_WHEN_FIRST),
+        op(3, 4, CREATE_LOCK_NODE, CLAIM_WHEN_FIRST),
         op(1, 15, "children = \"/lock\"", "expect = { children = [] }"),
         "[expect]\n\
          examine = [\"one-holder\", \"k-exclusion\"]\n\
@@ -179,7 +181,7 @@ fn a_scripted_lock_passes_between_clients_in_order() {
 /// The violation explains that the client is waiting behind its own lock node.
 #[test]
 fn a_client_behind_its_own_node_is_diagnosed() {
-    let scenario = library::find("lock-waits-for-itself").expect("it is in the library");
+    let scenario = library::find("lock-waits-for-itself").expect("a library scenario");
     for seed in 1..=5 {
         let report = run_scenario(&scenario, "lock", seed, false).report;
         assert!(report.as_expected, "seed {seed}: {:?}", report.unmet);
@@ -195,7 +197,7 @@ fn a_client_behind_its_own_node_is_diagnosed() {
 
 #[test]
 fn a_resource_without_a_holder_makes_the_run_stuck() {
-    let scenario = library::find("election-node-reaped").expect("it is in the library");
+    let scenario = library::find("election-node-reaped").expect("a library scenario");
     let report = run_scenario(&scenario, "election", 1, false).report;
     assert!(report.as_expected, "{:?}", report.unmet);
     let (verdict, check, message) = violation(&report);

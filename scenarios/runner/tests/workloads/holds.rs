@@ -6,7 +6,7 @@ use zabsim_types::run::Verdict;
 
 /// Client 2 takes over while client 1 is cut off. `claim_duration` is how long client 1 keeps its
 /// claim.
-fn deposed(claim_duration: &str) -> Scenario {
+fn takeover_scenario(claim_duration: &str) -> Scenario {
     let text = format!(
         r#"
 name = "deposed"
@@ -63,7 +63,7 @@ expect = "ok"
 
 #[test]
 fn scripted_claims_are_checked() {
-    let report = run_scenario(&deposed("12s"), "deposed", 1, false).report;
+    let report = run_scenario(&takeover_scenario("12s"), "deposed", 1, false).report;
     assert_eq!(report.verdict, Verdict::Fail);
     let violation = report.violation.expect("the claims overlap");
     assert_eq!(violation.check, "one-holder");
@@ -74,13 +74,13 @@ fn scripted_claims_are_checked() {
         "{}",
         violation.message
     );
-    let report = run_scenario(&deposed("6s"), "deposed", 1, false).report;
+    let report = run_scenario(&takeover_scenario("6s"), "deposed", 1, false).report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.violation);
     assert!(report.unmet.is_empty(), "{:?}", report.unmet);
 }
 
 /// Runs a scenario in which client 1 holds an election for 15 s, starting at 3 s.
-fn elected(fault: &str, expect: &str) -> zabsim_types::run::RunReport {
+fn run_election(fault: &str, expect: &str) -> zabsim_types::run::RunReport {
     let text = format!(
         r#"
 name = "elected"
@@ -107,9 +107,9 @@ at = "8s"
 #[test]
 fn a_hold_keeps_its_term_while_its_session_survives() {
     let moved = "do = { client_move = [1] }";
-    let report = elected(moved, "held");
+    let report = run_election(moved, "held");
     assert!(report.as_expected, "{:?}", report.unmet);
-    let report = elected(moved, "never");
+    let report = run_election(moved, "never");
     let unmet = report.unmet.join("; ");
     let found = "hold-1 (client 1, election /leader, for 15s) ended as held (from 3.0";
     assert!(
@@ -118,6 +118,6 @@ fn a_hold_keeps_its_term_while_its_session_survives() {
     );
     // The session expires, and the client is reelected in a new term.
     let cut = "do = { client_cut = [1] }\nfor = \"8s\"";
-    let report = elected(cut, "interrupted");
+    let report = run_election(cut, "interrupted");
     assert!(report.as_expected, "{:?}", report.unmet);
 }

@@ -5,8 +5,8 @@ use zabsim_format::format::Scenario;
 use zabsim_runner::run::run_scenario;
 use zabsim_types::{HistoryKind, Op, OpKind};
 
-/// In particular it must not authenticate, because a failure would end the session. Creating the
-/// workload's directories is always allowed.
+/// In particular, the client must not authenticate, because a failure would end the session. It may
+/// always create the workload's directories.
 #[test]
 fn a_client_issues_only_the_configured_operations() {
     for (ops, kinds) in [
@@ -31,12 +31,12 @@ fn a_client_issues_only_the_configured_operations() {
             HistoryKind::Invoke { request, .. } => Some(request),
             _ => None,
         });
-        let is_frame = |request: &&Op| match request {
+        let is_setup_or_close = |request: &&Op| match request {
             Op::Create { path, .. } => ["/mixed", "/mixed/seq"].contains(&&**path),
             Op::CloseSession => true,
             _ => false,
         };
-        let requests = requests.filter(|request| !is_frame(request));
+        let requests = requests.filter(|request| !is_setup_or_close(request));
         let requests: BTreeSet<OpKind> = requests.map(Op::kind).collect();
         assert_eq!(requests, kinds.iter().copied().collect(), "{ops}");
     }

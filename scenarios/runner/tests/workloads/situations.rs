@@ -6,10 +6,10 @@ use zabsim_format::situations::{all, draw, share};
 use zabsim_runner::run::{Finished, run_scenario};
 use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId};
 
-/// Asserts that enough mutated runs of a situation satisfy `predicate` to make it one in 50 of all
-/// generated runs.
+/// Asserts that at least 20 in 1,000 generated runs start from the situation `name` and satisfy
+/// `predicate`. Executes only that situation's share of the 1,000 runs.
 fn assert_reached(name: &str, predicate: impl Fn(&Finished) -> bool) {
-    let swarm = library::find(library::GENERATOR).expect("the library has it");
+    let swarm = library::find(library::GENERATOR).expect("a library scenario");
     let situation = all().iter().find(|one| one.plan.name == name).expect(name);
     let starts_from_it = |seed: &u64| {
         draw(&swarm, *seed).is_some_and(|generated| generated.plan.about == situation.plan.about)
@@ -30,8 +30,8 @@ fn has_fired(run: &Finished, kind: &str) -> bool {
     run.report.faults.iter().any(|fault| fault.kind == kind)
 }
 
-/// Returns the maximum number of concurrently pending requests of one kind within any group of
-/// clients.
+/// Returns the peak number of in-flight requests that satisfy `is_of_kind`. Requests are counted
+/// separately for each `group` of clients.
 fn max_concurrent(
     run: &Finished,
     is_of_kind: fn(&Op) -> bool,
