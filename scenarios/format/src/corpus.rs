@@ -37,6 +37,7 @@ pub struct Corpus {
     entries: Vec<Entry>,
 }
 
+/// One file of a corpus.
 #[derive(Clone, Debug)]
 struct Entry {
     name: String,
@@ -145,8 +146,8 @@ impl Corpus {
             return scenario.draw(seed);
         }
         let all: Vec<&Scenario> = self.entries.iter().map(|entry| &entry.scenario).collect();
-        let like = *stream.pick(&all);
-        let from = mutation::begin(like, scenario);
+        let base = *stream.pick(&all);
+        let from = mutation::begin(base, scenario);
         let changes = 1 + stream.below(MUTATIONS_MAX);
         let varied = mutation::change(from, &all, changes, &mut stream);
         mutation::finish(varied, scenario, seed)
@@ -162,21 +163,21 @@ impl Entry {
         let shown = file.display();
         let mut text = read_bounded(file, BYTES_MAX, "scenario")
             .map_err(|reason| format!("{shown}: {reason}"))?;
-        if name_of(&text) != name
+        if entry_file_name(&text) != name
             && let Ok(scenario) = Scenario::parse(&name, &text)
         {
             // Normalize the text, because editors change whitespace and line endings.
             text = scenario.to_toml();
-            if name_of(&text) != name {
+            if entry_file_name(&text) != name {
                 // The first release used this name for the section.
                 text = text.replacen("\n[environment]\n", "\n[climate]\n", 1);
             }
         }
-        if name_of(&text) != name {
+        if entry_file_name(&text) != name {
             return Err(format!(
                 "{shown}: not a corpus entry, or damaged: the hash of its text is {}, which \
                  differs from its name\nhint: restore the file or remove it from the corpus",
-                name_of(&text)
+                entry_file_name(&text)
             ));
         }
         let scenario =
@@ -194,7 +195,7 @@ impl Entry {
     }
 }
 
-fn name_of(text: &str) -> String {
+fn entry_file_name(text: &str) -> String {
     format!("{:016x}.toml", xxh3_64(text.as_bytes()))
 }
 
@@ -217,11 +218,11 @@ pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(),
     // affect the hash.
     scenario.plan.about.clear();
     let text = scenario.to_toml();
-    replace(&dir.join(name_of(&text)), &text)
+    replace(&dir.join(entry_file_name(&text)), &text)
 }
 
-/// Undoes a campaign's additions. Removes the entries in `added` from both `added` and the corpus
-/// in `dir`, but keeps those in `dir` that the snapshot `frozen` already had.
+/// Undoes a campaign's additions, which are the entries in the directory `added`. Deletes each from
+/// `added`. Also deletes it from the corpus in `dir`, unless the snapshot `frozen` already had it.
 pub fn take_back(dir: &Path, added: &Path, frozen: &Path) -> Result<(), String> {
     for entry in &Corpus::read(added)?.entries {
         if !frozen.join(&entry.name).exists() {
@@ -253,9 +254,10 @@ mod tests {
 
     fn corpus(temp_dir: &Path, seeds: std::ops::Range<u64>) -> Corpus {
         for seed in seeds {
-            add(temp_dir, &swarm().draw(seed), vec!["sync-diff".to_string()]).expect("writes");
+            add(temp_dir, &swarm().draw(seed), vec!["sync-diff".to_string()])
+                .expect("the write succeeds");
         }
-        Corpus::read(temp_dir).expect("reads")
+        Corpus::read(temp_dir).expect("the read succeeds")
     }
 
     #[test]
@@ -263,9 +265,11 @@ mod tests {
         let temp_dir = tempfile::tempdir().expect("a directory");
         let corpus = corpus(temp_dir.path(), 1..9);
         let other_dir = tempfile::tempdir().expect("a directory");
-        let copy = corpus.freeze(other_dir.path()).expect("copies");
+        let copy = corpus
+            .freeze(other_dir.path())
+            .expect("the corpus is copied");
         assert_eq!(copy.hash(), corpus.hash());
-        let copy = Corpus::read(other_dir.path()).expect("reads");
+        let copy = Corpus::read(other_dir.path()).expect("the read succeeds");
         let mut changed = 0;
         for seed in 0..300 {
             let generated = corpus.draw(&swarm(), seed);
@@ -297,9 +301,9 @@ mod tests {
         let worker = with("[[program]]\nname = \"worker\"\nrun = [\"b\"]\n");
         let temp_dir = tempfile::tempdir().expect("a directory");
         for seed in 1..9 {
-            add(temp_dir.path(), &master.draw(seed), Vec::new()).expect("writes");
+            add(temp_dir.path(), &master.draw(seed), Vec::new()).expect("the write succeeds");
         }
-        let corpus = Corpus::read(temp_dir.path()).expect("reads");
+        let corpus = Corpus::read(temp_dir.path()).expect("the read succeeds");
         for scenario in [worker, swarm()] {
             for seed in 0..60 {
                 let generated = corpus.draw(&scenario, seed);
@@ -326,8 +330,8 @@ mod tests {
             &with_bug.draw(3),
             vec!["sync-trunc".to_string()],
         )
-        .expect("writes");
-        let corpus = Corpus::read(temp_dir.path()).expect("reads");
+        .expect("the write succeeds");
+        let corpus = Corpus::read(temp_dir.path()).expect("the read succeeds");
         assert!((0..40).all(|seed| corpus.draw(&swarm(), seed).plan.bugs.is_empty()));
     }
 
@@ -338,9 +342,9 @@ mod tests {
         let before = corpus(temp_dir.path(), 1..3);
         for entry in &before.entries {
             let saved = format!("\u{feff}{}", entry.text.trim_end().replace('\n', "\r\n"));
-            fs::write(temp_dir.path().join(&entry.name), saved).expect("writes");
+            fs::write(temp_dir.path().join(&entry.name), saved).expect("the write succeeds");
         }
-        let again = Corpus::read(temp_dir.path()).expect("reads");
+        let again = Corpus::read(temp_dir.path()).expect("the read succeeds");
         let text = |corpus: &Corpus| {
             corpus
                 .entries
@@ -357,7 +361,7 @@ mod tests {
         let found = corpus(temp_dir.path(), 1..2);
         let file = temp_dir.path().join(&found.entries[0].name);
         let text = found.entries[0].text.clone();
-        fs::write(&file, &text[..text.len() / 2]).expect("writes");
+        fs::write(&file, &text[..text.len() / 2]).expect("the write succeeds");
         let error = Corpus::read(temp_dir.path()).expect_err("a truncated file");
         assert!(error.contains(&found.entries[0].name), "{error}");
         assert!(
@@ -369,14 +373,18 @@ mod tests {
             ("servers = 0\n", "name"),
             (&swarm().to_toml(), "must not have a [random]"),
         ] {
-            let file = temp_dir.path().join(name_of(text));
-            fs::write(&file, text).expect("writes");
+            let file = temp_dir.path().join(entry_file_name(text));
+            fs::write(&file, text).expect("the write succeeds");
             let error = Corpus::read(temp_dir.path()).expect_err(reason);
             assert!(error.contains(reason), "{error}");
             fs::remove_file(&file).expect("the file exists");
         }
-        fs::write(temp_dir.path().join("README"), "what this is").expect("writes");
-        assert!(Corpus::read(temp_dir.path()).expect("reads").is_empty());
+        fs::write(temp_dir.path().join("README"), "what this is").expect("the write succeeds");
+        assert!(
+            Corpus::read(temp_dir.path())
+                .expect("the read succeeds")
+                .is_empty()
+        );
         let error = Corpus::read(&temp_dir.path().join("none")).expect_err("a missing directory");
         assert!(error.contains("cannot read the corpus"), "{error}");
     }

@@ -17,14 +17,14 @@ impl Scenario {
         if let Some(profile) = generated.random.take() {
             let faults = zabsim_simulator::draw_faults(seed, &profile, &generated.plan);
 
-            let of_programs = zabsim_simulator::draw_host_faults(
+            let host_faults = zabsim_simulator::draw_host_faults(
                 seed,
                 &profile,
                 &generated.plan,
                 &generated.programs,
             );
             generated.plan.faults.extend(faults);
-            generated.plan.faults.extend(of_programs);
+            generated.plan.faults.extend(host_faults);
         }
         generated.seed = Some(seed);
         generated

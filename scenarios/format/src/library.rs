@@ -48,6 +48,7 @@ pub fn find_named(name: &OsStr) -> Result<Scenario, FormatError> {
     Scenario::parse(&file, &text)
 }
 
+/// Returns the display name and the text of a scenario file.
 fn read_file(path: &Path) -> Result<(String, String), FormatError> {
     let file = path.to_string_lossy().into_owned();
     match read_bounded(path, BYTES_MAX, "scenario") {

@@ -13,13 +13,13 @@ use zabsim_types::Time;
 
 /// The maximum number of faults copied from another scenario in one mutation, excluding their
 /// dependencies.
-const GRAFTED: u64 = 3;
+const COPIED_FAULTS_MAX: u64 = 3;
 /// The maximum number of faults in a mutated scenario. More would only add noise.
 const FAULTS_MAX: usize = 400;
 
-/// Starts from `like`, but with the programs and the kind of servers of `scenario`.
-pub(super) fn begin(like: &Scenario, scenario: &Scenario) -> Scenario {
-    let mut out = like.clone();
+/// Returns a copy of `base` to mutate. The copy takes its programs and `[server]` from `scenario`.
+pub(super) fn begin(base: &Scenario, scenario: &Scenario) -> Scenario {
+    let mut out = base.clone();
     out.programs.clone_from(&scenario.programs);
     let servers = &scenario.plan.ensemble.foreign;
     out.plan.ensemble.foreign.clone_from(servers);
@@ -64,6 +64,7 @@ pub(super) fn finish(mut out: Scenario, scenario: &Scenario, seed: u64) -> Scena
     out
 }
 
+/// Applies one random mutation. `number` identifies it in the labels of any added faults.
 fn mutate_once(out: &mut Scenario, all: &[&Scenario], number: u64, stream: &mut Stream) {
     let tick_us = u64::from(out.plan.ensemble.tick_ms) * 1_000;
     let faults = out.plan.faults.len() as u64;
@@ -86,11 +87,11 @@ fn mutate_once(out: &mut Scenario, all: &[&Scenario], number: u64, stream: &mut 
                 &out.plan,
                 &out.programs,
             ));
-            graft(out, &generated, number, stream);
+            copy_faults(out, &generated, number, stream);
         }
         6 => {
             let other = stream.pick(all).plan.faults.clone();
-            graft(out, &other, number, stream);
+            copy_faults(out, &other, number, stream);
         }
         7 => random::regenerate_environment(out, stream),
         _ => random::regenerate_limits(out, stream),
@@ -99,7 +100,7 @@ fn mutate_once(out: &mut Scenario, all: &[&Scenario], number: u64, stream: &mut 
 
 /// Mutates a fault's time, event count, delay, duration or crash point.
 fn mutate_fault(fault: &mut Fault, tick_us: u64, stream: &mut Stream) {
-    let times = |us: u64, stream: &mut Stream| us * *stream.pick(&[1, 2, 3, 6, 8, 16]) / 4;
+    let scale = |us: u64, stream: &mut Stream| us * *stream.pick(&[1, 2, 3, 6, 8, 16]) / 4;
     match (&mut fault.trigger, stream.below(3)) {
         (Trigger::At(at), 0 | 1) => {
             let ticks = stream.range((0, 10)) * tick_us / 2;
@@ -109,25 +110,25 @@ fn mutate_fault(fault: &mut Fault, tick_us: u64, stream: &mut Stream) {
             };
         }
         (Trigger::On { nth, .. }, 0) => *nth = 1 + stream.below(u64::from(*nth) * 2) as u32,
-        (Trigger::On { not_before, .. }, 1) => *not_before = Time(times(not_before.0, stream)),
-        (Trigger::After { delay_us, .. }, 0 | 1) => *delay_us = times(*delay_us, stream),
+        (Trigger::On { not_before, .. }, 1) => *not_before = Time(scale(not_before.0, stream)),
+        (Trigger::After { delay_us, .. }, 0 | 1) => *delay_us = scale(*delay_us, stream),
         _ => match (&mut fault.action, &mut fault.lasts_us) {
             (Action::Crash { after_effects, .. }, _) if stream.per_mille(500) => {
                 *after_effects = stream.below(8) as u32;
             }
-            (_, Some(duration_us)) => *duration_us = times(*duration_us, stream).max(1_000),
+            (_, Some(duration_us)) => *duration_us = scale(*duration_us, stream).max(1_000),
             _ => {}
         },
     }
 }
 
 /// Copies a few random faults from `from`, together with the faults that their triggers depend on.
-fn graft(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Stream) {
+fn copy_faults(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Stream) {
     if from.is_empty() {
         return;
     }
     let mut labels: BTreeMap<String, String> = BTreeMap::new();
-    for _ in 0..1 + stream.below(GRAFTED) {
+    for _ in 0..1 + stream.below(COPIED_FAULTS_MAX) {
         let mut chain = vec![stream.pick(from)];
         while let Some(before) = dependency(chain[chain.len() - 1]) {
             let Some(fault) = from.iter().find(|fault| fault.label == *before) else {
@@ -164,6 +165,7 @@ fn graft(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Stream) {
     }
 }
 
+/// Returns the label of the fault that this fault's trigger waits for, if any.
 fn dependency(fault: &Fault) -> Option<&String> {
     match &fault.trigger {
         Trigger::After { label, .. } => Some(label),
@@ -172,7 +174,8 @@ fn dependency(fault: &Fault) -> Option<&String> {
     }
 }
 
-/// Retargets faults on programs that this scenario lacks, or removes them if it has no programs.
+/// Redirects each fault that names a missing program to one of the scenario's programs. Removes the
+/// faults that are still invalid, for example because the scenario has no programs.
 fn retarget_programs(out: &mut Scenario) {
     let all = ProgramSpec::all_names(&out.programs);
     let rename = |name: &str| match out.programs.iter().any(|program| program.is_called(name)) {

@@ -23,7 +23,7 @@ use zabsim_workloads::{MIXED, Workload, WorkloadKind};
 /// the name, fault profile and expectations, comes from `scenario`.
 pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     let part = |purpose| Stream::new(seed, purpose, 0);
-    let ensemble = ensemble(&mut part(streams::SWARM_ENSEMBLE));
+    let ensemble = sample_ensemble(&mut part(streams::SWARM_ENSEMBLE));
     let climate = sample_environment(&mut part(streams::SWARM_CLIMATE), &ensemble);
     let mut stream = part(streams::SWARM_RUN);
     // 30 to 90 ticks, clamped to keep runs affordable.
@@ -31,16 +31,15 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     let safety_us = (stream.range((30, 90)) * tick_us).clamp(10_000_000, 40_000_000);
     let clients = 1 + stream.below(6) as u32;
     let session_timeout_ms = ensemble.tick_ms * stream.range((5, 20)) as u32;
-    // The servers left broken are chosen from the initial members, so this excludes
-    // reconfiguration.
+    // `leave_broken` chooses among the initial members, so it cannot be combined with joiners.
     let leave_broken = stream.per_mille(150) && ensemble.joiners == 0;
     let some = |_: &u32| stream.per_mille(500);
     let read_only_clients = match ensemble.read_only_mode {
         true => (1..=clients).filter(some).collect(),
         false => Vec::new(),
     };
-    let mut workloads = workloads(&mut part(streams::SWARM_WORKLOADS), clients, tick_us);
-    readers(&mut part(streams::SWARM_READERS), clients, &mut workloads);
+    let mut workloads = sample_workloads(&mut part(streams::SWARM_WORKLOADS), clients, tick_us);
+    add_read_only_clients(&mut part(streams::SWARM_READERS), clients, &mut workloads);
     let mut generator = OpGenerator {
         stream: part(streams::SWARM_OPERATIONS),
         clients,
@@ -53,7 +52,7 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
         // ZooKeeper refuses to start if there is one voter and there are other servers.
         ensemble.voters = 2;
     }
-    generator.all(&mut ensemble);
+    generator.schedule_all(&mut ensemble);
     let ops = generator.ops;
     let expect = Expect {
         outcomes: vec![Vec::new(); ops.len()],
@@ -80,7 +79,7 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
 }
 
 /// Samples a value from `(weight, value)` pairs.
-fn weighted(stream: &mut Stream, of: &[(u64, u32)]) -> u32 {
+fn sample_weighted(stream: &mut Stream, of: &[(u64, u32)]) -> u32 {
     let all = of.iter().map(|(weight, _)| weight).sum();
     let mut at = stream.below(all);
     for (weight, number) in of {
@@ -92,10 +91,10 @@ fn weighted(stream: &mut Stream, of: &[(u64, u32)]) -> u32 {
     unreachable!("a number below the sum of the weights")
 }
 
-fn ensemble(stream: &mut Stream) -> Ensemble {
+fn sample_ensemble(stream: &mut Stream) -> Ensemble {
     let voters = [(1, 1), (2, 2), (8, 3), (2, 4), (5, 5), (1, 6), (1, 7)];
-    let voters = weighted(stream, &voters) as u8;
-    let observers = weighted(stream, &[(7, 0), (2, 1), (1, 2)]) as u8;
+    let voters = sample_weighted(stream, &voters) as u8;
+    let observers = sample_weighted(stream, &[(7, 0), (2, 1), (1, 2)]) as u8;
     let mut ensemble = Ensemble {
         observers,
         tick_ms: *stream.pick(&[200, 500, 500, 500, 1_000]),
@@ -104,7 +103,7 @@ fn ensemble(stream: &mut Stream) -> Ensemble {
         sweep_interval_ms: *stream.pick(&[2_000, 5_000, 60_000]),
         ..Ensemble::of(voters)
     };
-    limits(&mut ensemble, stream);
+    sample_limits(&mut ensemble, stream);
     ensemble.local_sessions = stream.per_mille(150);
     ensemble.upgrade_local_sessions = !(ensemble.local_sessions && stream.per_mille(300));
     ensemble.read_only_mode = stream.per_mille(150);
@@ -117,7 +116,7 @@ fn ensemble(stream: &mut Stream) -> Ensemble {
     }
     let servers: Vec<ServerId> = (1..=voters).map(ServerId).collect();
     match stream.below(10) {
-        0 if voters > 2 => ensemble.weights = weights(stream, &servers),
+        0 if voters > 2 => ensemble.weights = sample_weights(stream, &servers),
         1 if voters > 3 => {
             let size = 1 + stream.below(3) as usize;
             ensemble.groups = servers.chunks(size).map(<[ServerId]>::to_vec).collect();
@@ -146,29 +145,31 @@ const SUPER: &str = "super:test";
 const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 
 /// The time of the first authentication, in microseconds.
-const EARLY_US: u64 = 1_000_000;
+const FIRST_AUTH_US: u64 = 1_000_000;
 
 /// How long before a privileged request the client authenticates, in microseconds.
 const AUTH_LEAD_US: u64 = 200_000;
 
 impl OpGenerator {
-    fn all(&mut self, ensemble: &mut Ensemble) {
+    /// Schedules the reconfigurations, authentication and quotas. Configures the super user in
+    /// `ensemble` if they need one.
+    fn schedule_all(&mut self, ensemble: &mut Ensemble) {
         let may_change = ensemble.joiners > 0;
         if may_change || self.stream.per_mille(100) {
             ensemble.rules.super_digest = Some(SUPER_DIGEST.into());
         }
         if may_change {
-            self.reconfigurations(ensemble);
+            self.schedule_reconfigurations(ensemble);
         } else if ensemble.rules.super_digest.is_some() {
-            let (client, at_us) = (self.client(), self.random_time_us());
+            let (client, at_us) = (self.random_client(), self.random_time_us());
             self.authenticate(client, at_us);
         }
         if ensemble.rules.enforce_quota || self.stream.per_mille(80) {
-            self.quotas();
+            self.schedule_quotas();
         }
     }
 
-    fn client(&mut self) -> u32 {
+    fn random_client(&mut self) -> u32 {
         1 + self.stream.below(u64::from(self.clients)) as u32
     }
 
@@ -187,20 +188,20 @@ impl OpGenerator {
     }
 
     /// Schedules a few reconfigurations, which may overlap and may fail.
-    fn reconfigurations(&mut self, ensemble: &Ensemble) {
-        let client = self.client();
+    fn schedule_reconfigurations(&mut self, ensemble: &Ensemble) {
+        let client = self.random_client();
         // Authenticate once before any fault, so that the client's identity is known, and again
         // before each request, because its session may have ended.
-        self.authenticate(client, EARLY_US);
+        self.authenticate(client, FIRST_AUTH_US);
         for _ in 0..1 + self.stream.below(5) {
             let at_us = self.random_time_us();
             self.authenticate(client, at_us - AUTH_LEAD_US);
-            let op = self.reconfiguration(ensemble);
+            let op = self.random_reconfiguration(ensemble);
             self.schedule(client, at_us, op);
         }
     }
 
-    fn reconfiguration(&mut self, ensemble: &Ensemble) -> Op {
+    fn random_reconfiguration(&mut self, ensemble: &Ensemble) -> Op {
         let all = ensemble.servers();
         let line = |server: u32, stream: &mut Stream| {
             let role = match stream.per_mille(800) {
@@ -243,8 +244,8 @@ impl OpGenerator {
     }
 
     /// Sets quotas on the mixed workload's nodes. Some are low enough to be exceeded.
-    fn quotas(&mut self) {
-        let (client, at_us) = (self.client(), self.random_time_us() / 2);
+    fn schedule_quotas(&mut self) {
+        let (client, at_us) = (self.random_client(), self.random_time_us() / 2);
         let hard = if self.stream.per_mille(500) {
             "count=-1,bytes=-1=;byteHardLimit=40;countHardLimit=12"
         } else {
@@ -286,12 +287,12 @@ pub(crate) fn regenerate_environment(scenario: &mut Scenario, stream: &mut Strea
 
 /// Regenerates the snapshot and log limits.
 pub(crate) fn regenerate_limits(scenario: &mut Scenario, stream: &mut Stream) {
-    limits(&mut scenario.plan.ensemble, stream);
+    sample_limits(&mut scenario.plan.ensemble, stream);
 }
 
 /// Samples snapshot and log limits. Most are small, so that snapshots and log truncation happen
 /// often.
-fn limits(ensemble: &mut Ensemble, stream: &mut Stream) {
+fn sample_limits(ensemble: &mut Ensemble, stream: &mut Stream) {
     ensemble.snap_count = *stream.pick(&[10, 30, 100, 400, 100_000]);
     ensemble.commit_log_count = *stream.pick(&[5, 20, 100, 500]);
     ensemble.disk_diff_bytes_max = *stream.pick(&[0, 4_000, 1 << 20, 1 << 20]);
@@ -299,10 +300,15 @@ fn limits(ensemble: &mut Ensemble, stream: &mut Stream) {
 }
 
 /// Samples a weight from 0 to 3 for each server, with at least one positive weight.
-fn weights(stream: &mut Stream, servers: &[ServerId]) -> BTreeMap<ServerId, u32> {
+fn sample_weights(stream: &mut Stream, servers: &[ServerId]) -> BTreeMap<ServerId, u32> {
     let mut weights: BTreeMap<ServerId, u32> = servers
         .iter()
-        .map(|server| (*server, weighted(stream, &[(1, 0), (4, 1), (2, 2), (1, 3)])))
+        .map(|server| {
+            (
+                *server,
+                sample_weighted(stream, &[(1, 0), (4, 1), (2, 2), (1, 3)]),
+            )
+        })
         .collect();
     weights.insert(*stream.pick(servers), 2);
     weights
@@ -312,11 +318,11 @@ fn sample_environment(stream: &mut Stream, ensemble: &Ensemble) -> Environment {
     // A round trip must take far less than a tick, because leaders and learners time out after a
     // few ticks.
     let one_way_us_max = u64::from(ensemble.tick_ms) * 1_000 / 20;
-    let fitting = |(min, max): (u64, u64)| (min.min(one_way_us_max), max.min(one_way_us_max));
+    let capped = |(min, max): (u64, u64)| (min.min(one_way_us_max), max.min(one_way_us_max));
     Environment {
-        link_us: fitting(*stream.pick(&[(50, 200), (200, 1_000), (200, 20_000), (5_000, 40_000)])),
+        link_us: capped(*stream.pick(&[(50, 200), (200, 1_000), (200, 20_000), (5_000, 40_000)])),
         client_link_us: *stream.pick(&[(1_000, 3_000), (1_000, 10_000), (5_000, 30_000)]),
-        fsync_us: fitting(*stream.pick(&[(0, 100), (500, 3_000), (500, 3_000), (2_000, 30_000)])),
+        fsync_us: capped(*stream.pick(&[(0, 100), (500, 3_000), (500, 3_000), (2_000, 30_000)])),
         // Slow reads let the state change while a read is in progress.
         read_us: *stream.pick(&[(200, 2_000), (200, 2_000), (2_000, 80_000)]),
         stage_us: *stream.pick(&[(0, 0), (0, 200), (0, 200), (0, 4_000)]),
@@ -327,10 +333,10 @@ fn sample_environment(stream: &mut Stream, ensemble: &Ensemble) -> Environment {
 }
 
 /// Samples one to three kinds of workload, and occasionally five.
-fn workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Workload> {
+fn sample_workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Workload> {
     let mut kinds = WorkloadKind::DRAWN.to_vec();
     stream.shuffle(&mut kinds);
-    let count = weighted(stream, &[(4, 1), (5, 2), (3, 3), (1, 5)]) as usize;
+    let count = sample_weighted(stream, &[(4, 1), (5, 2), (3, 3), (1, 5)]) as usize;
     kinds.truncate(count);
     // Lengthen the pauses, so that several workloads together add no more load than one.
     let slower = count as u64 * u64::from(clients).div_ceil(2);
@@ -342,7 +348,7 @@ fn workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Workload> {
             false => Vec::new(),
         };
         let ops = match kind {
-            WorkloadKind::Mixed if stream.per_mille(600) => some_ops(stream),
+            WorkloadKind::Mixed if stream.per_mille(600) => sample_op_kinds(stream),
             _ => Vec::new(),
         };
         Workload {
@@ -352,8 +358,8 @@ fn workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Workload> {
             clients,
             think_us: (think_us.0 * slower, think_us.1 * slower),
             is_open: false,
-            // The longest holds overlap faults and session expiry, but still let every waiter take
-            // its turn within the recovery time limit.
+            // The longest holds overlap faults and session expiry, but still let every waiter
+            // acquire the lock within the recovery time limit.
             hold_us: *stream.pick(&[
                 (1_000, 50_000),
                 (50_000, 500_000),
@@ -376,7 +382,7 @@ const READS: [OpKind; 4] = [
 
 /// Sometimes makes a subset of the clients read-only. They never block on a write, so they keep
 /// using a server that can no longer commit.
-fn readers(stream: &mut Stream, clients: u32, workloads: &mut Vec<Workload>) {
+fn add_read_only_clients(stream: &mut Stream, clients: u32, workloads: &mut Vec<Workload>) {
     let some = stream.per_mille(400);
     let (readers, others): (Vec<u32>, Vec<u32>) =
         (1..=clients).partition(|_| some && stream.per_mille(500));
@@ -396,7 +402,7 @@ fn readers(stream: &mut Stream, clients: u32, workloads: &mut Vec<Workload>) {
 
 /// Selects about half of the mixed workload's operations. `create` is always included because the
 /// others need nodes.
-fn some_ops(stream: &mut Stream) -> Vec<OpKind> {
+fn sample_op_kinds(stream: &mut Stream) -> Vec<OpKind> {
     let all = MIXED.iter().map(|(_, kind)| *kind);
     // Authentication is already rare, so it is always included too.
     let always = |kind: &OpKind| matches!(kind, OpKind::Create | OpKind::AddAuth);
@@ -450,7 +456,7 @@ mod tests {
 
     /// Every feature occurs with some seeds, and most seeds omit most features.
     #[test]
-    fn seeds_differ_in_everything() {
+    fn each_feature_occurs_in_its_share_of_seeds() {
         let generated = (0..)
             .map(swarm)
             .filter(|generated| !is_situation(generated));

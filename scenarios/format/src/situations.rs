@@ -15,13 +15,14 @@ use zabsim_support::streams;
 /// Name and TOML text of each situation, sorted by name.
 static SITUATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
-/// The number of seeds per 1,000 that start from a given situation. It is above one in 50 because a
-/// mutation may undo the situation.
+/// The number of seeds per 1,000 that start from a given situation. The goal is to reach its state
+/// in 20 runs per 1,000, and the margin allows for mutations that undo it.
 const EACH_PER_MILLE: u32 = 24;
-/// The higher share of a situation that targets a rare mark, which only some of its runs reach.
+/// The number of seeds per 1,000 for a situation that targets a coverage mark. It is higher because
+/// only some of those runs reach the mark.
 const FOR_A_MARK_PER_MILLE: u32 = 36;
 /// The distribution of the number of mutations. It is low so that the situation usually survives.
-const CHANGES: [u64; 5] = [0, 0, 0, 1, 2];
+const MUTATION_COUNTS: [u64; 5] = [0, 0, 0, 1, 2];
 /// The number of situation runs per 1,000 that also get random faults.
 const RANDOM_FAULTS_PER_MILLE: u32 = 200;
 
@@ -72,7 +73,7 @@ pub fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
         sample < end
     })?;
     let from = mutation::begin(situation, scenario);
-    let changes = *stream.pick(&CHANGES);
+    let changes = *stream.pick(&MUTATION_COUNTS);
     let varied = mutation::change(from, &all, changes, &mut stream);
     let mut out = mutation::finish(varied, scenario, seed);
     out.plan.about.clone_from(&situation.plan.about);
@@ -87,7 +88,7 @@ mod tests {
     use crate::library;
     use std::collections::BTreeMap;
 
-    /// Only the remaining seeds can find states that no situation anticipates.
+    /// Seeds without a situation are needed to find the states that no situation anticipates.
     #[test]
     fn a_fifth_of_the_seeds_have_no_situation() {
         assert!(all().iter().map(share).sum::<u32>() <= 800);

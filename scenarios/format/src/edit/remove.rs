@@ -21,6 +21,7 @@ pub fn without_faults(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
+/// Removes the fault at index `at`, and any dependents that cannot inherit its trigger.
 fn remove_fault(scenario: &mut Scenario, at: usize) {
     if at >= scenario.plan.faults.len() {
         return;
@@ -120,7 +121,7 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
         true => client - moved,
         false => client,
     };
-    let close_up = |clients: &mut Vec<u32>| {
+    let remove_and_renumber = |clients: &mut Vec<u32>| {
         clients.retain(|client| !removed(*client));
         clients
             .iter_mut()
@@ -135,16 +136,17 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     for hold in &mut out.holds {
         hold.client = renumbered(hold.client);
     }
-    // An empty list means all clients or any client, so remove whatever named only removed clients.
+    // An empty list means all clients or any client. If a list becomes empty, remove the workload,
+    // fault or setting that has it.
     let is_orphan = |before: &[u32], after: &[u32]| !before.is_empty() && after.is_empty();
     let before = out.plan.read_only_clients.clone();
-    close_up(&mut out.plan.read_only_clients);
+    remove_and_renumber(&mut out.plan.read_only_clients);
     if is_orphan(&before, &out.plan.read_only_clients) {
         out.plan.ensemble.read_only_mode = false;
     }
     out.workloads.retain_mut(|workload| {
         let before = workload.clients.clone();
-        close_up(&mut workload.clients);
+        remove_and_renumber(&mut workload.clients);
         !is_orphan(&before, &workload.clients)
     });
     if out.plan.clients == 0 {
@@ -154,7 +156,7 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     for (index, fault) in out.plan.faults.iter_mut().enumerate() {
         each_client_list(&mut fault.action, &mut |clients| {
             let before = clients.clone();
-            close_up(clients);
+            remove_and_renumber(clients);
             if is_orphan(&before, clients) {
                 orphans.push(index);
             }
@@ -166,9 +168,9 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
-/// Reassigns one client's operations and holds to a lower-numbered client. `pair` enumerates the
-/// pairs of clients, and pairs in the wrong order change nothing. Returns `None` after the last
-/// pair.
+/// Reassigns one client's operations and holds to another client. `pair` is an index into all
+/// `(from, to)` pairs of clients. The scenario is unchanged unless `to < from`. Returns `None`
+/// after the last pair.
 pub fn handed_over(scenario: &Scenario, pair: usize) -> Option<Scenario> {
     let clients = scenario.plan.clients as usize;
     let (from, to) = (pair / clients.max(1) + 1, pair % clients.max(1) + 1);
@@ -176,14 +178,14 @@ pub fn handed_over(scenario: &Scenario, pair: usize) -> Option<Scenario> {
         return None;
     }
     let mut out = scenario.clone();
-    let of_from = |client: u32| client as usize == from && to < from;
+    let is_reassigned = |client: u32| client as usize == from && to < from;
     for op in &mut out.plan.ops {
-        if of_from(op.client) {
+        if is_reassigned(op.client) {
             op.client = to as u32;
         }
     }
     for hold in &mut out.holds {
-        if of_from(hold.client) {
+        if is_reassigned(hold.client) {
             hold.client = to as u32;
         }
     }

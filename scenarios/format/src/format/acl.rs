@@ -11,11 +11,11 @@ pub(super) fn read(value: Option<Value<'_>>) -> Result<Acl, FormatError> {
         return Ok(Acl::OPEN);
     };
     let entries = value.list()?;
-    let entries = entries.iter().map(entry).collect::<Result<_, _>>()?;
+    let entries = entries.iter().map(read_entry).collect::<Result<_, _>>()?;
     Ok(Acl::new(entries))
 }
 
-fn entry(value: &Value<'_>) -> Result<AclEntry, FormatError> {
+fn read_entry(value: &Value<'_>) -> Result<AclEntry, FormatError> {
     let text = value.str()?;
     let invalid = |what: &str| {
         value.error(format!(

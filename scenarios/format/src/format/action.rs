@@ -35,17 +35,17 @@ pub(super) fn read(table: Table<'_>) -> Result<Action, FormatError> {
     Ok(action)
 }
 
-/// Returns the action for key `name` with its defaults. Returns the variant for programs if `value`
-/// names programs.
+/// Returns the action for the key `name`, with default fields. If `value` names programs, returns
+/// the equivalent action for programs.
 fn default_action(name: &str, value: &Value<'_>) -> Result<Action, FormatError> {
     let row = Action::ROWS.iter().find(|row| row.keys.contains(&name));
     let action = (row.expect("every action key has a row").blank)();
-    let Some(of_programs) = of_programs(name) else {
+    let Some(program_action) = program_action(name) else {
         return Ok(action);
     };
     let is_for_programs_only = matches!(action, Action::Program { .. });
     if field::programs(value)?.is_some() || is_for_programs_only && value.is_str() {
-        return Ok(of_programs);
+        return Ok(program_action);
     }
     match is_for_programs_only {
         true => Err(value.error(format!(
@@ -56,8 +56,9 @@ fn default_action(name: &str, value: &Value<'_>) -> Result<Action, FormatError> 
     }
 }
 
-/// Returns the program fault for `key` with no programs named, or `None` if there is none.
-fn of_programs(key: &str) -> Option<Action> {
+/// Returns the action for `key` that targets programs, with an empty list of programs. Returns
+/// `None` if that fault cannot target programs.
+fn program_action(key: &str) -> Option<Action> {
     let row = ProgramFault::ROWS.iter().find(|row| row.keys == [key])?;
     Some(Action::Program {
         programs: Vec::new(),
@@ -81,7 +82,7 @@ fn read_fields(action: &mut Action, table: &Table<'_>) -> Result<(), FormatError
 /// Converts a fault on `"any"` client to a fault on any program. Returns `None` if the action names
 /// specific clients or has no equivalent for programs.
 pub(super) fn of_any_program(action: &Action) -> Option<Action> {
-    let mut out = of_programs(action.key())?;
+    let mut out = program_action(action.key())?;
     let mut action = action.clone();
     let mut fields = action.fields().into_iter();
     if !matches!(fields.next()?.field, Field::Clients(named, _) if named.is_empty()) {

@@ -37,6 +37,7 @@ pub fn write_fault(action: &Action, lasts_us: Option<u64>) -> String {
     )
 }
 
+/// Parses `text` as TOML and passes its top-level table to `read`.
 fn with_table<T>(
     text: &str,
     read: impl FnOnce(Table<'_>) -> Result<T, FormatError>,
@@ -76,20 +77,23 @@ mod tests {
         let error_for = |text| read_command(text).expect_err("invalid input").to_string();
         assert!(
             error_for("crsh = \"leader\"").contains("did you mean"),
-            "typo"
+            "a typo gets a suggestion"
         );
         assert!(
             error_for("crash = \"boss\"").contains("the command:1"),
-            "line"
+            "the error names the line"
         );
         assert!(
             error_for("crash leader").contains("crash = \"leader\""),
-            "TOML"
+            "a syntax error shows an example"
         );
         assert!(
             error_for("client_duplicate = \"x\"").contains("[1, 3]"),
-            "client"
+            "an invalid client shows an example"
         );
-        assert!(error_for("").contains("allowed: crash"), "nothing");
+        assert!(
+            error_for("").contains("allowed: crash"),
+            "an empty command lists the actions"
+        );
     }
 }

@@ -54,12 +54,12 @@ impl Default for Expect {
 /// The outcome of a hold.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HoldOutcome {
-    /// The client held it for its full duration in a single term. A brief disconnection that the
-    /// session survives does not end a term.
+    /// The client was the holder for the full duration, in a single term. A brief disconnection
+    /// that the session survives does not end a term.
     Held,
-    /// The client held it, but not to the end or not in a single term.
+    /// The client was the holder, but not to the end or not in a single term.
     Interrupted,
-    /// The client never held it.
+    /// The client never became the holder.
     Never,
 }
 
@@ -70,7 +70,7 @@ impl HoldOutcome {
         ("never", HoldOutcome::Never),
     ];
 
-    /// Classifies a hold by the periods in which it was held.
+    /// Classifies a hold by the periods in which its client was the holder.
     pub fn of(spans: &Spans) -> HoldOutcome {
         let Some((_, _, term)) = spans.held.first() else {
             return HoldOutcome::Never;

@@ -5,7 +5,7 @@ use super::{duration_text, quoted, target};
 use zabsim_simulator::plan::fields::Field;
 use zabsim_simulator::plan::{Target, Unsynced};
 
-/// The writer uses the first name of each value.
+/// The keywords of `unsynced`. If a value has several, the writer uses the first.
 const UNSYNCED: [(&str, Unsynced); 5] = [
     ("drawn", Unsynced::Drawn),
     ("random", Unsynced::Drawn),
@@ -19,8 +19,8 @@ pub(super) fn read(field: Field<'_>, value: &Value<'_>) -> Result<(), FormatErro
     match field {
         Field::Servers(to) | Field::OtherEnd(to) => *to = target::read(value)?,
         Field::MaybeServers(to) => *to = Some(target::read(value)?),
-        Field::Groups(to) => *to = groups(value)?,
-        Field::Clients(to, _) => *to = clients(value)?,
+        Field::Groups(to) => *to = read_groups(value)?,
+        Field::Clients(to, _) => *to = read_clients(value)?,
         Field::Programs(to) => *to = programs(value)?.unwrap_or_default(),
         Field::Micros(to) => *to = value.duration_us()?,
         Field::Millis(to) => *to = value.duration_ms()?,
@@ -67,7 +67,7 @@ pub(super) fn range((low, high): (u64, u64)) -> String {
     format!("[\"{}\", \"{}\"]", duration_text(low), duration_text(high))
 }
 
-fn groups(value: &Value<'_>) -> Result<Vec<Vec<Target>>, FormatError> {
+fn read_groups(value: &Value<'_>) -> Result<Vec<Vec<Target>>, FormatError> {
     let groups: Vec<Vec<Target>> = value
         .list()?
         .iter()
@@ -91,7 +91,7 @@ fn groups(value: &Value<'_>) -> Result<Vec<Vec<Target>>, FormatError> {
 
 /// Reads a list of client numbers, or `"any"` as an empty list. Each action defines what an empty
 /// list means.
-fn clients(value: &Value<'_>) -> Result<Vec<u32>, FormatError> {
+fn read_clients(value: &Value<'_>) -> Result<Vec<u32>, FormatError> {
     if value.is_str() {
         return match value.str()? {
             "any" => Ok(Vec::new()),

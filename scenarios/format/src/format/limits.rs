@@ -11,15 +11,16 @@ use zabsim_simulator::plan::limits::RANDOM_FAULT_TICKS_MAX;
 const WORKLOADS_PER_CLIENT_MAX: usize = 100;
 const TASKS_PER_CLIENT_MAX: usize = 2_000;
 
-/// Overlapping slowdowns add up, so each one adds work to every message or disk operation.
+/// The maximum number of faults that add delays or target programs. Overlapping slowdowns add up,
+/// so each one adds work to every message or disk operation.
 const SLOWDOWNS_MAX: usize = 10_000;
 
 pub(super) fn validate(
     scenario: &Scenario,
     locations: &SourceLocations<'_>,
 ) -> Result<(), FormatError> {
-    random_faults(scenario, locations)?;
-    slowdowns(scenario, locations)?;
+    check_random_fault_duration(scenario, locations)?;
+    check_slowdown_limit(scenario, locations)?;
     let everyone: Vec<u32> = (1..=scenario.plan.clients).collect();
     let workloads = scenario.workloads.iter().zip(&locations.workloads);
     let workloads = workloads.flat_map(|(workload, place)| {
@@ -29,16 +30,18 @@ pub(super) fn validate(
         };
         clients.iter().map(move |client| (*client, place))
     });
-    per_client(workloads, WORKLOADS_PER_CLIENT_MAX, "workloads")?;
+    check_per_client_limit(workloads, WORKLOADS_PER_CLIENT_MAX, "workloads")?;
     let holds = scenario.holds.iter().map(|hold| hold.client);
-    per_client(holds.zip(&locations.holds), TASKS_PER_CLIENT_MAX, "holds")?;
+    check_per_client_limit(holds.zip(&locations.holds), TASKS_PER_CLIENT_MAX, "holds")?;
     let ops = scenario.beliefs.keys();
     let ops = ops.map(|op| (scenario.plan.ops[*op].client, &locations.ops[*op]));
     let what = "operations with `claims`, `releases` or `as_holder_of`";
-    per_client(ops, TASKS_PER_CLIENT_MAX, what)
+    check_per_client_limit(ops, TASKS_PER_CLIENT_MAX, what)
 }
 
-fn per_client<'a>(
+/// Fails if a client has more than `max` entries. Each entry is a client number and a source
+/// location, and `what` names the entries in the error.
+fn check_per_client_limit<'a>(
     entries: impl Iterator<Item = (u32, &'a Value<'a>)>,
     max: usize,
     what: &str,
@@ -57,7 +60,10 @@ fn per_client<'a>(
     Ok(())
 }
 
-fn slowdowns(scenario: &Scenario, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
+fn check_slowdown_limit(
+    scenario: &Scenario,
+    locations: &SourceLocations<'_>,
+) -> Result<(), FormatError> {
     let faults = scenario.plan.faults.iter().zip(&locations.faults);
     let mut slowdowns = faults.filter(|(fault, _)| {
         matches!(
@@ -79,7 +85,10 @@ fn slowdowns(scenario: &Scenario, locations: &SourceLocations<'_>) -> Result<(),
     }
 }
 
-fn random_faults(scenario: &Scenario, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
+fn check_random_fault_duration(
+    scenario: &Scenario,
+    locations: &SourceLocations<'_>,
+) -> Result<(), FormatError> {
     let plan = &scenario.plan;
     let max_us = RANDOM_FAULT_TICKS_MAX * u64::from(plan.ensemble.tick_ms) * 1_000;
     let has_faults = scenario

@@ -10,7 +10,7 @@ use zabsim_simulator::plan::{Action, Plan, ProgramFault};
 /// The column at which trailing comments start.
 const COLUMN: usize = 35;
 
-fn settings(settings: &[Setting]) -> String {
+fn document_settings(settings: &[Setting]) -> String {
     let mut plain = Plan::of(3, 3);
     let line = |setting: &Setting| {
         let line = match setting.example {
@@ -30,7 +30,7 @@ fn settings(settings: &[Setting]) -> String {
 }
 
 /// Documents one row of a fault table. `action` is an instance of that row.
-fn fault<T>(row: &Row<T>, mut action: Action) -> String {
+fn document_fault<T>(row: &Row<T>, mut action: Action) -> String {
     let duration = match row.properties.lasts {
         true => " Accepts `for`.",
         false => "",
@@ -50,17 +50,17 @@ fn example(row: &Row<Action>) -> String {
     format!("# {}\n", row.kinds[0].1)
 }
 
-fn faults() -> String {
+fn document_faults() -> String {
     let rows = Action::ROWS.iter().map(|row| (row, (row.blank)()));
     let rows = rows.filter(|(_, action)| !matches!(action, Action::Program { .. }));
-    rows.map(|(row, action)| fault(row, action) + &example(row))
+    rows.map(|(row, action)| document_fault(row, action) + &example(row))
         .collect()
 }
 
-fn faults_of_programs() -> String {
+fn document_program_faults() -> String {
     let of_row = |row: &Row<ProgramFault>| {
         let (programs, fault) = (Vec::new(), (row.blank)());
-        self::fault(row, Action::Program { programs, fault })
+        document_fault(row, Action::Program { programs, fault })
     };
     ProgramFault::ROWS.iter().map(of_row).collect()
 }
@@ -68,13 +68,13 @@ fn faults_of_programs() -> String {
 /// With `INSTA_UPDATE=always`, rewrites the file like a snapshot.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "this test runs no simulation")]
-fn the_file_with_every_key_follows_the_tables() {
+fn format_toml_matches_the_setting_and_fault_tables() {
     let mut text = EVERY_KEY.to_string();
     for (title, lines) in [
-        ("settings", settings(SETTINGS)),
-        ("environment", settings(ENVIRONMENT)),
-        ("faults", faults()),
-        ("faults of programs", faults_of_programs()),
+        ("settings", document_settings(SETTINGS)),
+        ("environment", document_settings(ENVIRONMENT)),
+        ("faults", document_faults()),
+        ("faults of programs", document_program_faults()),
     ] {
         let (begin, end) = (format!("# ---- {title}\n"), "# ----\n");
         let from = text.find(&begin).expect(title) + begin.len();

@@ -190,6 +190,7 @@ impl Scenario {
     }
 }
 
+/// Returns the elements of the list under `key`, or an empty list if the key is absent.
 fn optional_list<'a>(
     top: &Table<'a>,
     key: &'static str,
@@ -197,8 +198,8 @@ fn optional_list<'a>(
     top.get(key).map_or(Ok(Vec::new()), |list| list.list())
 }
 
-/// The keys that a fully generated scenario must not set, in addition to the settings and the
-/// environment.
+/// The keys that a fully generated scenario must not set. The keys in `SETTINGS` and
+/// `[environment]` are forbidden too.
 const GENERATED_KEYS: &[&str] = &[
     "servers",
     "observers",
@@ -218,7 +219,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
     let mut expect = Expect::default();
     let (ops, op_claims) = read_ops(top, &mut expect)?;
     let defaults = Plan::of(3, 3);
-    // Programs come before faults, which can name them.
+    // Read the programs first, because faults can name them.
     let programs = program::read(top)?;
     let mut plan = Plan {
         name: match name.str()? {
@@ -251,7 +252,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
     if let Some(value) = environment {
         read_environment(value.table("[environment]")?, &mut plan)?;
     }
-    read_only(top, &plan)?;
+    validate_read_only_clients(top, &plan)?;
     let workloads = match top.get("workload") {
         None => Vec::new(),
         Some(list) => list
@@ -321,7 +322,8 @@ fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
 fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
-    // Programs may bring their own consensus.
+    // A scenario with only programs may have no servers, because programs can implement their own
+    // consensus.
     let voters = number(
         "servers",
         3,
@@ -424,7 +426,7 @@ pub fn bug_named(name: &str) -> Result<Bug, String> {
 }
 
 /// Validates `read_only_clients`, the clients that accept a read-only server.
-fn read_only(top: &Table<'_>, plan: &Plan) -> Result<(), FormatError> {
+fn validate_read_only_clients(top: &Table<'_>, plan: &Plan) -> Result<(), FormatError> {
     let Some(value) = top.get("read_only_clients") else {
         return Ok(());
     };

@@ -47,8 +47,8 @@ pub(super) fn read(table: Table<'_>) -> Result<Op, FormatError> {
     let op = match name {
         "create" => Op::Create {
             path: path()?,
-            data: data(table.get("data"))?,
-            mode: create_mode(&table)?,
+            data: read_data(table.get("data"))?,
+            mode: read_create_mode(&table)?,
             with_stat: table.get("with_stat").map_or(Ok(false), |v| v.bool())?,
             acl: acl::read(table.get("acl"))?,
         },
@@ -58,7 +58,7 @@ pub(super) fn read(table: Table<'_>) -> Result<Op, FormatError> {
         },
         "set" => Op::SetData {
             path: path()?,
-            data: data(table.get("data"))?,
+            data: read_data(table.get("data"))?,
             version: version()?,
         },
         "get" => Op::GetData {
@@ -108,15 +108,15 @@ pub(super) fn read(table: Table<'_>) -> Result<Op, FormatError> {
         },
         "remove_watches" => Op::RemoveWatches {
             path: path()?,
-            kind: watcher_type(&table)?,
+            kind: read_watcher_type(&table)?,
         },
         "check_watches" => Op::CheckWatches {
             path: path()?,
-            kind: watcher_type(&table)?,
+            kind: read_watcher_type(&table)?,
         },
         "ephemerals" => Op::GetEphemerals { prefix: path()? },
         "all_children_number" => Op::GetAllChildrenNumber { path: path()? },
-        "reconfig" => reconfig(value.table("`reconfig`")?)?,
+        "reconfig" => read_reconfig(value.table("`reconfig`")?)?,
         "who_am_i" if value.bool()? => Op::WhoAmI,
         "close_session" if value.bool()? => Op::CloseSession,
         _ => return Err(value.error(format!("`{name}` must be true"))),
@@ -130,7 +130,7 @@ fn read_multi_ops(value: &Value<'_>, what: &'static str) -> Result<Vec<Op>, Form
     parts.iter().map(|part| read(part.table(what)?)).collect()
 }
 
-fn create_mode(table: &Table<'_>) -> Result<CreateMode, FormatError> {
+fn read_create_mode(table: &Table<'_>) -> Result<CreateMode, FormatError> {
     let value = table.get("mode");
     let mode = value
         .as_ref()
@@ -159,12 +159,12 @@ fn create_mode(table: &Table<'_>) -> Result<CreateMode, FormatError> {
     }
 }
 
-fn watcher_type(table: &Table<'_>) -> Result<WatcherType, FormatError> {
+fn read_watcher_type(table: &Table<'_>) -> Result<WatcherType, FormatError> {
     let kind = table.get("kind");
     kind.map_or(Ok(WatcherType::Any), |v| v.word(&WATCHES))
 }
 
-fn reconfig(table: Table<'_>) -> Result<Op, FormatError> {
+fn read_reconfig(table: Table<'_>) -> Result<Op, FormatError> {
     let text = |key| -> Result<Option<Arc<str>>, FormatError> {
         let value = table.get(key);
         value.map(|v| v.str().map(Arc::from)).transpose()
@@ -181,7 +181,7 @@ fn reconfig(table: Table<'_>) -> Result<Op, FormatError> {
     Ok(op)
 }
 
-fn data(value: Option<Value<'_>>) -> Result<Data, FormatError> {
+fn read_data(value: Option<Value<'_>>) -> Result<Data, FormatError> {
     value
         .map(|v| v.str().map(|text| Arc::from(text.as_bytes())))
         .transpose()

@@ -225,8 +225,8 @@ pub fn wrong_outcomes(
     history: &[HistoryEvent],
 ) -> Vec<Diagnosis> {
     let mut unmet = Vec::new();
-    // Each lookup scans the history, so skip operations without an expectation. A shrunk scenario
-    // can have thousands.
+    // Index the history only if some operation has an expectation. A shrunk scenario can have
+    // thousands of operations without one.
     let stated = expected.iter().enumerate();
     let mut calls = None;
     for (index, allowed) in stated.filter(|(_, allowed)| !allowed.is_empty()) {

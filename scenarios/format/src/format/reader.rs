@@ -119,7 +119,7 @@ impl<'a> Table<'a> {
         self.source.hosts.get_or_init(|| names);
     }
 
-    /// `what` names the table in messages: `[[fault]]`.
+    /// Wraps a parsed table. `what` names it in messages, as in `[[fault]]`.
     pub(crate) fn new(
         source: &'a Source<'a>,
         table: &'a DeTable<'a>,
@@ -135,6 +135,7 @@ impl<'a> Table<'a> {
         }
     }
 
+    /// Returns the value of `key` if it is present, and marks the key as allowed.
     pub(crate) fn get(&self, key: &'static str) -> Option<Value<'a>> {
         self.requested.borrow_mut().push(key);
         #[cfg(test)]
@@ -198,8 +199,8 @@ impl<'a> Table<'a> {
         self.source.error(self.span.clone(), message)
     }
 
-    /// Builds the error for a table that must have exactly one of the keys in `allowed`. Lists the
-    /// ones that were `given`, or all of the table's keys if none was.
+    /// Builds the error for a table that must have exactly one of the keys in `allowed`. The
+    /// message lists the keys in `given`, or all of the table's keys if `given` is empty.
     pub(crate) fn exactly_one_error(
         &self,
         given: &[&str],
@@ -228,6 +229,7 @@ impl<'a> Table<'a> {
         ))
     }
 
+    /// Returns the table's name for messages, as in `[[fault]]`.
     pub(crate) fn what(&self) -> &'static str {
         self.what
     }
@@ -243,7 +245,8 @@ impl<'a> Value<'a> {
         self.source.error(self.value.span(), message)
     }
 
-    fn expected(&self, what: &str) -> FormatError {
+    /// Builds the error for a value of the wrong type. `what` describes the expected type.
+    fn type_error(&self, what: &str) -> FormatError {
         self.error(format!(
             "`{}` must be {what}, not {}",
             self.key,
@@ -255,14 +258,14 @@ impl<'a> Value<'a> {
         self.value
             .get_ref()
             .as_str()
-            .ok_or_else(|| self.expected("a string"))
+            .ok_or_else(|| self.type_error("a string"))
     }
 
     pub(crate) fn bool(&self) -> Result<bool, FormatError> {
         self.value
             .get_ref()
             .as_bool()
-            .ok_or_else(|| self.expected("true or false"))
+            .ok_or_else(|| self.type_error("true or false"))
     }
 
     /// Reads an integer in `min..=max`.
@@ -271,7 +274,7 @@ impl<'a> Value<'a> {
             .value
             .get_ref()
             .as_integer()
-            .ok_or_else(|| self.expected("a whole number"))?;
+            .ok_or_else(|| self.type_error("a whole number"))?;
         let out_of_range = || {
             self.error(format!(
                 "`{}` is {integer}; allowed: {min} to {max}",
@@ -291,7 +294,7 @@ impl<'a> Value<'a> {
             .value
             .get_ref()
             .as_array()
-            .ok_or_else(|| self.expected("a list"))?;
+            .ok_or_else(|| self.type_error("a list"))?;
         Ok(array
             .iter()
             .map(|value| Value {
@@ -307,7 +310,7 @@ impl<'a> Value<'a> {
             .value
             .get_ref()
             .as_table()
-            .ok_or_else(|| self.expected("a table"))?;
+            .ok_or_else(|| self.type_error("a table"))?;
         Ok(Table::new(self.source, table, self.value.span(), what))
     }
 
@@ -317,7 +320,7 @@ impl<'a> Value<'a> {
             .value
             .get_ref()
             .as_table()
-            .ok_or_else(|| self.expected("a table"))?;
+            .ok_or_else(|| self.type_error("a table"))?;
         let entry = |(key, value): (&'a Spanned<_>, &'a Spanned<DeValue<'a>>)| {
             let key: &'a std::borrow::Cow<'a, str> = key.get_ref();
             let value = Value {
@@ -383,7 +386,7 @@ impl<'a> Value<'a> {
     fn time(&self) -> Result<(&'a str, u64), FormatError> {
         let text = self
             .str()
-            .map_err(|_| self.expected("a duration with a unit, such as \"5s\""))?;
+            .map_err(|_| self.type_error("a duration with a unit, such as \"5s\""))?;
         let us = parse_time_us(text).ok_or_else(|| {
             self.error(format!(
                 "invalid duration \"{text}\" for `{}`\nhint: use a whole number and a unit \

@@ -46,6 +46,7 @@ pub(super) fn in_table<'a>(entry: &Value<'a>, what: &'static str, key: &'static 
     table.and_then(|table| table.get(key)).unwrap_or(*entry)
 }
 
+/// Returns the value that specifies `part` of a fault or operation. `what` names the entry's table.
 fn part_of<'a>(entry: &Value<'a>, what: &'static str, part: Part) -> Option<Value<'a>> {
     let table = entry.table(what).ok()?;
     match part {

@@ -5,6 +5,7 @@ use zabsim_simulator::plan::{Action, EventPattern, Target};
 
 const SMALL: &str = "name = \"small\"\nabout = \"Small.\"\n";
 
+/// Parses a scenario that consists of two header lines and `rest`.
 fn parse(rest: &str) -> Result<Scenario, FormatError> {
     Scenario::parse("small.toml", &format!("{SMALL}{rest}"))
 }
@@ -306,7 +307,7 @@ fn an_empty_file_is_rejected() {
 /// `format.toml` is valid and mentions every key that the parser requests. It cannot contain
 /// unknown keys, because the parser would reject them.
 #[test]
-fn the_file_with_every_key_is_read_and_has_every_key() {
+fn format_toml_parses_and_has_every_key() {
     let scenario = Scenario::parse("format.toml", spelling::EVERY_KEY)
         .unwrap_or_else(|error| panic!("{error}"));
     // Parse every example fault, so that the parser requests its keys too.
@@ -369,6 +370,7 @@ fn the_file_with_every_key_is_read_and_has_every_key() {
     );
 }
 
+/// Parses the lines of one `[[fault]]`, adding a trigger if they have no `when`.
 fn fault(lines: &str) -> Fault {
     let at = if lines.contains("when = ") {
         ""
@@ -478,7 +480,7 @@ fn faults_target_programs_by_name() {
     let both = parse(&format!(
         "clients = 3\n{worker}[random]\nprofile = \"swarm\"\n"
     ))
-    .expect("both");
+    .expect("valid input");
     for seed in 1..=20 {
         let generated = both.draw(seed);
         let again = Scenario::parse("again", &generated.to_toml());

@@ -114,6 +114,7 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
     })
 }
 
+/// Pairs each name with itself, as [`Value::word`] requires.
 fn keywords(names: &[&'static str]) -> Vec<(&'static str, &'static str)> {
     names.iter().map(|name| (*name, *name)).collect()
 }
@@ -157,6 +158,7 @@ pub(super) fn write(trigger: &Trigger, out: &mut String) {
     }
 }
 
+/// Formats an event pattern as the `key = value` entries of `when`.
 fn pattern_keys(event: &EventPattern) -> Vec<String> {
     let mut keys = Vec::new();
     let filter = |key: &str, target: &Option<Target>, keys: &mut Vec<String>| {

@@ -50,8 +50,8 @@ impl Scenario {
         out
     }
 
-    /// Writes the parts that a fully generated scenario lacks. Omits defaults, except for
-    /// `servers`, `clients` and `duration`, which readers look for.
+    /// Writes the ensemble, settings, workloads and script. Omits defaults, except for `servers`,
+    /// `clients` and `duration`, which people expect to see.
     fn write_plan(&self, out: &mut String) {
         let (plan, e) = (&self.plan, &self.plan.ensemble);
         let mut line = |text: String| {
