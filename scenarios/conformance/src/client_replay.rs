@@ -12,14 +12,17 @@ use zabsim_model::conformance::{Action, Comparison, Mismatch, Request, Resume, S
 use zabsim_simulator::Sim;
 use zabsim_types::{Op, OpResult, ServerId, SessionChange, WatchEvent, Zxid, text};
 
+/// The state of one case that is being replayed through the client library.
 pub(super) struct Replay {
     sim: Sim,
     attempt: Attempt,
+    /// Whether the case resumes a session. If so, each sleep lasts [`RESUMED_SLEEP`].
     resumes: bool,
     comparison: Comparison,
     conns: BTreeMap<String, Conn>,
 }
 
+/// The client that plays one connection of the case.
 struct Conn {
     client: Client,
     notices: Notices,
@@ -33,7 +36,7 @@ struct Conn {
 
 impl Conn {
     /// Returns the notifications that arrived since the last call.
-    fn events(&mut self) -> Vec<(Option<Zxid>, WatchEvent)> {
+    fn take_events(&mut self) -> Vec<(Option<Zxid>, WatchEvent)> {
         let mut events = Vec::new();
         while let Some(notice) = self.notices.try_next() {
             match notice {
@@ -63,6 +66,7 @@ impl Replay {
         }
     }
 
+    /// Executes one step and compares its replies and notifications with the recording.
     pub(super) async fn step(&mut self, step: &Step) -> Result<(), Mismatch> {
         let mut any_order = false;
         match &step.action {
@@ -132,11 +136,11 @@ impl Replay {
         self.conns.insert(name.to_owned(), conn);
     }
 
-    /// Resumes a session with the client that owns it.
-    async fn resume(&mut self, step: &Step, of: &str) -> Result<(), Mismatch> {
+    /// Reconnects the client that owns the session named `session_name`.
+    async fn resume(&mut self, step: &Step, session_name: &str) -> Result<(), Mismatch> {
         // The second session of connection `A` is named `A#2`.
-        let of = of.split('#').next().unwrap_or(of);
-        let Conn { client, server, .. } = &self.conns[of];
+        let session_name = session_name.split('#').next().unwrap_or(session_name);
+        let Conn { client, server, .. } = &self.conns[session_name];
         self.sim.heal().await;
         // The client may not have noticed the cut yet, so make it reconnect.
         client.move_to(Some(*server));
@@ -150,6 +154,7 @@ impl Replay {
         Ok(())
     }
 
+    /// Sends one request, and compares its reply and the notifications that precede the reply.
     async fn request(&mut self, step: &Step, op: &Op, any_order: bool) -> Result<(), Mismatch> {
         if step.reply["closed"] == true {
             let outcome = self.conns[&step.conn].client.submit(op.clone()).await;
@@ -164,15 +169,15 @@ impl Replay {
         let (zxid, result) = expect_reply(response)?;
         // The reply woke this task before anything else arrived, so these notifications preceded
         // it.
-        let before = self.events(&step.conn);
+        let before = self.take_events(&step.conn);
         self.comparison
             .events(&step.events_before_reply, &before, any_order)?;
         self.comparison.reply(op, &step.reply, zxid, &result)
     }
 
-    fn events(&mut self, name: &str) -> Vec<(Option<Zxid>, WatchEvent)> {
+    fn take_events(&mut self, name: &str) -> Vec<(Option<Zxid>, WatchEvent)> {
         let conn = self.conns.get_mut(name);
-        conn.expect("the case opened this connection").events()
+        conn.expect("the case opened this connection").take_events()
     }
 
     /// Pipelines all requests, and compares the interleaved replies and notifications in order.
@@ -182,7 +187,7 @@ impl Replay {
         let mut stream = step.stream(&step.conn).iter();
         for (op, call) in ops.iter().zip(calls) {
             let (zxid, result) = expect_reply(call.await)?;
-            for (zxid, event) in &self.events(&step.conn) {
+            for (zxid, event) in &self.take_events(&step.conn) {
                 let recorded = stream.next().unwrap_or(&Value::Null);
                 self.comparison.event(recorded, *zxid, event)?;
             }
@@ -226,9 +231,10 @@ impl Replay {
         Ok(())
     }
 
+    /// Compares the notifications and closes that each connection received during the step.
     fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
         for (name, conn) in &mut self.conns {
-            let actual = conn.events();
+            let actual = conn.take_events();
             let recorded = step.events_of(name);
             let closed = std::mem::take(&mut conn.closed);
             if conn.cut && recorded.is_empty() {

@@ -27,6 +27,7 @@ const RETRY: Duration = Duration::from_millis(20);
 /// The maximum number of connection attempts, far more than an election after a restart needs.
 const ATTEMPTS_MAX: u32 = 500;
 
+/// The state of one case that is being replayed frame by frame.
 pub(super) struct Replay<P: Transport> {
     ensemble: P,
     attempt: Attempt,
@@ -36,6 +37,7 @@ pub(super) struct Replay<P: Transport> {
     granted: BTreeMap<String, ConnectReply>,
 }
 
+/// One connection of the case.
 struct Conn<L> {
     /// `None` once the connection is dropped or closed.
     wire: Option<L>,
@@ -43,6 +45,7 @@ struct Conn<L> {
     /// The xid of the last request.
     xid: i32,
     last_sent: Time,
+    /// The requested session timeout.
     timeout: Duration,
     /// The notifications that have not been compared yet.
     events: Vec<(Option<Zxid>, WatchEvent)>,
@@ -96,7 +99,8 @@ impl<L: Connection> Conn<L> {
         xid
     }
 
-    /// Handles a frame. Stores a notification, and returns a reply.
+    /// Returns the response if the frame is a reply. If it is a notification, stores it in
+    /// `events`.
     fn handle_frame(&mut self, frame: ServerFrame) -> Option<Response> {
         match frame {
             ServerFrame::Event { zxid, event } => {
@@ -172,10 +176,14 @@ const SET_WATCHES: i32 = -8;
 
 impl<P: Transport> Replay<P> {
     pub(super) fn new(ensemble: P, attempt: Attempt) -> Replay<P> {
-        Replay::comparing(ensemble, attempt, Comparison::by_rank())
+        Replay::with_comparison(ensemble, attempt, Comparison::by_rank())
     }
 
-    pub(super) fn comparing(ensemble: P, attempt: Attempt, comparison: Comparison) -> Replay<P> {
+    pub(super) fn with_comparison(
+        ensemble: P,
+        attempt: Attempt,
+        comparison: Comparison,
+    ) -> Replay<P> {
         Replay {
             ensemble,
             attempt,
@@ -186,10 +194,11 @@ impl<P: Transport> Replay<P> {
     }
 
     /// Whether the named connection was ever established.
-    pub(super) fn has(&self, conn: &str) -> bool {
+    pub(super) fn has_connection(&self, conn: &str) -> bool {
         self.conns.contains_key(conn)
     }
 
+    /// Executes one step and compares its replies and notifications with the recording.
     pub(super) async fn step(&mut self, step: &Step) -> Result<(), Mismatch> {
         self.keep_alive(&step.conn);
         let mut any_order = false;
@@ -225,17 +234,18 @@ impl<P: Transport> Replay<P> {
         self.compare_received(step, any_order)
     }
 
-    /// Pings on idle connections other than `but`, so that their sessions do not expire.
-    fn keep_alive(&mut self, but: &str) {
+    /// Pings on idle connections other than `except`, so that their sessions do not expire.
+    fn keep_alive(&mut self, except: &str) {
         let now = self.ensemble.now();
         for (name, conn) in &mut self.conns {
             let quiet = Duration::from_micros(now.since(conn.last_sent));
-            if name != but && conn.wire.is_some() && quiet * 3 > conn.timeout {
+            if name != except && conn.wire.is_some() && quiet * 3 > conn.timeout {
                 conn.send_frame(now, ClientFrame::Ping);
             }
         }
     }
 
+    /// Opens a connection, retrying until the server is serving, and compares the handshake.
     async fn connect(&mut self, step: &Step, connect: &Connect) -> Result<(), Mismatch> {
         // Reuse the server of the previous connection, because only that server notices the move
         // immediately.
@@ -314,14 +324,14 @@ impl<P: Transport> Replay<P> {
         reply: ConnectReply,
     ) -> Result<(), Mismatch> {
         let recorded = &step.reply["sessionId"];
-        let over = reply.session == SessionId::NONE;
+        let session_ended = reply.session == SessionId::NONE;
         match recorded.as_str() {
-            Some(name) if connect.resume.is_none() && !over => {
+            Some(name) if connect.resume.is_none() && !session_ended => {
                 self.comparison.bind_session(name, reply.session);
                 self.granted.insert(name.to_owned(), reply.clone());
             }
             Some(name) if self.comparison.session(name) == Some(reply.session) => {}
-            None if recorded == 0 && over => {}
+            None if recorded == 0 && session_ended => {}
             _ => return Err(Mismatch::new("sessionId", recorded, reply.session)),
         }
         let timeout_ms = i64::from(reply.timeout_ms);
@@ -337,6 +347,7 @@ impl<P: Transport> Replay<P> {
         self.ensemble.restart().await;
     }
 
+    /// Sleeps for `time`, and keeps pinging on every connection that is not in `silent`.
     async fn sleep(&mut self, time: Duration, silent: &[String]) {
         let mut left = time;
         while !left.is_zero() {
@@ -352,6 +363,7 @@ impl<P: Transport> Replay<P> {
         }
     }
 
+    /// Sends one request, and compares its reply and the notifications that precede the reply.
     async fn request(
         &mut self,
         step: &Step,
@@ -386,12 +398,12 @@ impl<P: Transport> Replay<P> {
             .map(|request| (conn.send_request(now, &self.comparison, request), request))
             .collect();
         let mut stream = step.stream(&step.conn).iter();
-        let mut over = false;
+        let mut session_ended = false;
         while !requested.is_empty() {
             let conn = self.conns.get_mut(&step.conn);
             let conn = conn.expect("the case opened this connection");
             let Some(response) = conn.response(None).await else {
-                if over {
+                if session_ended {
                     break;
                 }
                 return Err(Mismatch::new("stream", "replies", "a closed connection"));
@@ -403,7 +415,7 @@ impl<P: Transport> Replay<P> {
                 continue; // This is the reply to an earlier keep-alive ping.
             };
             let (_, request) = requested.remove(at);
-            if over {
+            if session_ended {
                 check_after_close(request, &response)?;
                 continue;
             }
@@ -415,13 +427,13 @@ impl<P: Transport> Replay<P> {
             self.comparison
                 .value("xid", &recorded["xid"], response.xid)?;
             self.comparison.response(request, recorded, &response)?;
-            over = *request == Request::Op(Op::CloseSession);
+            session_ended = *request == Request::Op(Op::CloseSession);
         }
         match stream.next() {
             None => Ok(()),
             // What follows a session close varies between runs, and the close of the connection is
             // compared separately.
-            Some(_) if over => Ok(()),
+            Some(_) if session_ended => Ok(()),
             Some(more) => Err(Mismatch::new("stream", more, "the end of the stream")),
         }
     }
@@ -465,6 +477,7 @@ impl<P: Transport> Replay<P> {
         Ok(())
     }
 
+    /// Compares the notifications and closes that each connection received during the step.
     fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
         for (name, conn) in &mut self.conns {
             conn.drain();

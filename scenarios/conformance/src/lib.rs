@@ -26,27 +26,30 @@ use zabsim_simulator::{Directed, Rules, Sim};
 use zabsim_types::ServerId;
 use zabsim_types::run::{RunReport, Verdict};
 
-/// The tick. Sessions last at least two ticks, so it must not exceed half of the shortest timeout
-/// in any case (500 ms).
+/// The servers' tick. Sessions last at least two ticks, so a tick must not exceed half of the
+/// shortest session timeout in any case (500 ms).
 const TICK: Duration = Duration::from_millis(200);
 /// The pause after each step, long enough for a few round trips and fsyncs to reach every server.
 const SETTLE: Duration = Duration::from_millis(50);
-/// The interval between sweeps of containers and TTL nodes. It is longer than the steps that read a
-/// node just before it expires, and at least a tick shorter than the sleeps after them.
+/// The interval between sweeps of containers and TTL nodes. It is long enough for a case to read a
+/// node before it is swept, and at least a tick shorter than the sleeps that wait for a sweep.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(600);
 /// The session timeout of a case that specifies none.
 const TIMEOUT_MS: i64 = 4_000;
-/// The session timeout of a case that resumes an expired session. The recording has the server's
-/// response, so the client must reconnect after the server expires the session (at most a tick and
-/// a ping past the timeout) but before it gives up by itself (at 4/3 of the timeout).
+/// The session timeout of a case that resumes an expired session.
 const RESUMED_TIMEOUT_MS: i64 = 3_000;
+/// How long a client waits before it resumes an expired session.
+///
+/// The recording has the server's rejection, so the server must have expired the session by then,
+/// which takes at most the timeout plus a tick and a ping. The client must not have given up yet,
+/// which it does at 4/3 of the timeout.
 const RESUMED_SLEEP: Duration = Duration::from_millis(3_500);
 /// The maximum number of attempts to reproduce the recorded outcome of a race.
 const RACES_MAX: u32 = 64;
-/// The unit of the pause between racing requests. Attempts cycle through `PAUSES` multiples of it,
-/// the longest of which exceeds a commit.
-const BETWEEN_RACERS: Duration = Duration::from_millis(2);
-const PAUSES: u32 = 8;
+/// The amount by which the pause between racing requests grows with each attempt.
+const RACE_PAUSE_STEP: Duration = Duration::from_millis(2);
+/// The number of distinct pauses that attempts cycle through. The longest outlasts a commit.
+const RACE_PAUSE_COUNT: u32 = 8;
 /// A duration longer than any case.
 const FOREVER: Duration = Duration::from_secs(3_600);
 
@@ -94,6 +97,8 @@ pub fn run_over_tcp(case: &Case, placement: Placement, seed: u64) -> OnEnsemble 
     run_attempts(case, placement, seed, run_once_over_tcp)
 }
 
+/// Calls `run_once` until an attempt matches the recording or fails a check. If none does, reports
+/// the first attempt. Only a racy case gets more than one.
 fn run_attempts(
     case: &Case,
     placement: Placement,
@@ -136,7 +141,7 @@ impl Attempt {
         Attempt {
             placement,
             seed: seed + u64::from(number),
-            pause: BETWEEN_RACERS * (number % PAUSES),
+            pause: RACE_PAUSE_STEP * (number % RACE_PAUSE_COUNT),
         }
     }
 }
@@ -160,9 +165,11 @@ fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
     let test = Directed::by(move |sim| async move {
         let mut replayer = match use_frames {
             true => Replayer::Frames(frame_replay::Replay::new(sim, attempt)),
-            false => {
-                Replayer::Clients(client_replay::Replay::new(sim, attempt, resumes(&replayed)))
-            }
+            false => Replayer::Clients(client_replay::Replay::new(
+                sim,
+                attempt,
+                resumes_session(&replayed),
+            )),
         };
         for (at, step) in replayed.steps.iter().enumerate() {
             let compared = match &mut replayer {
@@ -244,7 +251,7 @@ fn rules(settings: Settings) -> Rules {
     }
 }
 
-fn resumes(case: &Case) -> bool {
+fn resumes_session(case: &Case) -> bool {
     let mut steps = case.steps.iter();
     steps.any(|step| matches!(&step.action, Action::Connect(connect) if connect.resume.is_some()))
 }
@@ -252,7 +259,7 @@ fn resumes(case: &Case) -> bool {
 /// Returns the session timeout for a case. All clients of a run share one, so this is the shortest
 /// that the case requests.
 fn timeout_ms(case: &Case) -> i64 {
-    if resumes(case) {
+    if resumes_session(case) {
         return RESUMED_TIMEOUT_MS;
     }
     let requested = case.steps.iter().filter_map(|step| match &step.action {

@@ -1,8 +1,8 @@
 //! Replays recorded cases against real or ZooKeeper-compatible servers in real time.
 //!
 //! Each case was recorded on fresh servers, whereas these servers are only emptied between cases.
-//! The root node still counts earlier changes, so cases that can observe it run only if a command
-//! for resetting the servers is given.
+//! The root node still counts earlier changes, so cases that can observe its counters run only if a
+//! command for resetting the servers is given.
 
 use super::tcp::{Host, Socket, finish};
 use super::transport::{Connection, Transport};
@@ -186,7 +186,7 @@ impl RealServers {
             ));
         }
         // Containers are racy too, because the servers decide when to sweep them.
-        let is_racy = case.racy || creates(case, |mode| mode == CreateMode::Container);
+        let is_racy = case.racy || creates_node(case, |mode| mode == CreateMode::Container);
         let mut first = None;
         for number in 0..if is_racy { ATTEMPTS } else { 1 } {
             match must_reset {
@@ -222,7 +222,7 @@ impl RealServers {
             true => Comparison::by_rank(),
             false => Comparison::by_rank().with_unnamed_events(),
         };
-        let mut replayer = frame_replay::Replay::comparing(self, attempt, comparison);
+        let mut replayer = frame_replay::Replay::with_comparison(self, attempt, comparison);
         let mut differences = Vec::new();
         for (at, step) in case.steps.iter().enumerate() {
             let compared = finish(replayer.step(step));
@@ -233,7 +233,7 @@ impl RealServers {
             };
             let found = mismatch.map(|mismatch| Difference::at_step(at, step, mismatch));
             differences.extend(found);
-            if !step.conn.is_empty() && !replayer.has(&step.conn) {
+            if !step.conn.is_empty() && !replayer.has_connection(&step.conn) {
                 // The connection was never established, so the remaining steps cannot run.
                 break;
             }
@@ -272,12 +272,12 @@ fn needs_reset(case: &Case) -> bool {
     })
 }
 
-/// Whether the case creates a node whose mode satisfies `is_it`.
-fn creates(case: &Case, is_it: impl Fn(CreateMode) -> bool) -> bool {
+/// Whether the case creates a node whose mode satisfies `predicate`.
+fn creates_node(case: &Case, predicate: impl Fn(CreateMode) -> bool) -> bool {
     let mut requests = case.requests();
     requests.any(|request| match request {
         Request::Op(op) => {
-            (ops(op).iter()).any(|op| matches!(op, Op::Create { mode, .. } if is_it(*mode)))
+            (ops(op).iter()).any(|op| matches!(op, Op::Create { mode, .. } if predicate(*mode)))
         }
         _ => false,
     })
@@ -293,7 +293,7 @@ fn ops(op: &Op) -> &[Op] {
 
 /// A super user session for inspecting and cleaning up the servers.
 struct AdminSession<'a> {
-    line: Socket<'a, RealServers>,
+    socket: Socket<'a, RealServers>,
     xid: i32,
 }
 
@@ -309,10 +309,10 @@ impl AdminSession<'_> {
             read_only: false,
         };
         loop {
-            let line = servers.connect(index);
-            line.send(ClientFrame::Connect(connect.clone()));
-            if let Some(ServerFrame::Connected(_)) = line.wait() {
-                let mut admin = AdminSession { line, xid: 0 };
+            let socket = servers.connect(index);
+            socket.send(ClientFrame::Connect(connect.clone()));
+            if let Some(ServerFrame::Connected(_)) = socket.wait() {
+                let mut admin = AdminSession { socket, xid: 0 };
                 let (scheme, auth) = ("digest".into(), SUPER.into());
                 // Ignore a failure. If the identity is needed, a later request reports the error.
                 let _ = admin.call(Op::AddAuth { scheme, auth });
@@ -336,9 +336,9 @@ impl AdminSession<'_> {
     fn call(&mut self, op: Op) -> Result<OpResult, String> {
         self.xid += 1;
         let xid = Xid(self.xid);
-        self.line.send(ClientFrame::Request { xid, op });
+        self.socket.send(ClientFrame::Request { xid, op });
         loop {
-            match self.line.wait() {
+            match self.socket.wait() {
                 Some(ServerFrame::Reply {
                     xid: of, result, ..
                 }) if of == xid => return Ok(result),
@@ -374,11 +374,11 @@ impl AdminSession<'_> {
         }
         self.xid += 1;
         let (xid, op) = (Xid(self.xid), Op::Delete { path, version });
-        self.line.send(ClientFrame::Request { xid, op });
-        match self.line.wait() {
+        self.socket.send(ClientFrame::Request { xid, op });
+        match self.socket.wait() {
             Some(ServerFrame::Event { zxid, .. }) => {
                 // Consume the reply to the deletion.
-                self.line.wait();
+                self.socket.wait();
                 Ok(zxid.is_some())
             }
             other => Err(format!(

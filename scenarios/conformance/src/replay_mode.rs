@@ -14,7 +14,7 @@ pub(super) fn needs_frames(case: &Case) -> bool {
         Request::Op(op) => frame_len(op) > Settings::MAX_FRAME,
     };
     // A client library restores its identities and watches when it reconnects.
-    let stays = |request: &Request| match request {
+    let is_restored_on_reconnect = |request: &Request| match request {
         Request::Op(Op::AddWatch { .. } | Op::AddAuth { .. }) => true,
         Request::Op(
             Op::GetData { watch, .. } | Op::Exists { watch, .. } | Op::GetChildren { watch, .. },
@@ -24,7 +24,7 @@ pub(super) fn needs_frames(case: &Case) -> bool {
     let drops = |step: &Step| matches!(step.action, Action::Drop);
     case.requests().any(is_raw)
         || case.steps.iter().any(step_needs_frames)
-        || case.steps.iter().any(drops) && case.requests().any(stays)
+        || case.steps.iter().any(drops) && case.requests().any(is_restored_on_reconnect)
         || resumes_while_connected(case)
 }
 
@@ -33,7 +33,7 @@ fn step_needs_frames(step: &Step) -> bool {
         Action::Restart => true,
         Action::Sleep { silent, .. } => !silent.is_empty(),
         Action::Connect(connect) => {
-            let as_given = |resume: &Resume| {
+            let has_valid_password = |resume: &Resume| {
                 matches!(
                     resume,
                     Resume::Of {
@@ -47,7 +47,7 @@ fn step_needs_frames(step: &Step) -> bool {
                 || connect
                     .resume
                     .as_ref()
-                    .is_some_and(|resume| !as_given(resume))
+                    .is_some_and(|resume| !has_valid_password(resume))
         }
         // A client library does not send requests after closing its session.
         Action::Pipeline(requests) => {

@@ -95,6 +95,7 @@ pub(super) struct Socket<'a, H> {
     end: RefCell<Endpoint>,
 }
 
+/// The client's end of a connection: its socket and protocol state.
 struct Endpoint {
     /// `None` once the connection is closed.
     socket: Option<TcpStream>,
@@ -102,14 +103,14 @@ struct Endpoint {
     /// The frames that were read while waiting for something else.
     arrived: VecDeque<ServerFrame>,
     /// The number of pings without a reply.
-    pings: usize,
+    pending_pings: usize,
 }
 
 impl Endpoint {
     fn send_frame(&mut self, frame: &ClientFrame) {
         let encoded = self.wire.send(frame);
         encoded.expect("the request can be encoded");
-        self.pings += usize::from(*frame == ClientFrame::Ping);
+        self.pending_pings += usize::from(*frame == ClientFrame::Ping);
         let bytes = self.wire.take_output();
         self.write(&bytes);
     }
@@ -134,7 +135,7 @@ impl Endpoint {
         loop {
             match self.wire.poll_frame() {
                 Ok(Some(frame)) => {
-                    self.pings -= usize::from(matches!(frame, ServerFrame::Pong { .. }));
+                    self.pending_pings -= usize::from(matches!(frame, ServerFrame::Pong { .. }));
                     return Some(frame);
                 }
                 Ok(None) => {}
@@ -167,7 +168,7 @@ impl<'a, H: Host> Socket<'a, H> {
                 socket: socket.ok(),
                 wire: ClientConnection::new(server),
                 arrived: VecDeque::new(),
-                pings: 0,
+                pending_pings: 0,
             }),
         }
     }
@@ -233,7 +234,7 @@ impl<H: Host> Connection for Socket<'_, H> {
         self.end.borrow_mut().send_frame(&ClientFrame::Ping);
         while let Some(frame) = self.wait() {
             let mut end = self.end.borrow_mut();
-            if end.pings == 0 && matches!(frame, ServerFrame::Pong { .. }) {
+            if end.pending_pings == 0 && matches!(frame, ServerFrame::Pong { .. }) {
                 return;
             }
             end.arrived.push_back(frame);

@@ -72,8 +72,8 @@ impl Connection for RawConnection {
         RawConnection::send(self, frame);
     }
 
-    /// The wire layer rejects a malformed request itself and asks the server only for its current
-    /// zxid, which a ping does too.
+    /// Sends a ping instead. Over TCP, the wire layer rejects a malformed request itself and only
+    /// asks the server for its current zxid, so the server sees the equivalent of a ping.
     fn send_unreadable(&self, _: Xid, _: &Unreadable) -> Xid {
         RawConnection::send(self, ClientFrame::Ping);
         Xid(PING)
@@ -91,6 +91,6 @@ impl Connection for RawConnection {
         RawConnection::is_closed(self)
     }
 
-    /// In the simulator, the pause after each step is enough.
+    /// Does nothing, because in the simulator every frame arrives during the pause after each step.
     fn settle(&self) {}
 }
