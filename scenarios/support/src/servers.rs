@@ -112,7 +112,7 @@ mod tests {
     #[test]
     fn an_unreachable_server_is_reported_with_the_reason() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let up = listener.local_addr().expect("it is bound");
+        let up = listener.local_addr().expect("the listener has an address");
         let down = TcpListener::bind("127.0.0.1:0").and_then(|gone| gone.local_addr());
         let down = down.expect("a free port");
         assert_eq!(first_up(&[down, up], &|| false), Ok(1));

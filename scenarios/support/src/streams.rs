@@ -13,7 +13,7 @@ pub const SWARM_RUN: &str = "swarm run";
 pub const SWARM_WORKLOADS: &str = "swarm workloads";
 /// Whether a `swarm` scenario starts from a situation, and from which.
 pub const SWARM_SITUATION: &str = "swarm situation";
-/// The clients of a `swarm` scenario that read after a `sync`.
+/// Which clients of a `swarm` scenario are read-only.
 pub const SWARM_READERS: &str = "swarm readers";
 /// Explicit operations of a `swarm` scenario.
 pub const SWARM_OPERATIONS: &str = "swarm operations";
@@ -21,7 +21,7 @@ pub const SWARM_OPERATIONS: &str = "swarm operations";
 pub const CORPUS: &str = "corpus";
 /// Which runs of a campaign are executed twice.
 pub const CAMPAIGN_RECHECK: &str = "campaign recheck";
-/// Variants of a bug script, tried in order to make it independent of the seed.
+/// Variants of a bug script, generated while searching for one that works with every seed.
 pub const DRAFTS_OF_SCRIPTS: &str = "drafts of scripts";
 
 /// One workload of a client. The stream index is the workload's index in the scenario.
