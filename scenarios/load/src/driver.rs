@@ -18,24 +18,30 @@ use zabsim_types::{
 /// The pause between two connection attempts, in microseconds.
 const RECONNECT_US: u64 = 100_000;
 
-/// The number of low bits of a history call ID that hold the client's own ID. The client number is
-/// above them.
+/// The number of low bits in a history call ID that hold the client's local call ID. The high bits
+/// hold the client number.
 const CALLS_BITS: u32 = 40;
 
 /// The maximum number of iterations before a client yields to the others.
 const ITERATIONS_MAX: u32 = 1_000;
 
+/// Connects one client program to its session state machine, sockets and timers.
 pub(super) struct Driver {
     pub(super) process: ProcessId,
     pub(super) port: Port,
     session: Session,
     /// The session ID before the current step, for events that follow the end of the session.
     session_before: SessionId,
+    /// The client's program. `None` before it starts and after it finishes.
     task: Option<BoxFuture>,
     woken: Arc<WakeFlag>,
+    /// The session's current connection, if any.
     link: Option<Link>,
+    /// A second connection that probes for a read-write server. It may replace `link`.
     trial: Option<Link>,
+    /// When the session's timer fires, if it is set.
     timer: Option<Time>,
+    /// The wakeup time of each pending sleep of the program, by ID.
     sleepers: BTreeMap<u64, Time>,
     /// The start time of each pending request.
     started: BTreeMap<CallId, Time>,
@@ -109,7 +115,7 @@ impl Driver {
     }
 
     /// Marks the connection with this token as ready, if it belongs to this client.
-    pub(super) fn is_ready(&mut self, token: Token) {
+    pub(super) fn mark_ready(&mut self, token: Token) {
         let links = [&mut self.link, &mut self.trial];
         for link in links
             .into_iter()
@@ -151,7 +157,7 @@ impl Driver {
                 return;
             }
             for command in commands {
-                self.command(shared, command);
+                self.execute_command(shared, command);
             }
         }
     }
@@ -182,6 +188,7 @@ impl Driver {
         }
     }
 
+    /// Passes one input to the session and applies the resulting effects.
     fn step(&mut self, shared: &mut Shared<'_>, input: Input) {
         let mut effects = Vec::new();
         self.session_before = self.session.id();
@@ -210,7 +217,7 @@ impl Driver {
             }
             Effect::SetTimer { at } => self.timer = Some(at),
             Effect::Complete { call, outcome } => {
-                self.completed(shared, call, &outcome);
+                self.record_completion(shared, call, &outcome);
                 self.port.complete(call, outcome);
             }
             Effect::Event { zxid, conn, event } => {
@@ -234,7 +241,8 @@ impl Driver {
         }
     }
 
-    fn completed(&mut self, shared: &mut Shared<'_>, call: CallId, outcome: &Outcome) {
+    /// Adds the outcome of a request to the statistics and the history.
+    fn record_completion(&mut self, shared: &mut Shared<'_>, call: CallId, outcome: &Outcome) {
         let id = self.history_id(call);
         let started = self.started.remove(&call);
         let kind = match outcome.clone() {
@@ -269,7 +277,7 @@ impl Driver {
         self.record(shared, kind);
     }
 
-    fn command(&mut self, shared: &mut Shared<'_>, command: Command) {
+    fn execute_command(&mut self, shared: &mut Shared<'_>, command: Command) {
         match command {
             Command::Submit { call, op } => {
                 let op = match op {
@@ -315,6 +323,7 @@ impl Driver {
         }
     }
 
+    /// Converts a local call ID to one that is unique across clients.
     fn history_id(&self, call: CallId) -> CallId {
         CallId(u64::from(self.process.0) << CALLS_BITS | call.0)
     }

@@ -56,6 +56,7 @@ struct Shared<'a> {
     began: Instant,
     next_token: usize,
     history: Option<History>,
+    /// The first error from writing the history, if any.
     write_error: Option<io::Error>,
     load: Statistics,
 }
@@ -101,6 +102,7 @@ fn poll_error(error: io::Error) -> String {
     format!("cannot poll sockets: {error}")
 }
 
+/// Creates the poller and the shared state, and starts the clock.
 fn begin<'a>(setup: &Setup<'a>, history: Option<History>) -> Result<(Poller, Shared<'a>), String> {
     let poll = Poll::new().map_err(poll_error)?;
     let registry = poll.registry().try_clone().map_err(poll_error)?;
@@ -203,7 +205,7 @@ impl Poller {
         }
         for event in &self.events {
             for driver in &mut *drivers {
-                driver.is_ready(event.token());
+                driver.mark_ready(event.token());
             }
         }
         Ok(())

@@ -11,13 +11,15 @@ use zabsim_wire::ClientConnection;
 /// The connect timeout.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// A socket and the protocol state of its connection.
 pub(super) struct Link {
     pub(super) token: Token,
     /// `None` once the connection has failed or closed.
     socket: Option<TcpStream>,
     wire: ClientConnection,
+    /// Whether the TCP connection has been established.
     is_up: bool,
-    since: Instant,
+    opened_at: Instant,
     /// Bytes that have not been written to the socket yet.
     unsent: Vec<u8>,
     /// Whether the socket may be readable.
@@ -47,7 +49,7 @@ impl Link {
             socket: socket.ok(),
             wire: ClientConnection::new(server),
             is_up: false,
-            since: clock::now(),
+            opened_at: clock::now(),
             unsent: Vec::new(),
             is_ready: true,
         }
@@ -82,7 +84,7 @@ impl Link {
         };
         if !self.is_up {
             let is_refused = socket.take_error().map_or(true, |error| error.is_some());
-            if is_refused || self.since.elapsed() > CONNECT_TIMEOUT {
+            if is_refused || self.opened_at.elapsed() > CONNECT_TIMEOUT {
                 self.socket = None;
                 return Some(LinkEvent::Closed);
             }
