@@ -39,25 +39,30 @@ pub struct Recorder<W: Write> {
     clients: BTreeMap<SessionId, Client>,
     /// The totals so far, which also supply the client and call numbers.
     counts: Counts,
+    /// The number of connections opened so far, which is also the latest connection ID.
     opened: u64,
     /// Pending warnings for the user. Unreadable traffic is reported once per connection.
     warnings: Vec<String>,
-    failed: Option<io::Error>,
+    /// The first error from writing the history, if any.
+    write_error: Option<io::Error>,
 }
 
 /// The state of one session.
 struct Client {
     process: ProcessId,
     password: [u8; 16],
-    /// The session's current connection, if any.
-    at: Option<u64>,
+    /// The ID of the session's current connection, if any.
+    connection_id: Option<u64>,
     /// The number of connections that the session has used.
     connections: u32,
+    /// The number of requests in the session so far, which supplies the recorded xids.
     requests: i32,
 }
 
+/// The state of one proxied connection.
 struct Connection {
     server: ServerId,
+    /// Decodes the traffic in both directions.
     tap: Tap,
     state: State,
     /// The pending requests, by their position among the frames that the client sent on this
@@ -66,6 +71,7 @@ struct Connection {
     has_warned: bool,
 }
 
+/// Whether a connection has a session attached.
 enum State {
     /// No handshake has been seen yet.
     Fresh,
@@ -77,11 +83,12 @@ enum State {
     Left(Option<SessionId>),
 }
 
+/// A request that awaits its response.
 enum Waiting {
     Request {
         call: CallId,
         xid: Xid,
-        closes: bool,
+        closes_session: bool,
     },
     SetWatches {
         relative: Zxid,
@@ -99,7 +106,7 @@ impl<W: Write> Recorder<W> {
             counts: Counts::default(),
             opened: 0,
             warnings: Vec::new(),
-            failed: None,
+            write_error: None,
         }
     }
 
@@ -156,7 +163,7 @@ impl<W: Write> Recorder<W> {
     pub(crate) fn note(&mut self, what: &str) {
         let time = self.now();
         let written = self.writer.note(time, what);
-        self.failed = self.failed.take().or(written.err());
+        self.write_error = self.write_error.take().or(written.err());
     }
 
     /// Queues a warning for the user.
@@ -166,7 +173,7 @@ impl<W: Write> Recorder<W> {
 
     /// Whether writing the history has failed, in which case recording should stop.
     pub fn has_failed(&self) -> bool {
-        self.failed.is_some()
+        self.write_error.is_some()
     }
 
     /// Removes and returns the pending warnings.
@@ -178,7 +185,7 @@ impl<W: Write> Recorder<W> {
     pub fn end(mut self) -> io::Result<Counts> {
         let open: Vec<u64> = self.connections.keys().copied().collect();
         open.into_iter().for_each(|id| self.close(id));
-        match self.failed {
+        match self.write_error {
             Some(error) => Err(error),
             None => self.writer.end(None).map(|()| self.counts),
         }
@@ -188,12 +195,14 @@ impl<W: Write> Recorder<W> {
         Time::ZERO.plus(Time::micros(self.began.elapsed()))
     }
 
+    /// Reports unreadable traffic, once per connection.
     fn warn(&mut self, id: u64, reason: String) {
         let connection = self.connections.get_mut(&id);
         if let Some(connection) = connection.filter(|connection| !connection.has_warned) {
             connection.has_warned = true;
             let server = connection.server;
-            // The note explains a later finding of a change that no recorded client made.
+            // The checker may later find a change that no recorded client made. This note explains
+            // why.
             self.note("unread-connection");
             self.warnings.push(format!(
                 "forwarding traffic to {server} without recording it: {reason}"
@@ -212,7 +221,7 @@ impl<W: Write> Recorder<W> {
             kind,
         };
         let written = self.writer.event(&event);
-        self.failed = self.failed.take().or(written.err());
+        self.write_error = self.write_error.take().or(written.err());
     }
 
     fn record_session_change(&mut self, session: SessionId, change: SessionChange) {
@@ -247,13 +256,17 @@ impl<W: Write> Recorder<W> {
                 client.requests += 1;
                 self.counts.requests += 1;
                 let (call, xid) = (CallId(self.counts.requests), Xid(client.requests));
-                let closes = op == Op::CloseSession;
+                let closes_session = op == Op::CloseSession;
                 let kind = HistoryKind::Invoke {
                     id: call,
                     request: op,
                 };
                 self.record(session, kind);
-                Waiting::Request { call, xid, closes }
+                Waiting::Request {
+                    call,
+                    xid,
+                    closes_session,
+                }
             }
             ClientFrame::SetWatches {
                 relative,
@@ -295,6 +308,8 @@ impl<W: Write> Recorder<W> {
         self.record(session, lost_event(id, xid));
     }
 
+    /// Records a frame from the server. If it is a reply, `number` is its request's key in
+    /// `waiting`.
     fn on_server_frame(&mut self, id: u64, number: Option<u64>, frame: ServerFrame) {
         let connection = self
             .connections
@@ -331,10 +346,14 @@ impl<W: Write> Recorder<W> {
                 ServerFrame::Reply {
                     zxid, mut result, ..
                 },
-                Some(Waiting::Request { call, xid, closes }),
+                Some(Waiting::Request {
+                    call,
+                    xid,
+                    closes_session,
+                }),
             ) => {
                 self.counts.answers += 1;
-                let is_closed = closes && result == Ok(Reply::Closed);
+                let is_closed = closes_session && result == Ok(Reply::Closed);
                 zabsim_simulator::put_in_order(&mut result);
                 self.record(
                     session,
@@ -356,18 +375,20 @@ impl<W: Write> Recorder<W> {
         let known = self.clients.get(&request.session);
         if reply.session == SessionId::NONE || reply.timeout_ms == 0 {
             // A wrong password gets the same response as an expired session.
-            let is_its_own = known.is_some_and(|client| client.password == request.password);
-            let former = known.and_then(|client| client.at);
+            let has_valid_password =
+                known.is_some_and(|client| client.password == request.password);
+            let former = known.and_then(|client| client.connection_id);
             self.set_state(id, State::Left(None));
-            if is_its_own {
+            if has_valid_password {
                 former.into_iter().for_each(|id| self.detach(id));
                 self.record_session_change(request.session, SessionChange::Expired);
                 self.end_session(request.session);
             }
             return;
         }
-        // Clients are identified by their session, so a server that returns another client's
-        // session would look like that client reconnecting. Record it for the requester too.
+        // Clients are identified by their session. If a server wrongly returns another client's
+        // session, it would look as if that client had reconnected, so record the event for the
+        // requester too.
         if let Some(requester) = known.filter(|_| reply.session != request.session) {
             let change = SessionChange::Connected {
                 server,
@@ -383,13 +404,13 @@ impl<W: Write> Recorder<W> {
                 kind: HistoryKind::Session { change },
             };
             let written = self.writer.event(&event);
-            self.failed = self.failed.take().or(written.err());
+            self.write_error = self.write_error.take().or(written.err());
         }
         // The session has left its previous connection, even if that is still open.
         let former = self
             .clients
             .get(&reply.session)
-            .and_then(|client| client.at);
+            .and_then(|client| client.connection_id);
         former.into_iter().for_each(|id| self.detach(id));
         let process = ProcessId(self.counts.sessions as u32 + 1);
         let client = self.clients.entry(reply.session).or_insert_with(|| {
@@ -397,12 +418,12 @@ impl<W: Write> Recorder<W> {
             Client {
                 process,
                 password: reply.password,
-                at: None,
+                connection_id: None,
                 connections: 0,
                 requests: 0,
             }
         });
-        client.at = Some(id);
+        client.connection_id = Some(id);
         client.connections += 1;
         let change = SessionChange::Connected {
             server,
@@ -435,10 +456,11 @@ impl<W: Write> Recorder<W> {
         self.set_state(id, State::Left(Some(session)));
         self.record_session_change(session, SessionChange::Disconnected);
         if let Some(client) = self.clients.get_mut(&session) {
-            client.at = None;
+            client.connection_id = None;
         }
     }
 
+    /// Records the connection's pending requests as having an unknown outcome.
     fn lose_requests(&mut self, id: u64, session: SessionId) {
         let connection = self
             .connections
@@ -452,7 +474,11 @@ impl<W: Write> Recorder<W> {
     }
 
     fn end_session(&mut self, session: SessionId) {
-        if let Some(id) = self.clients.remove(&session).and_then(|client| client.at) {
+        if let Some(id) = self
+            .clients
+            .remove(&session)
+            .and_then(|client| client.connection_id)
+        {
             self.set_state(id, State::Left(None));
         }
     }

@@ -34,17 +34,19 @@ pub struct Proxy<W: Write> {
     recorder: Mutex<Option<Recorder<W>>>,
     /// Notified when a server sends data or a connection closes.
     server_activity: Condvar,
-    open: Mutex<BTreeMap<u64, Pair>>,
+    /// The open connections, by their ID in the recorder.
+    open: Mutex<BTreeMap<u64, SocketPair>>,
     /// Whether each server was unreachable at the last attempt, so that an outage is reported once.
     down: Vec<AtomicBool>,
+    /// Whether the connection limit has ever been reached, so that it is reported once.
     is_full: AtomicBool,
     is_over: AtomicBool,
 }
 
 /// Handles to both sockets of a connection, for resetting or closing it.
-struct Pair {
+struct SocketPair {
     server: usize,
-    ends: [TcpStream; 2],
+    sockets: [TcpStream; 2],
 }
 
 /// The direction of forwarding.
@@ -93,7 +95,7 @@ impl<W: Write + Send> Proxy<W> {
         let recorder = locked(&self.recorder).take();
         self.is_over.store(true, Ordering::Relaxed);
         for pair in locked(&self.open).values() {
-            pair.ends.iter().for_each(close);
+            pair.sockets.iter().for_each(close);
         }
         recorder
     }
@@ -152,9 +154,9 @@ impl<W: Write + Send> Proxy<W> {
         let Some(id) = self.with(|recorder| recorder.open(ServerId(server as u8 + 1))) else {
             return;
         };
-        let pair = Pair {
+        let pair = SocketPair {
             server,
-            ends: [client_end, target_end],
+            sockets: [client_end, target_end],
         };
         locked(&self.open).insert(id, pair);
         if self.is_over() {
@@ -202,6 +204,7 @@ impl<W: Write + Send> Proxy<W> {
         }
     }
 
+    /// Records `bytes`, waits for as long as the active faults require, and writes them to `to`.
     fn forward(
         &self,
         id: u64,
@@ -263,7 +266,7 @@ impl<W: Write + Send> Proxy<W> {
             let open = locked(&self.open);
             let open = open.values();
             for pair in open.filter(|pair| command.servers.contains(&pair.server)) {
-                pair.ends.iter().for_each(reset);
+                pair.sockets.iter().for_each(reset);
             }
         }
         self.faults.inject(command);
