@@ -8,9 +8,9 @@ use zabsim_types::{
     Zxid,
 };
 
-/// The default super user's digest. `SUPER` is the matching credential.
+/// The default super user's digest. `SUPER_CREDENTIAL` is the matching credential.
 pub(crate) const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
-const SUPER: &str = "super:test";
+const SUPER_CREDENTIAL: &str = "super:test";
 
 /// The maximum number of in-flight requests.
 const IN_FLIGHT_MAX: usize = 100;
@@ -20,10 +20,10 @@ pub(crate) struct Admin {
     pub(crate) id: ConnectionId,
     queued: VecDeque<Op>,
     in_flight: VecDeque<Op>,
-    next: i32,
+    next_xid: i32,
     /// The first error, if any request failed.
-    pub(crate) refused: Option<String>,
-    /// When the server last responded, or else when the connection was opened.
+    pub(crate) first_error: Option<String>,
+    /// The time of the server's last response. Initially, the time when the connection opened.
     pub(crate) progress_at: Time,
     is_over: bool,
 }
@@ -42,7 +42,7 @@ impl Admin {
         live.input(now, ExternalInput::Frame(id, connect));
         let authenticate = Op::AddAuth {
             scheme: "digest".into(),
-            auth: SUPER.into(),
+            auth: SUPER_CREDENTIAL.into(),
         };
         let queued = std::iter::once(authenticate)
             .chain(ops)
@@ -51,8 +51,8 @@ impl Admin {
             id,
             queued: queued.collect(),
             in_flight: VecDeque::new(),
-            next: 1,
-            refused: None,
+            next_xid: 1,
+            first_error: None,
             progress_at: now,
             is_over: false,
         }
@@ -68,7 +68,7 @@ impl Admin {
         if !self.is_over {
             self.is_over = true;
             let reason = "the server closed the control API's connection\nhint: try again";
-            self.refused.get_or_insert_with(|| reason.to_string());
+            self.first_error.get_or_insert_with(|| reason.to_string());
         }
     }
 
@@ -90,7 +90,7 @@ impl Admin {
             };
             if let Some((op, error)) = failure {
                 let path = op.path().map_or(String::new(), |path| format!(" {path}"));
-                self.refused
+                self.first_error
                     .get_or_insert(format!("{:?}{path}: {error}", op.kind()));
             }
             self.is_over |= op == Op::CloseSession;
@@ -99,8 +99,8 @@ impl Admin {
             && let Some(op) = self.queued.pop_front()
         {
             self.in_flight.push_back(op.clone());
-            let xid = Xid(self.next);
-            self.next += 1;
+            let xid = Xid(self.next_xid);
+            self.next_xid += 1;
             let request = ClientFrame::Request { xid, op };
             live.input(now, ExternalInput::Frame(self.id, request));
         }

@@ -9,7 +9,7 @@ use zabsim_simulator::plan::{Action, ProgramFault};
 use zabsim_types::{ClaimEnd, SessionId, Time, ZPath};
 
 /// The default timeout of a command that waits.
-pub(crate) const WAIT: Duration = Duration::from_secs(30);
+pub(crate) const DEFAULT_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The list of commands for error messages.
 const COMMANDS: &str = "\n\
@@ -27,15 +27,22 @@ const COMMANDS: &str = "\n\
 /// A parsed control command.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum Command {
+    /// Injects a fault, for a limited time if a duration is given.
     Fault(Action, Option<Duration>),
     /// A fault on clients that are identified by session or by ephemeral node.
     ClientFault(Vec<Client>, ProgramFault, Option<Duration>),
+    /// Expires the client's session.
     Expire(Client),
+    /// Starts a claim. The duration is its grace period.
     Claim(ClaimKey, ClaimExpiry, Option<Duration>),
     Release(ClaimKey),
+    /// Ends all faults, claims and sessions, and restores the initial tree.
     Reset,
+    /// Waits until the condition holds. The duration is the timeout.
     Wait(Condition, Duration),
+    /// Starts a test with this name.
     Begin(String),
+    /// Ends the current test and reports its verdict.
     End,
 }
 
@@ -47,6 +54,7 @@ pub(crate) struct ClaimKey {
 }
 
 impl ClaimKey {
+    /// Returns the simulator input that starts this claim, or that releases it if `end` is `None`.
     pub(crate) fn input(&self, end: Option<ClaimEnd>, grace: Option<Duration>) -> ExternalInput {
         let ClaimKey { what, who } = self.clone();
         ExternalInput::Claim {
@@ -61,8 +69,10 @@ impl ClaimKey {
 /// When a claim ends unless it is released earlier.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum ClaimExpiry {
+    /// The claim lasts until its holder releases it.
     ByWord,
     For(Duration),
+    /// The claim ends with this client's session.
     Session(Client),
 }
 
@@ -91,7 +101,9 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
         let fault_duration = duration_us.map(Duration::from_micros);
         return match action {
             // `serve` runs no programs, so the names identify external clients.
-            Action::Program { programs, fault } => client_fault(&programs, fault, fault_duration),
+            Action::Program { programs, fault } => {
+                parse_client_fault(&programs, fault, fault_duration)
+            }
             action => Ok(Command::Fault(action, fault_duration)),
         };
     }
@@ -103,16 +115,16 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
         )
     };
     Ok(match words[..] {
-        ["expire_session", whose] => Command::Expire(client(whose)?),
+        ["expire_session", client] => Command::Expire(parse_client(client)?),
         ["claim", what, who, ref mode @ ..] => {
             let (mode, grace) = match mode {
-                [mode @ .., "grace", time] => (mode, Some(duration(time)?)),
+                [mode @ .., "grace", time] => (mode, Some(parse_duration(time)?)),
                 mode => (mode, None),
             };
             let expiry = match mode {
                 [] => ClaimExpiry::ByWord,
-                ["for", time] => ClaimExpiry::For(duration(time)?),
-                ["session", whose] => ClaimExpiry::Session(client(whose)?),
+                ["for", time] => ClaimExpiry::For(parse_duration(time)?),
+                ["session", client] => ClaimExpiry::Session(parse_client(client)?),
                 _ => return Err(unknown()),
             };
             Command::Claim(claim_key(what, who), expiry, grace)
@@ -120,17 +132,17 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
         ["release", what, who] => Command::Release(claim_key(what, who)),
         ["reset"] => Command::Reset,
         ["wait", ref what @ ..] => {
-            let (what, fault_duration) = match what {
-                [what @ .., "for", time] => (what, duration(time)?),
-                what => (what, WAIT),
+            let (what, timeout) = match what {
+                [what @ .., "for", time] => (what, parse_duration(time)?),
+                what => (what, DEFAULT_WAIT_TIMEOUT),
             };
             let condition = match what {
                 ["leader"] => Condition::Leader,
                 ["fault-free" | "calm"] => Condition::FaultFree,
-                ["session-gone", id] => Condition::SessionGone(session(id)?),
+                ["session-gone", id] => Condition::SessionGone(parse_session(id)?),
                 _ => return Err(unknown()),
             };
-            Command::Wait(condition, fault_duration)
+            Command::Wait(condition, timeout)
         }
         ["begin", ref name @ ..] if !name.is_empty() => Command::Begin(name.join(" ")),
         ["end"] => Command::End,
@@ -138,12 +150,13 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
     })
 }
 
-fn client_fault(
+fn parse_client_fault(
     names: &[String],
     fault: ProgramFault,
     duration: Option<Duration>,
 ) -> Result<Command, String> {
-    let clients: Result<Vec<Client>, String> = names.iter().map(|name| client(name)).collect();
+    let clients: Result<Vec<Client>, String> =
+        names.iter().map(|name| parse_client(name)).collect();
     match (fault, clients?) {
         (ProgramFault::Expire, mut clients) if clients.len() == 1 => {
             Ok(Command::Expire(clients.remove(0)))
@@ -161,7 +174,7 @@ fn client_fault(
 
 /// Converts a program fault to the same fault on numbered clients. Returns `None` if external
 /// clients do not support it.
-pub(crate) fn by_number(fault: &ProgramFault, clients: Vec<u32>) -> Option<Action> {
+pub(crate) fn action_on_clients(fault: &ProgramFault, clients: Vec<u32>) -> Option<Action> {
     Some(match fault {
         ProgramFault::Crash => Action::ClientCrash { clients },
         ProgramFault::Pause => Action::ClientPause { clients },
@@ -183,16 +196,16 @@ fn claim_key(what: &str, who: &str) -> ClaimKey {
     }
 }
 
-fn client(text: &str) -> Result<Client, String> {
+fn parse_client(text: &str) -> Result<Client, String> {
     match text.starts_with('/') {
         true => Ok(Client::Owner(text.into())),
-        false => session(text).map(Client::Session).map_err(|reason| {
+        false => parse_session(text).map(Client::Session).map_err(|reason| {
             format!("{reason}, or the path of an ephemeral node that the session owns")
         }),
     }
 }
 
-fn duration(text: &str) -> Result<Duration, String> {
+fn parse_duration(text: &str) -> Result<Duration, String> {
     let us =
         time_span_us(text).map_err(|reason| format!("invalid duration \"{text}\": {reason}"))?;
     Ok(Duration::from_micros(us))
@@ -200,7 +213,7 @@ fn duration(text: &str) -> Result<Duration, String> {
 
 /// Parses a session ID as clients and logs print it: `0x` and hexadecimal digits, or a signed
 /// decimal.
-fn session(text: &str) -> Result<SessionId, String> {
+fn parse_session(text: &str) -> Result<SessionId, String> {
     let id = match text.strip_prefix("0x") {
         Some(hex) => u64::from_str_radix(hex, 16).ok().map(|id| id as i64),
         None => text.parse().ok(),
@@ -216,7 +229,7 @@ mod tests {
     use zabsim_simulator::plan::Target;
 
     #[test]
-    fn commands_are_read() {
+    fn commands_are_parsed() {
         let wait = |condition, secs| Ok(Command::Wait(condition, Duration::from_secs(secs)));
         assert_eq!(parse("wait leader"), wait(Condition::Leader, 30));
         assert_eq!(parse(" wait calm for 5s\n"), wait(Condition::FaultFree, 5));
@@ -246,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn claims_are_read() {
+    fn claims_are_parsed() {
         let office = || claim_key("office", "one");
         let claims = [
             ("claim office one", ClaimExpiry::ByWord),
@@ -264,25 +277,25 @@ mod tests {
             ),
         ];
         for (text, expiry) in claims {
-            let graceful = format!("{text} grace 2s");
+            let with_grace = format!("{text} grace 2s");
             let claim = |grace| Ok(Command::Claim(office(), expiry.clone(), grace));
             assert_eq!(parse(text), claim(None), "{text}");
-            assert_eq!(parse(&graceful), claim(Some(Duration::from_secs(2))));
+            assert_eq!(parse(&with_grace), claim(Some(Duration::from_secs(2))));
         }
         assert_eq!(parse("release office one"), Ok(Command::Release(office())));
     }
 
     #[test]
     fn clients_are_identified_by_session_or_node() {
-        let of = |text: &str| parse(text).expect(text);
+        let parsed = |text: &str| parse(text).expect(text);
         let session = Client::Session(SessionId(16));
         let owner = Client::Owner("/latch/n=1".into());
         let cut = Command::ClientFault(vec![session.clone(), owner], ProgramFault::Cut, None);
-        assert_eq!(of("client_cut = [\"0x10\", \"/latch/n=1\"]"), cut);
-        assert_eq!(of("client_expire = \"0x10\""), Command::Expire(session));
+        assert_eq!(parsed("client_cut = [\"0x10\", \"/latch/n=1\"]"), cut);
+        assert_eq!(parsed("client_expire = \"0x10\""), Command::Expire(session));
         let clients = Vec::new();
         let stall = Command::Fault(Action::ClientStall { clients }, None);
-        assert_eq!(of("client_stall = \"any\""), stall);
+        assert_eq!(parsed("client_stall = \"any\""), stall);
     }
 
     /// Longer durations could overflow time arithmetic.
@@ -320,11 +333,11 @@ mod tests {
             let reason = parse(bad).expect_err(bad);
             assert!(reason.contains("wait fault-free"), "{bad}: {reason}");
         }
-        let reason = parse("expire_session me").expect_err("no id");
+        let reason = parse("expire_session me").expect_err("the session ID is invalid");
         assert!(reason.contains("0x100000a1b2c0000"), "{reason}");
         assert!(
             parse("wait calm for long")
-                .expect_err("no time")
+                .expect_err("the duration is invalid")
                 .contains("5s")
         );
     }

@@ -11,6 +11,7 @@ use zabsim_support::{clock, nonblocking};
 use zabsim_types::ServerId;
 use zabsim_wire::{Ending, ServerConnection};
 
+/// The state of one external client's TCP connection.
 pub(super) struct Client {
     pub(super) server: ServerId,
     pub(super) socket: TcpStream,
@@ -18,12 +19,12 @@ pub(super) struct Client {
     pub(super) statistics: ConnectionStatistics,
     /// The simulated connection. `None` before the handshake and after either side closes.
     pub(super) id: Option<ConnectionId>,
-    pub(super) since: Instant,
+    pub(super) accepted_at: Instant,
     /// The socket's last known readiness.
     pub(super) is_readable: bool,
     pub(super) is_writable: bool,
-    /// When the client last read any output of a closing connection. `None` while the connection is
-    /// open.
+    /// When closing began, or when the client last read output after that. `None` while the
+    /// connection is open.
     pub(super) closing_since: Option<Instant>,
     /// Whether all output is written and the write half is shut down, so that only the client's
     /// close is pending.

@@ -3,7 +3,8 @@
 
 use super::admin::Admin;
 use super::command_parser::{
-    ClaimExpiry, ClaimKey, Client, Command, Condition, WAIT, by_number, parse,
+    ClaimExpiry, ClaimKey, Client, Command, Condition, DEFAULT_WAIT_TIMEOUT, action_on_clients,
+    parse,
 };
 use super::restore;
 use super::tree::Nodes;
@@ -41,6 +42,7 @@ impl Response {
         }
     }
 
+    /// The response to a command that timed out.
     fn stuck(reason: String) -> Response {
         Response {
             is_ok: false,
@@ -54,12 +56,14 @@ pub(crate) enum Task {
     Wait(Condition, Time),
     /// A reset that waits for these expired sessions to end before it restores the tree.
     Sessions(Vec<SessionId>, Time),
+    /// A reset that is restoring the tree through the internal client.
     Nodes(Admin),
 }
 
 /// The state that persists between commands: the current test and the open claims.
 #[derive(Default)]
 pub(crate) struct Control {
+    /// The name and start time of the current test. `None` between tests.
     test: Option<(String, Time)>,
     /// The claims that commands have made and not released.
     claims: BTreeSet<ClaimKey>,
@@ -82,19 +86,19 @@ impl Control {
                     .into_iter()
                     .map(|client| client_number(live, client))
                     .collect();
-                let action = by_number(&fault, numbers?);
+                let action = action_on_clients(&fault, numbers?);
                 Err(match action {
                     Some(action) => inject(live, now, action, duration),
                     None => Response::refused("this fault does not apply to external clients"),
                 })
             }
             Command::Expire(client) => {
-                let session = open_session(live, client)?;
+                let session = resolve_open_session(live, client)?;
                 let accepted = live.input(now, ExternalInput::Expire(session));
                 match accepted {
                     Some(_) => Ok(Task::Wait(
                         Condition::SessionGone(session),
-                        deadline_after(now, WAIT),
+                        deadline_after(now, DEFAULT_WAIT_TIMEOUT),
                     )),
                     None => Err(Response::refused(
                         "cannot expire a session without a leader\nhint: send `wait leader` first",
@@ -106,7 +110,7 @@ impl Control {
                     ClaimExpiry::ByWord => ClaimEnd::ByWord,
                     ClaimExpiry::For(time) => ClaimEnd::After(Time::micros(time)),
                     ClaimExpiry::Session(client) => {
-                        ClaimEnd::WithSession(open_session(live, client)?)
+                        ClaimEnd::WithSession(resolve_open_session(live, client)?)
                     }
                 };
                 let done = live.input(now, claim_key.input(Some(end), grace));
@@ -125,7 +129,10 @@ impl Control {
             Command::Reset => {
                 self.release_all(live, now);
                 live.input(now, ExternalInput::Fault(Action::Heal, None));
-                Ok(Task::Sessions(Vec::new(), deadline_after(now, WAIT)))
+                Ok(Task::Sessions(
+                    Vec::new(),
+                    deadline_after(now, DEFAULT_WAIT_TIMEOUT),
+                ))
             }
             Command::Wait(condition, duration) => {
                 Ok(Task::Wait(condition, deadline_after(now, duration)))
@@ -253,13 +260,15 @@ impl Task {
                 let ops = restore::requests(live, leader, tree);
                 Ok(Task::Nodes(Admin::new(live, now, leader, ops)))
             }
-            Task::Nodes(admin) if admin.is_over() => match admin.refused {
+            Task::Nodes(admin) if admin.is_over() => match admin.first_error {
                 Some(reason) => Err(Response::refused(format!(
                     "cannot restore the tree: {reason}"
                 ))),
                 None => Err(Response::done("restored the initial state")),
             },
-            Task::Nodes(admin) if now >= deadline_after(admin.progress_at, WAIT) => {
+            Task::Nodes(admin)
+                if now >= deadline_after(admin.progress_at, DEFAULT_WAIT_TIMEOUT) =>
+            {
                 let reason = "cannot restore the tree: the leader does not respond";
                 Err(Response::stuck(reason.to_string()))
             }
@@ -298,16 +307,18 @@ fn deadline_after(now: Time, duration: Duration) -> Time {
     now.plus(Time::micros(duration))
 }
 
-fn input_response(result: Option<Result<String, String>>, or: &str) -> Response {
+/// Converts the result of a simulator input to a response. `rejection` is the error message if
+/// `result` is `None`, which means that the command had no target.
+fn input_response(result: Option<Result<String, String>>, rejection: &str) -> Response {
     match result {
         Some(Ok(what)) => Response::done(what),
         Some(Err(reason)) => Response::refused(reason),
-        None => Response::refused(or),
+        None => Response::refused(rejection),
     }
 }
 
 /// Resolves a client to its session. Fails unless that session is open.
-fn open_session(live: &mut Live<'_>, client: Client) -> Result<SessionId, Response> {
+fn resolve_open_session(live: &mut Live<'_>, client: Client) -> Result<SessionId, Response> {
     let session = match client {
         Client::Session(session) => session,
         Client::Owner(path) => live
@@ -324,7 +335,7 @@ fn open_session(live: &mut Live<'_>, client: Client) -> Result<SessionId, Respon
 
 /// Resolves a client to the number by which faults refer to it.
 fn client_number(live: &mut Live<'_>, client: Client) -> Result<u32, Response> {
-    let session = open_session(live, client)?;
+    let session = resolve_open_session(live, client)?;
     live.client_of(session)
         .ok_or_else(|| Response::refused(format!("no client of this run has session {session}")))
 }

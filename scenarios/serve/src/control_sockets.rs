@@ -14,7 +14,7 @@ use zabsim_support::{clock, nonblocking};
 use zabsim_types::Time;
 
 /// The first poll token of the control sockets, which belongs to the listener.
-pub(crate) const TOKENS: usize = 1 << 40;
+pub(crate) const FIRST_TOKEN: usize = 1 << 40;
 
 /// The maximum number of concurrent control connections.
 pub const CLIENTS_MAX: usize = 100;
@@ -27,8 +27,10 @@ pub(crate) struct ControlSockets {
     control: Control,
 }
 
+/// One control connection.
 struct Client {
     socket: TcpStream,
+    /// When the connection began to receive its request or to write its response.
     since: Instant,
     state: State,
 }
@@ -36,6 +38,7 @@ struct Client {
 enum State {
     /// The bytes of the request received so far.
     Receiving(Vec<u8>),
+    /// The command has started and is waiting for the run to advance.
     Waiting(Task),
     /// The response, and the number of bytes already written.
     Responding(Vec<u8>, usize),
@@ -44,19 +47,19 @@ enum State {
 impl ControlSockets {
     /// Binds the control listener and registers it for polling.
     pub(crate) fn open(address: SocketAddr, registry: &Registry) -> Result<ControlSockets, String> {
-        let cannot = |error| {
+        let listen_error = |error| {
             format!(
                 "cannot listen for commands on {address}: {error}\n\
                  hint: choose another port with --control, or 0 for a free one"
             )
         };
-        let mut listener = TcpListener::bind(address).map_err(cannot)?;
-        let registered = registry.register(&mut listener, Token(TOKENS), Interest::READABLE);
-        registered.map_err(cannot)?;
+        let mut listener = TcpListener::bind(address).map_err(listen_error)?;
+        let registered = registry.register(&mut listener, Token(FIRST_TOKEN), Interest::READABLE);
+        registered.map_err(listen_error)?;
         Ok(ControlSockets {
             listener,
             clients: BTreeMap::new(),
-            next_token: TOKENS + 1,
+            next_token: FIRST_TOKEN + 1,
             control: Control::default(),
         })
     }
@@ -72,14 +75,14 @@ impl ControlSockets {
     }
 
     /// Handles a readiness event for `token`.
-    pub(crate) fn is_ready(
+    pub(crate) fn on_ready(
         &mut self,
         token: usize,
         registry: &Registry,
         live: &mut Live<'_>,
         now: Time,
     ) {
-        if token == TOKENS {
+        if token == FIRST_TOKEN {
             return self.accept(registry);
         }
         if let Some(client) = self.clients.get_mut(&token) {
@@ -127,8 +130,8 @@ impl ControlSockets {
         clients.any(|client| matches!(client.state, State::Waiting(_)))
     }
 
-    /// Delivers a simulator output to the internal client that it is for. Returns false if there is
-    /// none.
+    /// Delivers a simulator output to the internal client that owns its connection. Returns false
+    /// if no internal client does.
     pub(crate) fn receive(
         &mut self,
         output: &ExternalOutput,
@@ -175,7 +178,7 @@ impl Client {
                 Ok(None) => {}
                 Ok(Some(text)) => match control.begin(&text, live, now) {
                     Ok(task) => self.state = State::Waiting(task),
-                    Err(response) => self.response(&response),
+                    Err(response) => self.start_response(&response),
                 },
                 Err(Rejection(status, reason)) => {
                     let body = json!({"error": reason});
@@ -189,13 +192,13 @@ impl Client {
         match std::mem::replace(&mut self.state, State::Receiving(Vec::new())) {
             State::Waiting(task) => match task.advance(live, now, tree) {
                 Ok(task) => self.state = State::Waiting(task),
-                Err(response) => self.response(&response),
+                Err(response) => self.start_response(&response),
             },
             state => self.state = state,
         }
     }
 
-    fn response(&mut self, response: &Response) {
+    fn start_response(&mut self, response: &Response) {
         let status = if response.is_ok { 200 } else { 400 };
         self.since = clock::now();
         self.state = State::Responding(http::response(status, &response.body), 0);

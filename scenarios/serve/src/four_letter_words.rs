@@ -11,7 +11,7 @@ use zabsim_wire::Word;
 
 const VERSION: &str = ServerStatus::VERSION;
 
-/// What the sockets know about one server and the simulator does not.
+/// The statistics and settings of one server that the socket layer tracks.
 pub(crate) struct Traffic<'a> {
     /// How long the ensemble has been serving.
     pub(crate) uptime_ms: u64,
@@ -23,10 +23,11 @@ pub(crate) struct Traffic<'a> {
     pub(crate) global_sessions: usize,
     pub(crate) port: u16,
     pub(crate) tick_ms: u32,
+    /// The minimum and maximum session timeout.
     pub(crate) session_timeout_ms: (u32, u32),
 }
 
-/// A server's response. It is empty if the server is down, and the connection just closes.
+/// Returns the response of `server` to `word`. The response is empty if the server is down.
 pub(crate) fn respond(
     word: Word,
     server: ServerId,
@@ -53,33 +54,33 @@ pub(crate) fn respond(
         _ if !status.is_up => String::new(),
         Word::Ruok => "imok".to_string(),
         Word::Gtmk => "306".to_string(),
-        Word::Envi => environment(),
+        Word::Envi => format_envi(),
         Word::Isro => status.isro().to_string(),
         _ if status.mode.is_none() => ServerStatus::NOT_SERVING.to_string(),
         Word::Srvr => status.srvr(None),
         Word::Stat => status.srvr(Some(&lines(|open| open.summary() + ")"))),
         Word::Cons => lines(ConnectionStatistics::to_string) + "\n",
-        Word::Conf => configuration(server, live, &status, traffic),
+        Word::Conf => format_conf(server, live, &status, traffic),
         Word::Srst => "Server stats reset.\n".to_string(),
         Word::Crst => "Connection stats reset.\n".to_string(),
-        Word::Mntr => monitor(server, live, &status, traffic),
+        Word::Mntr => format_mntr(server, live, &status, traffic),
         Word::Dump | Word::Wchs | Word::Wchc | Word::Wchp | Word::Dirs | Word::Hash => {
-            listing(word, &live.server(server), traffic)
+            format_listing(word, &live.server(server), traffic)
         }
     }
 }
 
 /// The response to a word that lists the server's watches, ephemeral nodes or storage.
-fn listing(word: Word, view: &ServerView, traffic: &Traffic<'_>) -> String {
+fn format_listing(word: Word, view: &ServerView, traffic: &Traffic<'_>) -> String {
     match word {
-        Word::Dump => dump(view, traffic),
+        Word::Dump => format_dump(view, traffic),
         Word::Wchs => {
             let watches = &view.monitor.watches;
             let total: usize = watches.iter().map(|(_, paths)| paths.len()).sum();
             format!(
                 "{} connections watching {} paths\nTotal watches:{total}\n",
                 watches.len(),
-                by_path(view).len()
+                watchers_by_path(view).len()
             )
         }
         Word::Wchc => {
@@ -92,7 +93,7 @@ fn listing(word: Word, view: &ServerView, traffic: &Traffic<'_>) -> String {
         }
         Word::Wchp => {
             let mut text = String::new();
-            for (path, sessions) in by_path(view) {
+            for (path, sessions) in watchers_by_path(view) {
                 let _ = writeln!(text, "{path}");
                 for session in sessions {
                     let _ = writeln!(text, "\t{:#x}", session.0);
@@ -111,8 +112,9 @@ fn listing(word: Word, view: &ServerView, traffic: &Traffic<'_>) -> String {
 
 fn session_of(view: &ServerView, conn: ConnId) -> SessionId {
     let connections = view.connections.iter();
-    let mut own = connections.filter(|(other, ..)| *other == conn);
-    own.next()
+    let mut matching = connections.filter(|(other, ..)| *other == conn);
+    matching
+        .next()
         .map_or(SessionId::NONE, |(_, _, session)| *session)
 }
 
@@ -122,7 +124,7 @@ fn add_paths(text: &mut String, paths: &[ZPath]) {
     }
 }
 
-fn by_path(view: &ServerView) -> BTreeMap<&ZPath, Vec<SessionId>> {
+fn watchers_by_path(view: &ServerView) -> BTreeMap<&ZPath, Vec<SessionId>> {
     let mut sessions = BTreeMap::<_, Vec<SessionId>>::new();
     for (conn, paths) in &view.monitor.watches {
         for path in paths {
@@ -135,7 +137,7 @@ fn by_path(view: &ServerView) -> BTreeMap<&ZPath, Vec<SessionId>> {
     sessions
 }
 
-fn configuration(
+fn format_conf(
     server: ServerId,
     live: &Live<'_>,
     status: &ServerStatus,
@@ -164,7 +166,7 @@ fn configuration(
     text
 }
 
-fn environment() -> String {
+fn format_envi() -> String {
     let mut text = format!("Environment:\nzookeeper.version={VERSION}\n");
     for (key, value) in [
         ("host.name", "localhost"),
@@ -177,7 +179,7 @@ fn environment() -> String {
     text
 }
 
-fn monitor(
+fn format_mntr(
     server: ServerId,
     live: &Live<'_>,
     status: &ServerStatus,
@@ -249,7 +251,7 @@ fn monitor(
     text
 }
 
-fn dump(view: &ServerView, traffic: &Traffic<'_>) -> String {
+fn format_dump(view: &ServerView, traffic: &Traffic<'_>) -> String {
     let (sessions, owners) = (&view.connections, &view.monitor.ephemerals);
     let mut text = format!(
         "SessionTracker dump:\nSession Sets (1)/({}):\n",

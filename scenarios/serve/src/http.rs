@@ -3,8 +3,8 @@
 //! **Requests from web pages are rejected.** A page can make a browser send a request to this port
 //! (CSRF), and with DNS rebinding it could also read the response. A request must therefore have a
 //! `Host` that is an IP address or `localhost`, no `Origin`, the content type `application/toml`
-//! and a `Zabsim-Control` header. Each of the last two makes a browser send a CORS preflight
-//! request, which is refused.
+//! and a `Zabsim-Control` header. Both the content type and the custom header make a browser send a
+//! CORS preflight request, which is refused.
 
 use httparse::{EMPTY_HEADER, Request as Head, Status};
 use std::io::{Read, Write};
@@ -67,7 +67,7 @@ fn check_headers(head: &Head<'_, '_>) -> Result<(), Rejection> {
     if head.method != Some("POST") {
         return Err(Rejection(405, "the method must be POST".to_string()));
     }
-    if !header(head, "Host").is_some_and(is_own_host) {
+    if !header(head, "Host").is_some_and(is_ip_or_localhost) {
         return refused("Host must be an IP address or localhost");
     }
     if header(head, "Origin").is_some() {
@@ -95,7 +95,7 @@ fn header<'a>(head: &'a Head<'_, '_>, name: &str) -> Option<&'a str> {
 
 /// Whether `host` is an IP address or `localhost`, with an optional port. DNS rebinding cannot
 /// produce such a host.
-fn is_own_host(host: &str) -> bool {
+fn is_ip_or_localhost(host: &str) -> bool {
     let name = match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),
         None => host.split(':').next().unwrap_or_default(),
@@ -151,7 +151,7 @@ pub fn ask(at: SocketAddr, text: &str) -> std::io::Result<String> {
 mod tests {
     use super::*;
 
-    const GOOD: &str = "POST / HTTP/1.1\r\n\
+    const VALID_REQUEST: &str = "POST / HTTP/1.1\r\n\
         Host: 127.0.0.1:2180\r\n\
         Content-Type: application/toml\r\n\
         Zabsim-Control: 1\r\n\
@@ -161,15 +161,22 @@ mod tests {
 
     #[test]
     fn a_request_is_parsed_once_it_is_complete() {
-        for length in 0..GOOD.len() {
-            assert_eq!(read(&GOOD.as_bytes()[..length]), Ok(None), "{length}");
+        for length in 0..VALID_REQUEST.len() {
+            assert_eq!(
+                read(&VALID_REQUEST.as_bytes()[..length]),
+                Ok(None),
+                "{length}"
+            );
         }
-        assert_eq!(read(GOOD.as_bytes()), Ok(Some("reset".to_string())));
-        let mut other = GOOD
+        assert_eq!(
+            read(VALID_REQUEST.as_bytes()),
+            Ok(Some("reset".to_string()))
+        );
+        let mut other = VALID_REQUEST
             .replace("127.0.0.1", "[::1]")
             .replace("toml", "toml; charset=utf-8");
         assert!(read(other.as_bytes()).is_ok_and(|body| body.is_some()));
-        other = GOOD.replace("127.0.0.1:2180", "localhost");
+        other = VALID_REQUEST.replace("127.0.0.1:2180", "localhost");
         assert!(read(other.as_bytes()).is_ok_and(|body| body.is_some()));
     }
 
@@ -177,8 +184,8 @@ mod tests {
     #[test]
     fn requests_from_web_pages_are_rejected() {
         let refused = |from: &str, to: &str| {
-            let text = GOOD.replace(from, to);
-            assert_ne!(text, GOOD);
+            let text = VALID_REQUEST.replace(from, to);
+            assert_ne!(text, VALID_REQUEST);
             read(text.as_bytes()).expect_err(to).0
         };
         assert_eq!(refused("127.0.0.1:2180", "evil.example:2180"), 403);
@@ -195,12 +202,18 @@ mod tests {
 
     #[test]
     fn malformed_and_oversized_requests_are_rejected() {
-        assert_eq!(read(b"\x00\x01\x02").expect_err("no HTTP").0, 400);
+        assert_eq!(
+            read(b"\x00\x01\x02").expect_err("the bytes are not HTTP").0,
+            400
+        );
         let endless = format!("POST / HTTP/1.1\r\nA: {}", "a".repeat(BYTES_MAX));
         assert_eq!(read(endless.as_bytes()).expect_err("too long").0, 413);
-        let text = GOOD.replace("Length: 5", "Length: 99999999");
+        let text = VALID_REQUEST.replace("Length: 5", "Length: 99999999");
         assert_eq!(read(text.as_bytes()).expect_err("too long").0, 413);
-        let text = GOOD.replace("Length: 5", "Length: -5");
-        assert_eq!(read(text.as_bytes()).expect_err("no length").0, 400);
+        let text = VALID_REQUEST.replace("Length: 5", "Length: -5");
+        assert_eq!(
+            read(text.as_bytes()).expect_err("the length is negative").0,
+            400
+        );
     }
 }

@@ -53,7 +53,8 @@ pub enum ServeEvent {
 }
 
 /// Drives a live run: completes the first election, creates `nodes`, and serves clients until
-/// `is_over` returns true for the elapsed time.
+/// `is_over` returns true for the elapsed time. Reports the end of startup, measured from `began`,
+/// to `sender`.
 pub fn drive(
     live: &mut Live<'_>,
     mut sockets: Sockets,

@@ -4,7 +4,7 @@ use std::time::Duration;
 use zabsim_wire::HANDSHAKE_MS;
 
 /// The file descriptors reserved for uses other than client connections.
-const OTHER_FILES: u64 = 64;
+const RESERVED_FILES: u64 = 64;
 
 /// Limits that apply across all client connections.
 #[derive(Clone, Copy, Debug)]
@@ -28,17 +28,17 @@ impl Default for ConnectionLimits {
 }
 
 impl ConnectionLimits {
-    /// Returns the default bounds, with the connections capped by the process's file descriptor
+    /// Returns the default limits, with the connections capped by the process's file descriptor
     /// limit. Raises the soft limit first if possible.
     pub fn of_this_process() -> ConnectionLimits {
-        let mut bounds = ConnectionLimits::default();
-        if let Some(files) = open_files(bounds.connections as u64 + OTHER_FILES) {
-            let max_connections = usize::try_from(files.saturating_sub(OTHER_FILES).max(1));
-            bounds.connections = bounds
+        let mut limits = ConnectionLimits::default();
+        if let Some(files) = raise_open_file_limit(limits.connections as u64 + RESERVED_FILES) {
+            let max_connections = usize::try_from(files.saturating_sub(RESERVED_FILES).max(1));
+            limits.connections = limits
                 .connections
                 .min(max_connections.unwrap_or(usize::MAX));
         }
-        bounds
+        limits
     }
 
     /// Returns the warning for reaching the connection limit.
@@ -47,7 +47,7 @@ impl ConnectionLimits {
         let reason = match max_connections < ConnectionLimits::default().connections {
             true => format!(
                 "this process may open only {} files; raise the hard limit (`ulimit -Hn`)",
-                max_connections as u64 + OTHER_FILES
+                max_connections as u64 + RESERVED_FILES
             ),
             false => "close some connections, or start another `zabsim serve`".to_string(),
         };
@@ -58,24 +58,24 @@ impl ConnectionLimits {
 /// Raises the soft `RLIMIT_NOFILE` toward `wanted` and returns the resulting limit, or `None` if
 /// unlimited.
 #[cfg(unix)]
-fn open_files(wanted: u64) -> Option<u64> {
+fn raise_open_file_limit(wanted: u64) -> Option<u64> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let granted = maximum.map_or(wanted, |maximum| maximum.min(wanted));
     if current.is_none_or(|current| current >= granted) {
         return current;
     }
-    let more = Rlimit {
+    let raised = Rlimit {
         current: Some(granted),
         maximum,
     };
-    match setrlimit(Resource::Nofile, more) {
+    match setrlimit(Resource::Nofile, raised) {
         Ok(()) => Some(granted),
         Err(_) => current,
     }
 }
 
 #[cfg(not(unix))]
-fn open_files(_wanted: u64) -> Option<u64> {
+fn raise_open_file_limit(_wanted: u64) -> Option<u64> {
     None
 }

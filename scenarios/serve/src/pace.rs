@@ -7,7 +7,7 @@ use zabsim_support::clock;
 use zabsim_types::Time;
 
 /// The poll timeout in stepped mode. It is only a fallback, because each step wakes the loop.
-const UNTIL_WOKEN: Duration = Duration::from_millis(250);
+const STEPPED_POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The clock that a live run follows.
 pub(crate) struct Pace {
@@ -16,6 +16,7 @@ pub(crate) struct Pace {
     from: Time,
     /// The total wall-clock time spent in [`Pace::while_paused`].
     paused: Duration,
+    /// The stepped clock, or `None` if virtual time follows the wall clock.
     pub(crate) steps: Option<Arc<Steps>>,
 }
 
@@ -34,13 +35,13 @@ impl Pace {
         self.began.elapsed()
     }
 
-    /// Runs `act` without counting its duration as virtual time. No client is served meanwhile, so
-    /// sessions must not expire because of it.
-    pub(crate) fn while_paused<T>(&mut self, act: impl FnOnce(&Pace) -> T) -> T {
+    /// Runs `work` without counting its duration as virtual time. No client is served meanwhile, so
+    /// counting it could expire sessions.
+    pub(crate) fn while_paused<T>(&mut self, work: impl FnOnce(&Pace) -> T) -> T {
         let since = clock::now();
-        let done = act(self);
+        let result = work(self);
         self.paused += since.elapsed();
-        done
+        result
     }
 
     /// Returns the virtual time that the run should advance to.
@@ -55,7 +56,7 @@ impl Pace {
     /// Returns how long to wait until virtual time reaches `at`.
     pub(crate) fn until(&self, at: Time) -> Duration {
         match &self.steps {
-            Some(_) => UNTIL_WOKEN,
+            Some(_) => STEPPED_POLL_TIMEOUT,
             None => Duration::from_micros(at.0.saturating_sub(self.now().0)),
         }
     }

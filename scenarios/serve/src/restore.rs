@@ -10,11 +10,12 @@ use zabsim_model::reference::{frame_len, rewind_acl};
 use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_types::{Acl, CONFIG_NODE, CreateMode, Op, Perms, ServerId, ZPath, parent_of};
 
-/// The servers update the data of quota nodes, so those are always deleted and created again.
+/// The path prefix of quota nodes. The servers update their data, so a restore always deletes and
+/// recreates them.
 const QUOTAS: &str = "/zookeeper/quota/";
 
-/// Maximum size of a batch of creates, in bytes. Batching keeps the number of transactions low:
-/// servers write a snapshot of the whole tree at fixed intervals, which would take quadratic time.
+/// Maximum size of a batch of creates, in bytes. Servers snapshot the whole tree after a fixed
+/// number of transactions, so one transaction per node would take quadratic time.
 const BATCH_BYTES: usize = 64 << 10;
 
 /// Creates the nodes before any client connects, as fast as the simulator runs.
@@ -43,7 +44,7 @@ pub(crate) fn load(live: &mut Live<'_>, nodes: &Nodes) -> Result<(), String> {
         }
     }
     admin
-        .refused
+        .first_error
         .map_or(Ok(()), |reason| Err(format!("--tree: {reason}")))
 }
 
@@ -122,7 +123,7 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
         }
     }
     let batch_bytes = BATCH_BYTES.min(live.ensemble().rules.frame_bytes_max);
-    ops.extend(batches(creates, batch_bytes));
+    ops.extend(group_into_multis(creates, batch_bytes));
     ops.extend(acls);
     ops
 }
@@ -134,20 +135,23 @@ fn parent(path: &str) -> &str {
 }
 
 /// Groups requests into multis of at most `bytes_max` bytes. A larger request is sent alone.
-fn batches(requests: Vec<Op>, bytes_max: usize) -> Vec<Op> {
+fn group_into_multis(requests: Vec<Op>, bytes_max: usize) -> Vec<Op> {
     /// An upper bound for the header of a multi or of one of its parts, in bytes.
     const HEADER: usize = 20;
     let (mut batches, mut bytes) = (Vec::<Vec<Op>>::new(), 0);
     for request in requests {
-        let more = HEADER + frame_len(&request);
-        match batches.last_mut().filter(|_| bytes + more <= bytes_max) {
+        let request_bytes = HEADER + frame_len(&request);
+        match batches
+            .last_mut()
+            .filter(|_| bytes + request_bytes <= bytes_max)
+        {
             Some(batch) => batch.push(request),
             None => {
                 batches.push(vec![request]);
                 bytes = HEADER;
             }
         }
-        bytes += more;
+        bytes += request_bytes;
     }
     let join = |mut ops: Vec<Op>| match ops.len() {
         1 => ops.remove(0),

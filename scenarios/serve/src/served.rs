@@ -39,9 +39,9 @@ impl Served {
 }
 
 /// Ends the run when dropped, even if the client function panics.
-struct End<'a>(&'a Steps);
+struct EndOnDrop<'a>(&'a Steps);
 
-impl Drop for End<'_> {
+impl Drop for EndOnDrop<'_> {
     fn drop(&mut self) {
         self.0.end();
     }
@@ -86,12 +86,12 @@ pub(crate) fn serve_tree_in_steps<T>(
     };
     let (sender, receiver) = channel();
     let began = clock::now();
-    let of_loop = steps.clone();
+    let loop_steps = steps.clone();
     let drive = move |live: &mut Live<'_>| {
-        let is_over = |_: Duration| of_loop.is_over();
+        let is_over = |_: Duration| loop_steps.is_over();
         drive(live, sockets, nodes, &is_over, (began, sender));
         // Unblock the client if the run ended by itself.
-        of_loop.end();
+        loop_steps.end();
     };
     let options = How {
         outside: Some(Outside::Live(settings, Box::new(drive))),
@@ -99,7 +99,7 @@ pub(crate) fn serve_tree_in_steps<T>(
     };
     std::thread::scope(|scope| {
         let run = scope.spawn(|| run_as(&scenario, "serve", seed, options));
-        let end = End(&steps);
+        let end = EndOnDrop(&steps);
         match receiver.recv() {
             Ok(ServeEvent::Ready(ready)) => ready.map(drop)?,
             _ => return Err("the run ended before the ensemble was ready".to_string()),

@@ -149,14 +149,14 @@ mod tests {
         );
         assert!(plan.ensemble.read_only_mode);
         let again = setup.scenario.to_toml();
-        Scenario::parse("again", &again).expect("it can be saved");
+        Scenario::parse("again", &again).expect("the serialized scenario parses");
     }
 
     #[test]
     fn explicit_settings_override_the_defaults() {
         let setup =
             read(Some("leader-crash".as_ref()), Overrides::default()).expect("the input is valid");
-        let original = library::find("leader-crash").expect("it exists");
+        let original = library::find("leader-crash").expect("the scenario is in the library");
         assert_eq!(setup.scenario.plan.faults, original.plan.faults);
         assert_eq!(setup.scenario.workloads, original.workloads);
         assert_eq!(setup.scenario.plan.clients, original.plan.clients);
@@ -167,10 +167,10 @@ mod tests {
         let temp_dir = tempfile::tempdir().expect("a directory");
         let file = temp_dir.path().join("mine.toml");
         let text = "name = \"mine\"\n[[program]]\nname = \"worker\"\nrun = [\"true\"]\n";
-        std::fs::write(&file, text).expect("writes");
+        std::fs::write(&file, text).expect("the file is writable");
         let refused = read(Some(file.as_os_str()), Overrides::default())
             .err()
-            .expect("it has a program");
+            .expect("a scenario with a program is rejected");
         assert!(refused.contains("`worker` needs virtual time"), "{refused}");
     }
 }

@@ -57,8 +57,9 @@ struct Endpoint {
 pub struct Sockets {
     poll: Poll,
     endpoints: Vec<Endpoint>,
+    /// The open connections, by poll token.
     clients: BTreeMap<usize, Client>,
-    by_id: BTreeMap<ConnectionId, usize>,
+    token_by_connection: BTreeMap<ConnectionId, usize>,
     /// Pending four-letter words, each with the token of its connection.
     pending: Vec<(usize, Word)>,
     /// The control API.
@@ -87,7 +88,7 @@ impl Sockets {
             control_sockets,
             endpoints: Vec::new(),
             clients: BTreeMap::new(),
-            by_id: BTreeMap::new(),
+            token_by_connection: BTreeMap::new(),
             pending: Vec::new(),
             next_token: 1 + addresses.len(),
             buffer: vec![0; READ_BYTES],
@@ -98,7 +99,7 @@ impl Sockets {
             steps: None,
         };
         for (server, address) in (1..).map(ServerId).zip(addresses) {
-            let cannot = |error: io::Error| match error.kind() {
+            let listen_error = |error: io::Error| match error.kind() {
                 ErrorKind::AddrInUse => format!(
                     "{address} is in use\n\
                      hint: choose another port with --port, or 0 for free ports"
@@ -107,7 +108,7 @@ impl Sockets {
                     format!("cannot listen on {address}: {error}\nhint: check --listen and --port")
                 }
             };
-            let mut listener = TcpListener::bind(*address).map_err(cannot)?;
+            let mut listener = TcpListener::bind(*address).map_err(listen_error)?;
             let token = Token(usize::from(server.0));
             sockets.register(&mut listener, token, Interest::READABLE)?;
             sockets.endpoints.push(Endpoint {
@@ -176,12 +177,12 @@ impl Sockets {
             }
             for event in &events {
                 let Token(token) = event.token();
-                if token >= control_sockets::TOKENS {
+                if token >= control_sockets::FIRST_TOKEN {
                     let (registry, control_sockets) =
                         (self.poll.registry(), &mut self.control_sockets);
                     // Ending a test checks its history, which can take a while.
                     pace.while_paused(|pace| {
-                        control_sockets.is_ready(token, registry, live, pace.now())
+                        control_sockets.on_ready(token, registry, live, pace.now())
                     });
                 } else if (1..=self.endpoints.len()).contains(&token) {
                     self.accept(token - 1, live);
@@ -265,7 +266,7 @@ impl Sockets {
                 wire: ServerConnection::new(limits),
                 statistics: ConnectionStatistics::new(peer, clock::unix_time().as_millis() as u64),
                 id: None,
-                since: clock::now(),
+                accepted_at: clock::now(),
                 is_readable: false,
                 is_writable: true,
                 closing_since: None,
@@ -312,7 +313,7 @@ impl Sockets {
             Some(Event::Opened) => {
                 let id = live.open(pace.now(), client.server);
                 client.id = Some(id);
-                self.by_id.insert(id, token);
+                self.token_by_connection.insert(id, token);
             }
             Some(Event::Frame(frame)) => {
                 let totals = &mut self.endpoints[usize::from(client.server.0) - 1].totals;
@@ -329,7 +330,9 @@ impl Sockets {
                 self.pending.push((token, word));
                 self.respond_to_words(live, pace);
             }
-            Some(Event::Closed(_)) => close_in_run(client, &mut self.by_id, live, pace),
+            Some(Event::Closed(_)) => {
+                close_simulated_connection(client, &mut self.token_by_connection, live, pace)
+            }
         }
         true
     }
@@ -372,7 +375,7 @@ impl Sockets {
 
     fn drop_client(&mut self, token: usize, live: &mut Live<'_>, pace: &Pace) {
         if let Some(mut client) = self.clients.remove(&token) {
-            close_in_run(&mut client, &mut self.by_id, live, pace);
+            close_simulated_connection(&mut client, &mut self.token_by_connection, live, pace);
         }
     }
 
@@ -408,7 +411,7 @@ impl Sockets {
                 | ExternalOutput::Closed(id)
                 | ExternalOutput::Broken(id) => *id,
             };
-            let Some(&token) = self.by_id.get(&id) else {
+            let Some(&token) = self.token_by_connection.get(&id) else {
                 self.control_sockets.receive(&output, live, pace.now());
                 continue;
             };
@@ -425,12 +428,12 @@ impl Sockets {
                 ExternalOutput::Closed(_) => {
                     client.wire.close();
                     client.id = None;
-                    self.by_id.remove(&id);
+                    self.token_by_connection.remove(&id);
                 }
                 ExternalOutput::Broken(_) => {
                     client.wire.reset();
                     client.id = None;
-                    self.by_id.remove(&id);
+                    self.token_by_connection.remove(&id);
                 }
             }
             if touched.last() != Some(&token) {
@@ -443,8 +446,8 @@ impl Sockets {
     }
 
     /// Drops connections that exceeded the handshake or closing timeout. Also retries `accept`,
-    /// because edge-triggered polling does not report connections again that failed for lack of
-    /// descriptors.
+    /// which may have run out of file descriptors. Edge-triggered polling does not report the
+    /// waiting connections again.
     fn enforce_timeouts(&mut self, live: &mut Live<'_>, pace: &Pace) {
         (0..self.endpoints.len()).for_each(|endpoint| self.accept(endpoint, live));
         let ConnectionLimits {
@@ -452,7 +455,7 @@ impl Sockets {
         } = self.bounds;
         let late = |client: &Client| match client.closing_since {
             Some(since) => since.elapsed() >= closing,
-            None => client.wire.awaits_handshake() && client.since.elapsed() >= handshake,
+            None => client.wire.awaits_handshake() && client.accepted_at.elapsed() >= handshake,
         };
         let late = self.clients.iter().filter(|(_, client)| late(client));
         let late: Vec<usize> = late.map(|(token, _)| *token).collect();
@@ -463,14 +466,14 @@ impl Sockets {
 }
 
 /// Closes the client's simulated connection, if it is still open.
-fn close_in_run(
+fn close_simulated_connection(
     client: &mut Client,
-    by_id: &mut BTreeMap<ConnectionId, usize>,
+    token_by_connection: &mut BTreeMap<ConnectionId, usize>,
     live: &mut Live<'_>,
     pace: &Pace,
 ) {
     if let Some(id) = client.id.take() {
-        by_id.remove(&id);
+        token_by_connection.remove(&id);
         live.input(pace.now(), ExternalInput::Close(id));
     }
 }

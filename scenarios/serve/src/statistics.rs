@@ -10,6 +10,7 @@ use zabsim_types::{ClientFrame, Op, ServerFrame, SessionId, Time};
 pub(crate) struct Counters {
     pub(crate) received: u64,
     pub(crate) sent: u64,
+    /// The number of responses whose latency the following fields summarize.
     responses: u64,
     total_ms: u64,
     min_ms: Option<u64>,
@@ -110,7 +111,7 @@ impl ConnectionStatistics {
         }
     }
 
-    /// Its line in the response to `stat`, without the closing parenthesis.
+    /// Returns this connection's line in the response to `stat`, without the closing parenthesis.
     pub(crate) fn summary(&self) -> String {
         // The number in brackets is the socket's NIO interest set: 1 while the server reads.
         let is_read = u8::from(self.session != SessionId::NONE);

@@ -15,9 +15,9 @@ pub(crate) struct Steps {
 struct State {
     /// The virtual time since serving began.
     passed: Duration,
-    /// The number of steps requested. `done` is the number completed.
-    pending: u64,
-    done: u64,
+    /// The number of calls to [`Steps::pass`] so far.
+    requested_steps: u64,
+    completed_steps: u64,
     is_over: bool,
 }
 
@@ -45,28 +45,30 @@ impl Steps {
     /// Returns the step that the test is waiting for, if any.
     pub(crate) fn pending(&self) -> Option<u64> {
         let state = self.state();
-        (state.pending > state.done).then_some(state.pending)
+        (state.requested_steps > state.completed_steps).then_some(state.requested_steps)
     }
 
     /// Completes `step`. The loop calls this once it has processed all input and written all
     /// output.
     pub(crate) fn done(&self, step: u64) {
-        self.state().done = step;
+        self.state().completed_steps = step;
         self.changed.notify_all();
     }
 
+    /// Advances virtual time by `time`, and blocks until the socket loop has caught up or ended.
     pub(crate) fn pass(&self, time: Duration) {
         let mut state = self.state();
         state.passed += time;
-        state.pending += 1;
-        let pending = state.pending;
+        state.requested_steps += 1;
+        let pending = state.requested_steps;
         drop(state);
         self.wake();
-        let waits = |state: &mut State| state.done < pending && !state.is_over;
+        let waits = |state: &mut State| state.completed_steps < pending && !state.is_over;
         let waited = self.changed.wait_while(self.state(), waits);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
     }
 
+    /// Stops the socket loop and unblocks the test.
     pub(crate) fn end(&self) {
         self.state().is_over = true;
         self.changed.notify_all();

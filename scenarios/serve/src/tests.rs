@@ -93,14 +93,14 @@ impl<'a> TestClient<'a> {
         panic!("no response within 10 s");
     }
 
-    fn request(&mut self, op: Op) {
+    fn send_request(&mut self, op: Op) {
         self.xid += 1;
         let xid = Xid(self.xid);
         self.transmit(&ClientFrame::Request { xid, op });
     }
 
-    fn ask(&mut self, op: Op) -> OpResult {
-        self.request(op);
+    fn call(&mut self, op: Op) -> OpResult {
+        self.send_request(op);
         match self.receive() {
             ServerFrame::Reply { result, .. } => result,
             other => panic!("expected a reply, got {other:?}"),
@@ -132,7 +132,7 @@ fn exists(path: &str) -> Op {
 }
 
 /// Sends a command that completes immediately, and returns its response.
-fn transmit(served: &Served, command: &str) -> Value {
+fn send_command(served: &Served, command: &str) -> Value {
     let response = ask(served.control, command).expect("the server is listening");
     serde_json::from_str(&response).expect("the response is JSON")
 }
@@ -140,16 +140,16 @@ fn transmit(served: &Served, command: &str) -> Value {
 /// Sends a command, asserts that it succeeds and returns its message.
 #[track_caller]
 fn assert_done(served: &Served, command: &str) -> String {
-    let response = transmit(served, command);
+    let response = send_command(served, command);
     let done = response["done"].as_str();
     done.unwrap_or_else(|| panic!("{command}: {response}"))
         .into()
 }
 
 /// Sends a command and advances time until it completes.
-fn wait(served: &Served, command: &str) -> Value {
+fn send_and_wait(served: &Served, command: &str) -> Value {
     std::thread::scope(|scope| {
-        let response = scope.spawn(|| transmit(served, command));
+        let response = scope.spawn(|| send_command(served, command));
         while !response.is_finished() {
             served.pass(10 * STEP);
         }
@@ -162,7 +162,7 @@ fn wait(served: &Served, command: &str) -> Value {
 fn run_test(served: &Served, name: &str, test: impl FnOnce()) -> (String, String, bool) {
     assert_done(served, &format!("begin {name}"));
     test();
-    let response = transmit(served, "end");
+    let response = send_command(served, "end");
     let word = |value: &Value| value.as_str().unwrap_or_default().to_string();
     let check = word(&response["violation"]["check"]);
     let holders = response["holders_judged"].as_bool();
@@ -173,24 +173,28 @@ fn run_test(served: &Served, name: &str, test: impl FnOnce()) -> (String, String
     )
 }
 
+/// Builds the expected result of [`run_test`].
 fn expected(verdict: &str, check: &str, holders: bool) -> (String, String, bool) {
     (verdict.into(), check.into(), holders)
 }
 
 #[test]
-fn each_test_has_its_own_verdict_while_a_client_stays() {
+fn each_test_has_its_own_verdict_while_a_client_stays_connected() {
     let run = serve_in_steps(
         |_| {},
         1,
         |served| {
             let mut client = TestClient::new(served);
-            let both = |who: [&str; 2]| {
+            let claim_as_both = |who: [&str; 2]| {
                 for who in who {
                     assert_done(served, &format!("claim office {who}"));
                 }
             };
             let fails = expected("fail", "one-holder", true);
-            assert_eq!(run_test(served, "first", || both(["one", "two"])), fails);
+            assert_eq!(
+                run_test(served, "first", || claim_as_both(["one", "two"])),
+                fails
+            );
             let second = run_test(served, "second", || {
                 assert_done(served, "claim office two");
                 assert_done(served, "release office two");
@@ -198,13 +202,16 @@ fn each_test_has_its_own_verdict_while_a_client_stays() {
             assert_eq!(second, expected("pass", "", true));
             let no_claims = run_test(served, "third", || {
                 client
-                    .ask(create("/a", CreateMode::Persistent))
+                    .call(create("/a", CreateMode::Persistent))
                     .expect("the node is created");
             });
             assert_eq!(no_claims, expected("pass", "", false));
-            assert_eq!(run_test(served, "fourth", || both(["one", "three"])), fails);
+            assert_eq!(
+                run_test(served, "fourth", || claim_as_both(["one", "three"])),
+                fails
+            );
             // Claims made before a test still count during it.
-            both(["one", "two"]);
+            claim_as_both(["one", "two"]);
             assert_eq!(run_test(served, "fifth", || {}), fails);
         },
     );
@@ -219,14 +226,14 @@ fn a_server_bug_in_one_test_does_not_fail_another() {
     let run = serve_in_steps(with_bug, 1, |served| {
         let mut client = TestClient::new(served);
         client
-            .ask(create("/a", CreateMode::Persistent))
+            .call(create("/a", CreateMode::Persistent))
             .expect("the node is created");
         let mut test = |name, version| {
             run_test(served, name, || {
                 client
-                    .ask(set("/a", version))
+                    .call(set("/a", version))
                     .expect("the write succeeds with any version");
-                client.ask(exists("/a")).expect("it exists");
+                client.call(exists("/a")).expect("the node exists");
             })
         };
         let fails = expected("fail", "linearizable-writes", false);
@@ -248,7 +255,7 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
         1,
         |served| {
             let (mut one, mut other) = (TestClient::new(served), TestClient::new(served));
-            one.ask(create("/one", CreateMode::Ephemeral))
+            one.call(create("/one", CreateMode::Ephemeral))
                 .expect("the node is created");
             let session = format!("{:#x}", one.session.0);
             for fault in [
@@ -261,11 +268,11 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
             ] {
                 let message = assert_done(served, &fault);
                 assert!(message.contains("c1"), "{fault}: {message}");
-                one.request(create("/late", CreateMode::Persistent));
+                one.send_request(create("/late", CreateMode::Persistent));
                 served.pass(100 * STEP);
                 assert_eq!(one.try_receive(), None, "{fault}");
                 if !fault.contains("any") {
-                    let result = other.ask(exists("/late"));
+                    let result = other.call(exists("/late"));
                     assert_eq!(result, Err(ErrorCode::NoNode), "{fault}");
                 }
                 assert_done(served, "heal = true");
@@ -277,10 +284,10 @@ fn external_clients_can_be_cut_off_delayed_and_stalled() {
                     path: "/late".into(),
                     version: -1,
                 };
-                other.ask(delete).expect("it exists");
+                other.call(delete).expect("the node exists");
             }
             assert_done(served, "client_delay = \"/one\"\nextra = \"50ms\"");
-            one.request(exists("/one"));
+            one.send_request(exists("/one"));
             // Deliver the request without advancing time.
             served.pass(Duration::ZERO);
             served.pass(99 * STEP);
@@ -312,7 +319,7 @@ fn a_fault_without_a_target_is_rejected_with_a_reason() {
         1,
         |served| {
             let refused = |command: &str, reason: &str| {
-                let response = transmit(served, command);
+                let response = send_command(served, command);
                 let error = response["error"].as_str().unwrap_or_default();
                 assert!(error.contains(reason), "{command}: {response}");
             };
@@ -327,7 +334,9 @@ fn a_fault_without_a_target_is_rejected_with_a_reason() {
                 "the clock of an external client",
             );
             let mut test_client = TestClient::new(served);
-            test_client.ask(Op::CloseSession).expect("it closes");
+            test_client
+                .call(Op::CloseSession)
+                .expect("the session closes");
             refused("client_move = [1]", "no target matches");
             // A fault that the ensemble cannot survive is rejected too.
             assert_done(served, "wipe = \"s1\"");
@@ -346,7 +355,7 @@ fn a_fault_without_a_target_is_rejected_with_a_reason() {
 struct FourLetterRequest(TcpStream);
 
 impl FourLetterRequest {
-    fn ask(served: &Served, server: usize) -> FourLetterRequest {
+    fn send_ruok(served: &Served, server: usize) -> FourLetterRequest {
         let mut socket =
             TcpStream::connect(served.servers[server]).expect("the server is listening");
         socket
@@ -370,26 +379,26 @@ fn a_paused_server_neither_responds_nor_leads() {
         1,
         |served| {
             let leads = |command: &str| {
-                let response = wait(served, command);
+                let response = send_and_wait(served, command);
                 let message = response["done"].as_str().unwrap_or_default();
                 message.strip_suffix(" leads").map(str::to_string)
             };
-            let first = leads("wait leader").expect("it exists");
+            let first = leads("wait leader").expect("a server leads");
             let index = usize::from(first.as_bytes()[1] - b'1');
             assert_done(served, "pause = \"leader\"");
-            let mut word = FourLetterRequest::ask(served, index);
+            let mut word = FourLetterRequest::send_ruok(served, index);
             let second = leads("wait leader").expect("a new leader is elected");
             assert_ne!(second, first);
             served.pass(100 * STEP);
             assert_eq!(word.response(), "");
-            let mut other = FourLetterRequest::ask(served, (index + 1) % 3);
+            let mut other = FourLetterRequest::send_ruok(served, (index + 1) % 3);
             served.pass(STEP);
             assert_eq!(other.response(), "imok");
             assert_done(served, "heal = true");
             served.pass(STEP);
             assert_eq!(word.response(), "imok");
             // A partitioned leader does not count as the leader either, even before it notices.
-            wait(served, "wait calm");
+            send_and_wait(served, "wait calm");
             assert_done(served, "partition = [[\"leader\"], [\"rest\"]]");
             assert_ne!(leads("wait leader"), Some(second));
         },

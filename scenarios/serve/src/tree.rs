@@ -37,8 +37,8 @@ fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
     };
     let table: Table = (text.parse()).map_err(|error| {
         let at = toml::de::Error::span(&error).map_or(0, |span| span.start);
-        let ends = text.bytes().take(at).filter(|byte| *byte == b'\n').count();
-        with_syntax(format!("line {}: {}", ends + 1, not_toml(text, &error)))
+        let newlines = text.bytes().take(at).filter(|byte| *byte == b'\n').count();
+        with_syntax(format!("line {}: {}", newlines + 1, not_toml(text, &error)))
     })?;
     let (mut nodes, mut bytes) = (Nodes::new(), 0);
     for (path, data) in table {
@@ -90,8 +90,8 @@ fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
 /// Approximately how many bytes loading `nodes` adds to the record of a run.
 pub fn record_bytes(nodes: &Nodes) -> u64 {
     // Each create is stored as an input, as a request in the history, and as a result.
-    let of_node = |data: &Data| 900 + 8 * data.as_ref().map_or(0, |data| data.len() as u64);
-    nodes.values().map(of_node).sum()
+    let node_bytes = |data: &Data| 900 + 8 * data.as_ref().map_or(0, |data| data.len() as u64);
+    nodes.values().map(node_bytes).sum()
 }
 
 #[cfg(test)]
@@ -113,16 +113,19 @@ mod tests {
     /// A real server accepts 1,048,526 bytes of data for `/a`.
     #[test]
     fn nodes_above_the_frame_limit_are_rejected() {
-        let of = |bytes, limit| parse(&format!("\"/a\" = \"{}\"\n", "x".repeat(bytes)), limit);
-        of(1_048_526, FRAME_BYTES_MAX).expect("it fits");
-        let reason = of(1_048_527, FRAME_BYTES_MAX).expect_err("it does not");
+        let parse_node =
+            |bytes, limit| parse(&format!("\"/a\" = \"{}\"\n", "x".repeat(bytes)), limit);
+        parse_node(1_048_526, FRAME_BYTES_MAX).expect("the node is within the limit");
+        let reason =
+            parse_node(1_048_527, FRAME_BYTES_MAX).expect_err("the node exceeds the limit");
         assert!(reason.contains("1048527 bytes of data"), "{reason}");
-        of(1_048_527, 2 * FRAME_BYTES_MAX).expect("the limit was raised");
+        parse_node(1_048_527, 2 * FRAME_BYTES_MAX).expect("the limit was raised");
     }
 
     #[test]
     fn unlisted_parents_are_added_and_count_toward_the_limit() {
-        let nodes = parse("'/a/b/c' = 'x'\n'/a-b' = 'y'", FRAME_BYTES_MAX).expect("it is valid");
+        let nodes =
+            parse("'/a/b/c' = 'x'\n'/a-b' = 'y'", FRAME_BYTES_MAX).expect("the tree is valid");
         let paths: Vec<&str> = nodes.keys().map(|path| &**path).collect();
         assert_eq!(paths, ["/a", "/a-b", "/a/b", "/a/b/c"]);
         let deep = format!("'{}' = ''", "/a".repeat(20_000));

@@ -4,7 +4,9 @@ use super::*;
 
 fn response(served: &Served, server: usize, word: &str) -> String {
     let mut socket = TcpStream::connect(served.servers[server]).expect("the server is listening");
-    socket.write_all(word.as_bytes()).expect("it is connected");
+    socket
+        .write_all(word.as_bytes())
+        .expect("the connection is open");
     served.pass(STEP);
     let mut response = String::new();
     socket.read_to_string(&mut response).expect("valid UTF-8");
@@ -22,13 +24,15 @@ fn srvr_cons_conf_and_mntr_match_a_real_server() {
     let test = |served: &Served| {
         let mut client = TestClient::new(served);
         client
-            .ask(create("/a", CreateMode::Persistent))
+            .call(create("/a", CreateMode::Persistent))
             .expect("the node is created");
-        client.ask(exists("/a")).expect("it exists");
+        client.call(exists("/a")).expect("the node exists");
 
         let cons = response(served, 0, "cons");
         let lines: Vec<&str> = cons.lines().collect();
-        let (_, fields) = lines[0].split_once("[1](").expect("it has a session");
+        let (_, fields) = lines[0]
+            .split_once("[1](")
+            .expect("the first connection has a session");
         assert_eq!(
             keys(fields.split(','), '='),
             "queued,recved,sent,sid,lop,est,to,lcxid,lzxid,lresp,llat,minlat,avglat,maxlat"
@@ -58,7 +62,7 @@ fn srvr_cons_conf_and_mntr_match_a_real_server() {
         );
 
         let is_leader = |server: &usize| response(served, *server, "srvr").contains("Mode: leader");
-        let leader = (0..3).find(is_leader).expect("it exists");
+        let leader = (0..3).find(is_leader).expect("a server leads");
         assert_eq!(
             keys(response(served, leader, "srvr").lines(), ':'),
             "Zookeeper version,Latency min/avg/max,Received,Sent,Connections,Outstanding,Zxid,\

@@ -1,18 +1,19 @@
-//! `--tree` creates the initial nodes, and `reset` restores them. All fixtures use that command.
+//! `--tree` creates the initial nodes, and `reset` restores them. The test fixtures rely on `reset`
+//! to isolate tests.
 
 use super::*;
 use crate::served::serve_tree_in_steps;
 use crate::tree::{self, Nodes};
 use zabsim_types::{FRAME_BYTES_MAX, Perms, Reply};
 
-fn nodes(text: &str, frame_bytes_max: usize) -> Nodes {
+fn parse_tree(text: &str, frame_bytes_max: usize) -> Nodes {
     let file = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(file.path(), text).expect("the file is writable");
     tree::read(file.path(), frame_bytes_max).expect("the tree is valid")
 }
 
 fn reset(served: &Served) {
-    let response = wait(served, "reset");
+    let response = send_and_wait(served, "reset");
     assert!(response["done"].is_string(), "{response}");
 }
 
@@ -25,10 +26,10 @@ fn get(path: &str) -> Op {
 
 /// Everything about the nodes at and below `path` except zxids and timestamps.
 fn describe(client: &mut TestClient<'_>, path: &str) -> Vec<String> {
-    let Ok(Reply::Data { data, stat }) = client.ask(get(path)) else {
+    let Ok(Reply::Data { data, stat }) = client.call(get(path)) else {
         panic!("{path} cannot be read");
     };
-    let Ok(Reply::Acl { acl, .. }) = client.ask(Op::GetAcl { path: path.into() }) else {
+    let Ok(Reply::Acl { acl, .. }) = client.call(Op::GetAcl { path: path.into() }) else {
         panic!("{path} has no ACL");
     };
     let list = Op::GetChildren {
@@ -36,7 +37,7 @@ fn describe(client: &mut TestClient<'_>, path: &str) -> Vec<String> {
         watch: false,
         with_stat: false,
     };
-    let Ok(Reply::Children { names, .. }) = client.ask(list) else {
+    let Ok(Reply::Children { names, .. }) = client.call(list) else {
         panic!("{path} cannot be listed");
     };
     let versions = (stat.version, stat.aversion, stat.cversion);
@@ -52,32 +53,32 @@ fn describe(client: &mut TestClient<'_>, path: &str) -> Vec<String> {
 
 /// Changes every property of the tree. Returns the names of two sequential nodes.
 fn change_everything(client: &mut TestClient<'_>) -> [Reply; 2] {
-    let mut ask = |op: Op| {
+    let mut call = |op: Op| {
         client
-            .ask(op.clone())
+            .call(op.clone())
             .unwrap_or_else(|error| panic!("{op:?}: {error}"))
     };
-    let names = ["/n-", "/app/n-"].map(|path| ask(create(path, CreateMode::PersistentSequential)));
+    let names = ["/n-", "/app/n-"].map(|path| call(create(path, CreateMode::PersistentSequential)));
     for path in ["/", "/zookeeper", "/app/changed"] {
-        ask(set(path, 0));
+        call(set(path, 0));
     }
     for path in ["/app/deleted", "/replaced/child", "/replaced"] {
-        ask(Op::Delete {
+        call(Op::Delete {
             path: path.into(),
             version: 0,
         });
     }
-    ask(create("/replaced", CreateMode::Container));
+    call(create("/replaced", CreateMode::Container));
     for path in [
         "/replaced/child",
         "/zookeeper/quota/app",
         "/zookeeper/quota/app/zookeeper_limits",
     ] {
-        ask(create(path, CreateMode::Persistent));
+        call(create(path, CreateMode::Persistent));
     }
     for path in ["/app/changed", "/zookeeper/quota", "/"] {
         let acl = Acl::one(Perms::ALL, "digest", "app:hash");
-        ask(Op::SetAcl {
+        call(Op::SetAcl {
             path: path.into(),
             acl,
             version: 0,
@@ -95,9 +96,10 @@ fn every_test_starts_with_the_same_tree() {
         '/replaced/child' = 'd'\n\
         '/zookeeper/quota/replaced/zookeeper_limits' = 'count=5,bytes=-1'\n\
         '/zookeeper/quota/replaced/zookeeper_stats' = 'count=0,bytes=0'";
-    // Frequent snapshots, so that the restarts replay rewinds on top of them.
+    // Snapshot often, so that a restarted server replays the reset's transactions on top of a
+    // snapshot.
     let change = |plan: &mut Plan| plan.ensemble.snap_count = 10;
-    let run = serve_tree_in_steps(nodes(tree, FRAME_BYTES_MAX), change, 1, |served| {
+    let run = serve_tree_in_steps(parse_tree(tree, FRAME_BYTES_MAX), change, 1, |served| {
         let mut seen = Vec::new();
         for _ in 0..3 {
             let verdict = run_test(served, "test", || {
@@ -107,7 +109,7 @@ fn every_test_starts_with_the_same_tree() {
             assert_eq!(verdict, expected("pass", "", false));
             reset(served);
             assert_done(served, "crash = \"all\"\nfor = \"10ms\"");
-            assert!(wait(served, "wait calm")["done"].is_string());
+            assert!(send_and_wait(served, "wait calm")["done"].is_string());
         }
         assert_eq!(seen[0].0.len(), 13, "{:?}", seen[0].0);
         assert_eq!(seen[1], seen[0]);
@@ -119,7 +121,7 @@ fn every_test_starts_with_the_same_tree() {
 
 #[test]
 fn a_raised_frame_limit_applies_to_the_tree_and_to_clients() {
-    let tree = nodes(&format!("'/big' = '{}'", "x".repeat(1_500_000)), 2_000_000);
+    let tree = parse_tree(&format!("'/big' = '{}'", "x".repeat(1_500_000)), 2_000_000);
     let change = |plan: &mut Plan| plan.ensemble.rules.frame_bytes_max = 2_000_000;
     let run = serve_tree_in_steps(tree, change, 1, |served| {
         let mut client = TestClient::new(served);
@@ -129,7 +131,7 @@ fn a_raised_frame_limit_applies_to_the_tree_and_to_clients() {
             .socket
             .set_nonblocking(false)
             .expect("the socket mode can be set");
-        client.request(Op::SetData {
+        client.send_request(Op::SetData {
             path: "/big".into(),
             data,
             version: 0,
@@ -151,15 +153,15 @@ fn assert_loads_and_survives_reset(count: i32) {
         .map(|n| format!("'/a/n{n}' = 'd{n}'\n"))
         .collect();
     let run = serve_tree_in_steps(
-        nodes(&lines, FRAME_BYTES_MAX),
+        parse_tree(&lines, FRAME_BYTES_MAX),
         |_| {},
         1,
         |served| {
             TestClient::new(served)
-                .ask(create("/a/extra", CreateMode::Persistent))
+                .call(create("/a/extra", CreateMode::Persistent))
                 .expect("the node is created");
             reset(served);
-            match TestClient::new(served).ask(exists("/a")) {
+            match TestClient::new(served).call(exists("/a")) {
                 Ok(Reply::Exists { stat }) => {
                     assert_eq!((stat.num_children, stat.cversion), (count, count))
                 }
