@@ -16,8 +16,8 @@ fn main() {
         return;
     }
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let (serial_rate, _) = runs_per_second(1);
-    let (parallel_rate, kib) = runs_per_second(cores);
+    let (serial_rate, _) = measure_campaign(1);
+    let (parallel_rate, kib) = measure_campaign(cores);
     println!("campaign of `standard`, {DURATION} each");
     println!("  1 worker             {serial_rate:.1} runs/s");
     println!(
@@ -35,7 +35,7 @@ fn main() {
 }
 
 /// Runs a campaign with `jobs` workers. Returns its runs per second and its peak memory in KiB.
-fn runs_per_second(jobs: usize) -> (f64, u64) {
+fn measure_campaign(jobs: usize) -> (f64, u64) {
     let temp_dir = tempfile::tempdir().expect("a directory");
     let out = temp_dir.path().join("campaign");
     let jobs = jobs.to_string();
@@ -56,13 +56,17 @@ fn runs_per_second(jobs: usize) -> (f64, u64) {
     (summary.runs as f64 / seconds, kib)
 }
 
-/// Samples the resident memory of the process and its children until it exits, and returns the
-/// peak.
+/// Samples the resident memory of the process and its children until it exits, and returns the peak
+/// in KiB.
 fn peak_kib(child: &mut Child) -> u64 {
     let mut peak = 0;
-    while child.try_wait().expect("a child").is_none() {
-        let own = Path::new("/proc").join(child.id().to_string());
-        let threads = std::fs::read_dir(own.join("task"))
+    while child
+        .try_wait()
+        .expect("the child process exists")
+        .is_none()
+    {
+        let supervisor = Path::new("/proc").join(child.id().to_string());
+        let threads = std::fs::read_dir(supervisor.join("task"))
             .into_iter()
             .flatten()
             .flatten();
@@ -72,7 +76,9 @@ fn peak_kib(child: &mut Child) -> u64 {
         let workers = children
             .split_whitespace()
             .map(|id| Path::new("/proc").join(id));
-        let all = workers.chain([own]).map(|process| resident_kib(&process));
+        let all = workers
+            .chain([supervisor])
+            .map(|process| resident_kib(&process));
         peak = peak.max(all.sum());
         std::thread::sleep(Duration::from_millis(200));
     }

@@ -60,7 +60,7 @@ fn with_clients(clients: u32) -> (String, Scenario) {
     (format!("{clients} clients"), scenario)
 }
 
-fn passes(scenario: &Scenario, seed: u64) -> RunReport {
+fn run_passing(scenario: &Scenario, seed: u64) -> RunReport {
     let report = run_scenario(scenario, "standard", seed, false).report;
     assert_eq!(report.verdict, Verdict::Pass, "seed {seed}");
     report
@@ -70,12 +70,12 @@ fn time_runs(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("standard");
     for seconds in LENGTHS {
         let (name, scenario) = with_duration(seconds);
-        group.throughput(Throughput::Elements(passes(&scenario, 1).events));
+        group.throughput(Throughput::Elements(run_passing(&scenario, 1).events));
         group.bench_with_input(
             BenchmarkId::from_parameter(name),
             &scenario,
             |b, scenario| {
-                b.iter(|| black_box(passes(scenario, 1)));
+                b.iter(|| black_box(run_passing(scenario, 1)));
             },
         );
     }
@@ -84,7 +84,7 @@ fn time_runs(criterion: &mut Criterion) {
 
 /// The total cost of several runs.
 #[derive(Default)]
-struct Sum {
+struct Totals {
     runs: f64,
     wall_ms: f64,
     checks_ms: f64,
@@ -94,11 +94,11 @@ struct Sum {
     operations: f64,
 }
 
-impl Sum {
-    fn of(scenario: &Scenario, seeds: impl IntoIterator<Item = u64>) -> Sum {
-        let mut sum = Sum::default();
+impl Totals {
+    fn of(scenario: &Scenario, seeds: impl IntoIterator<Item = u64>) -> Totals {
+        let mut sum = Totals::default();
         for seed in seeds {
-            let report = passes(scenario, seed);
+            let report = run_passing(scenario, seed);
             sum.runs += 1.0;
             sum.wall_ms += report.wall_ms;
             sum.checks_ms += report.wall_ms * report.checks_share;
@@ -112,7 +112,7 @@ impl Sum {
 }
 
 fn print_throughput() {
-    let sum = Sum::of(&standard(), SEEDS);
+    let sum = Totals::of(&standard(), SEEDS);
     println!("standard, {} seeds, all checks on:", sum.runs);
     println!("  {:>10.0} events/s", sum.events / sum.wall_ms * 1_000.0);
     println!("  {:>10.1} runs/s", sum.runs / sum.wall_ms * 1_000.0);
@@ -134,10 +134,11 @@ fn print_throughput() {
     );
 }
 
+/// Prints the cost of each labeled scenario. `of` names the quantity in which they differ.
 fn print_growth(of: &str, scenarios: [(String, Scenario); 3]) {
     println!("growth with {of} (the mean of 4 seeds):");
     for (name, scenario) in scenarios {
-        let sum = Sum::of(&scenario, 1..=4);
+        let sum = Totals::of(&scenario, 1..=4);
         println!(
             "  {name:>10}: {:>7.1} ms, {:.3} ms per virtual second, {:>6.0} operations, {:.1} µs \
              per operation, {:.1} % in checks",
@@ -153,7 +154,7 @@ fn print_growth(of: &str, scenarios: [(String, Scenario); 3]) {
 
 /// Returns a scenario to shrink. Among random faults, it wipes a majority of the disks of a busy
 /// ensemble, which no protocol can survive.
-fn failing() -> Scenario {
+fn failing_scenario() -> Scenario {
     let mut scenario = standard();
     scenario.plan.data_loss_allowed = true;
     scenario.plan.faults.push(Fault {
@@ -168,7 +169,7 @@ fn failing() -> Scenario {
 }
 
 fn print_shrinking() {
-    let scenario = failing();
+    let scenario = failing_scenario();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     println!("shrinking, {threads} threads:");
     for seed in 1..=3 {
@@ -180,7 +181,7 @@ fn print_shrinking() {
             hands: &Threads(threads),
         };
         let started = wall_now();
-        let shrunk = shrink(&request, &mut |_| true).expect("it fails");
+        let shrunk = shrink(&request, &mut |_| true).expect("the run fails");
         let seconds = started.elapsed().as_secs_f64();
         println!(
             "  {:>10.0} runs/s: {} runs in {seconds:.1} s, {} to {}",

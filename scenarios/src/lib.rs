@@ -1,7 +1,7 @@
 //! The `zabsim` command: argument parsing and output for each subcommand.
 //!
 //! The work is done by the crates in the directories next to `src`. This crate re-exports them
-//! under their released paths. Each directory uses only those below it:
+//! under their released paths. Each module in this table uses only those in later rows:
 //!
 //! | directory | contents |
 //! | --- | --- |

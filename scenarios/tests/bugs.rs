@@ -6,11 +6,11 @@ use std::process::{Command, Output, Stdio};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_zabsim");
 
-/// Runs `zabsim bugs` with these arguments in `home`.
-fn bugs(home: &Path, arguments: &str) -> Output {
+/// Runs `zabsim bugs` with these arguments in `dir`.
+fn run_bugs(dir: &Path, arguments: &str) -> Output {
     let mut command = Command::new(PROGRAM);
     command
-        .current_dir(home)
+        .current_dir(dir)
         .arg("bugs")
         .args(arguments.split_whitespace())
         .stdin(Stdio::null());
@@ -18,26 +18,26 @@ fn bugs(home: &Path, arguments: &str) -> Output {
 }
 
 /// Runs the command, asserts its exit code and returns its stdout.
-fn assert_exit(home: &Path, code: i32, arguments: &str) -> String {
-    let output = bugs(home, arguments);
+fn assert_exit(dir: &Path, code: i32, arguments: &str) -> String {
+    let output = run_bugs(dir, arguments);
     assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
-    String::from_utf8(output.stdout).expect("text")
+    String::from_utf8(output.stdout).expect("a valid string")
 }
 
-fn assert_rejected(home: &Path, arguments: &str, reason: &str) {
-    let output = bugs(home, arguments);
+fn assert_rejected(dir: &Path, arguments: &str, reason: &str) {
+    let output = run_bugs(dir, arguments);
     assert_eq!(output.status.code(), Some(2), "{arguments}: {output:?}");
     let printed_text = String::from_utf8_lossy(&output.stderr);
     assert!(printed_text.contains(reason), "{arguments}: {printed_text}");
 }
 
-fn home() -> (tempfile::TempDir, PathBuf) {
-    let home = tempfile::tempdir().expect("a directory");
-    let path = home.path().to_path_buf();
-    (home, path)
+fn temp_dir() -> (tempfile::TempDir, PathBuf) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().to_path_buf();
+    (dir, path)
 }
 
-fn list(file: &Path) -> Vec<serde_json::Value> {
+fn read_results(file: &Path) -> Vec<serde_json::Value> {
     let text = fs::read_to_string(file).expect("results");
     serde_json::from_str(&text).expect("a list")
 }
@@ -46,11 +46,11 @@ fn list(file: &Path) -> Vec<serde_json::Value> {
 /// of workers.
 #[test]
 fn a_hunt_is_independent_of_the_number_of_workers() {
-    let (_guard, home) = home();
-    fs::write(home.join("one.json"), "[]").expect("writes");
-    fs::write(home.join("three.json"), "[]").expect("writes");
+    let (_guard, dir) = temp_dir();
+    fs::write(dir.join("one.json"), "[]").expect("the file is writable");
+    fs::write(dir.join("three.json"), "[]").expect("the file is writable");
     let hunt = "hunt ack-before-fsync fear#20 --seeds 45";
-    let printed_text = assert_exit(&home, 0, &format!("{hunt} --jobs 1 --out one.json"));
+    let printed_text = assert_exit(&dir, 0, &format!("{hunt} --jobs 1 --out one.json"));
     assert!(
         printed_text.contains("fear#18 (ack-before-fsync): 1 seeds, durability-before-ack"),
         "{printed_text}"
@@ -59,8 +59,11 @@ fn a_hunt_is_independent_of_the_number_of_workers() {
         printed_text.contains("2 of 2 detected; written to one.json"),
         "{printed_text}"
     );
-    assert_exit(&home, 0, &format!("{hunt} --jobs 3 --out three.json"));
-    let (one, three) = (list(&home.join("one.json")), list(&home.join("three.json")));
+    assert_exit(&dir, 0, &format!("{hunt} --jobs 3 --out three.json"));
+    let (one, three) = (
+        read_results(&dir.join("one.json")),
+        read_results(&dir.join("three.json")),
+    );
     assert_eq!(one, three);
     assert_eq!(one[0]["id"], "fear#18");
     assert_eq!(
@@ -71,13 +74,13 @@ fn a_hunt_is_independent_of_the_number_of_workers() {
     assert_eq!(catches.len(), 5);
     assert_eq!(catches[4]["after"], one[0]["seeds_median"]);
     // `--resume` skips measured bugs, and a new hunt keeps the other entries.
-    let printed_text = assert_exit(&home, 0, &format!("{hunt} --resume --out one.json"));
+    let printed_text = assert_exit(&dir, 0, &format!("{hunt} --resume --out one.json"));
     assert!(printed_text.contains("0 of 0 detected"), "{printed_text}");
-    assert_exit(&home, 0, "hunt fear#19 --seeds 9 --out one.json");
-    let again = list(&home.join("one.json"));
+    assert_exit(&dir, 0, "hunt fear#19 --seeds 9 --out one.json");
+    let again = read_results(&dir.join("one.json"));
     assert_eq!(again.len(), 3);
     assert!(one.iter().all(|found| again.contains(found)));
-    let shown = assert_exit(&home, 0, "--results one.json");
+    let shown = assert_exit(&dir, 0, "--results one.json");
     assert!(
         shown.contains("fear#18  ack-before-fsync: a follower acknowledges"),
         "{shown}"
@@ -87,51 +90,51 @@ fn a_hunt_is_independent_of_the_number_of_workers() {
 /// A change that stops a bug from being detected must fail the hunt.
 #[test]
 fn a_bug_that_is_no_longer_detected_is_an_error() {
-    let (_guard, home) = home();
-    fs::write(home.join("found.json"), "[]").expect("writes");
-    assert_exit(&home, 0, "hunt fear#18 --seeds 9 --out found.json");
-    let text = fs::read_to_string(home.join("found.json")).expect("results");
+    let (_guard, dir) = temp_dir();
+    fs::write(dir.join("found.json"), "[]").expect("the file is writable");
+    assert_exit(&dir, 0, "hunt fear#18 --seeds 9 --out found.json");
+    let text = fs::read_to_string(dir.join("found.json")).expect("results");
     // Relabel the entry as a bug that nine seeds do not detect.
     let text = text
         .replace("fear#18", "kazoo#730")
         .replace("ack-before-fsync", "sort-by-string");
 
     let text = text.replace("\"feared\"", "\"documented\"");
-    fs::write(home.join("found.json"), text).expect("writes");
-    let printed_text = assert_exit(&home, 1, "hunt --quick 1 --seeds 9 --out found.json");
+    fs::write(dir.join("found.json"), text).expect("the file is writable");
+    let printed_text = assert_exit(&dir, 1, "hunt --quick 1 --seeds 9 --out found.json");
     assert!(
         printed_text.contains("NO LONGER DETECTED: kazoo#730"),
         "{printed_text}"
     );
     assert!(
         printed_text.contains("0 of 1 detected"),
-        "only the quick ones: {printed_text}"
+        "--quick selects one bug: {printed_text}"
     );
 }
 
 #[test]
 fn invalid_options_are_rejected_with_the_allowed_values() {
-    let (_guard, home) = home();
-    assert_rejected(&home, "hunt ZOOKEEPER-464", "did you mean ZOOKEEPER-4643");
-    assert_rejected(&home, "hunt --seeds 8", "--seeds");
+    let (_guard, dir) = temp_dir();
+    assert_rejected(&dir, "hunt ZOOKEEPER-464", "did you mean ZOOKEEPER-4643");
+    assert_rejected(&dir, "hunt --seeds 8", "--seeds");
     assert_rejected(
-        &home,
+        &dir,
         "adopt fear#1",
         "does not exist\nhint: run this command in the project's root",
     );
-    assert_rejected(&home, "--results none.json", "none.json: no such file");
-    assert_rejected(&home, "--into none.md", "none.md");
-    fs::write(home.join("page.md"), "nothing\n").expect("writes");
+    assert_rejected(&dir, "--results none.json", "none.json: no such file");
+    assert_rejected(&dir, "--into none.md", "none.md");
+    fs::write(dir.join("page.md"), "nothing\n").expect("the file is writable");
     assert_rejected(
-        &home,
+        &dir,
         "--into page.md",
         "page.md: missing marker line `<!-- From here",
     );
-    fs::write(home.join("bad.json"), "[{}]").expect("writes");
+    fs::write(dir.join("bad.json"), "[{}]").expect("the file is writable");
     assert_rejected(
-        &home,
+        &dir,
         "hunt fear#1 --seeds 9 --out bad.json",
         "bad.json: invalid results file",
     );
-    assert_rejected(&home, "check fear#1 --seeds 3..1", "is empty");
+    assert_rejected(&dir, "check fear#1 --seeds 3..1", "is empty");
 }

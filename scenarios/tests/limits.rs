@@ -1,4 +1,5 @@
-//! Large inputs and long runs either work in bounded memory or end with the limit named.
+//! Tests that large inputs and long runs use bounded memory, or fail with an error that names the
+//! limit.
 
 use serde_json::Value;
 use std::fs;
@@ -32,7 +33,7 @@ impl Shell {
         let mut command = Command::new(env!("CARGO_BIN_EXE_zabsim"));
         command.args(arguments.split(' ')).current_dir(&self.dir);
         command.env("ZABSIM_HISTORY_LIMIT_MIB", self.history_limit_mib);
-        let output = command.output().expect("it starts");
+        let output = command.output().expect("the process starts");
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert_eq!(output.status.code(), Some(exit_code), "{text}");
         text
@@ -49,12 +50,12 @@ fn assert_refused(scenario: &str, reason: &str) {
     let parsed = Scenario::parse("s.toml", &format!("name = 'x'\n{scenario}"));
     let error = parsed
         .map(drop)
-        .expect_err("it exceeds a limit")
+        .expect_err("the scenario exceeds a limit")
         .to_string();
     assert!(error.contains(reason) && error.len() < 300, "{error}");
 }
 
-fn list(key: &str, count: usize, entry: impl Fn(usize) -> String) -> String {
+fn toml_array(key: &str, count: usize, entry: impl Fn(usize) -> String) -> String {
     let entries: Vec<String> = (0..count).map(entry).collect();
     format!("{key} = [{}]\n", entries.join(",\n"))
 }
@@ -81,7 +82,7 @@ fn expensive_patterns_are_refused() {
             );
         }
     }
-    let claims = list("claims", 6_000, |n| {
+    let claims = toml_array("claims", 6_000, |n| {
         format!("{{ what = 'o', from = 'a{n}' }}")
     });
     assert_refused(&program(&claims), "size limit of 2000000");
@@ -89,22 +90,25 @@ fn expensive_patterns_are_refused() {
 
 #[test]
 fn lists_with_superlinear_cost_are_refused() {
-    let workloads = list("workload", 101, |_| "{ kind = 'lock' }".into());
+    let workloads = toml_array("workload", 101, |_| "{ kind = 'lock' }".into());
     assert_refused(&workloads, "limit of 100 workloads per client");
     let hold = |_| "{ client = 2, at = '1s', lock = '/l', for = '1ms' }".into();
     assert_refused(
-        &list("hold", 2_001, hold),
+        &toml_array("hold", 2_001, hold),
         "client 2 exceeds the limit of 2000 holds",
     );
     let op = |_| "{ client = 1, at = '1s', do = { create = '/a' }, claims = 'a' }".into();
     assert_refused(
-        &list("op", 2_001, op),
+        &toml_array("op", 2_001, op),
         "limit of 2000 operations with `claims`",
     );
     let delay = |_| "{ at = '1s', do = { delay = { between = 's1', extra = '1us' } } }".into();
-    assert_refused(&list("fault", 10_001, delay), "limit of 10000 faults");
+    assert_refused(&toml_array("fault", 10_001, delay), "limit of 10000 faults");
     let program = |n| format!("{{ name = 'prog{n}', run = ['true'], copies = 50 }}");
-    assert_refused(&list("program", 21, program), "limit of 1000 processes");
+    assert_refused(
+        &toml_array("program", 21, program),
+        "limit of 1000 processes",
+    );
 }
 
 #[test]
@@ -131,7 +135,7 @@ fn long_fault_lists_run() {
     };
     let shell = Shell::with(&format!(
         "duration = '2s'\n{}",
-        list("fault", 30_000, fault)
+        toml_array("fault", 30_000, fault)
     ));
     shell.zabsim("run s.toml --out saved", 0);
     let report = shell.report();
@@ -143,7 +147,7 @@ fn long_fault_lists_run() {
 }
 
 #[test]
-fn a_year_ends_at_the_history_limit() {
+fn a_year_long_run_ends_at_the_history_limit() {
     let late = "hold = [{ client = 1, at = '8000h', lock = '/l', for = '1s' }]\n";
     for (script, kind) in [("", "registers"), (late, "lock")] {
         let scenario = format!("duration = '8760h'\n{script}[[workload]]\nkind = '{kind}'");
@@ -167,7 +171,7 @@ fn a_year_ends_at_the_history_limit() {
 }
 
 #[test]
-fn a_partial_report_says_so_and_includes_the_violation() {
+fn a_partial_report_is_labeled_and_includes_the_violation() {
     // The checks find this violation only at the end of the run, long after it happened.
     let shell =
         Shell::with("duration = '8s'\nbugs = ['fear#34']\n[[workload]]\nkind = 'registers'");
@@ -257,7 +261,7 @@ fn a_window_is_a_slice_of_the_full_recording() {
 }
 
 #[test]
-fn diff_finds_a_difference_after_the_part_of_the_trace_that_it_keeps() {
+fn diff_finds_a_difference_beyond_its_first_trace_window() {
     let shell = Shell::with("");
     for (name, at) in [("one", "3000s"), ("other", "3001s")] {
         let text = format!(

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_zabsim");
 
-/// The leader crashes under load.
+/// A scenario in which the leader crashes under load.
 const SCENARIO: &str = "\
 name = \"small\"
 servers = 3
@@ -33,7 +33,7 @@ const BUG: &str = "fear#34";
 /// Two consecutive campaigns, the second of which fails, and a separately saved failing run.
 static CAMPAIGNS: LazyLock<Campaigns> = LazyLock::new(|| {
     let temp_dir = tempfile::tempdir().expect("a directory");
-    fs::write(temp_dir.path().join("small.toml"), SCENARIO).expect("writes");
+    fs::write(temp_dir.path().join("small.toml"), SCENARIO).expect("the file is writable");
     let campaigns = Campaigns { temp_dir };
     campaigns.assert_exit(0, "campaign small.toml --seeds 1..6 --out nights/9");
     let second =
@@ -65,10 +65,10 @@ impl Campaigns {
         output
     }
 
-    /// Writes a report of `of` to a new file and returns its path.
-    fn report(&self, of: &str, format: &str) -> PathBuf {
-        let out = format!("{}.{format}", of.replace('/', "-"));
-        self.assert_exit(0, &format!("report {of} --format {format} --out {out}"));
+    /// Writes a report of `source` to a new file and returns its path.
+    fn report(&self, source: &str, format: &str) -> PathBuf {
+        let out = format!("{}.{format}", source.replace('/', "-"));
+        self.assert_exit(0, &format!("report {source} --format {format} --out {out}"));
         self.path(&out)
     }
 }
@@ -92,7 +92,7 @@ fn a_campaign_report_has_its_failure_and_earlier_campaigns() {
         &failure["fingerprint"],
         &failure["seeds"][0]["seed"],
     ] {
-        let printed_text = printed_text.as_str().expect("text");
+        let printed_text = printed_text.as_str().expect("a valid string");
         assert!(page.contains(printed_text), "{printed_text}");
     }
     assert!(
@@ -119,8 +119,8 @@ fn every_predefined_query_works() {
                 .into_owned()
         })
         .collect();
-    for of in ["run", "nights/10"] {
-        let file = CAMPAIGNS.report(of, "sqlite");
+    for source in ["run", "nights/10"] {
+        let file = CAMPAIGNS.report(source, "sqlite");
         let db = rusqlite::Connection::open(&file).expect("a database");
         let names = |kind: &str| -> BTreeSet<String> {
             let sql = "SELECT name FROM sqlite_master WHERE type = ?";
@@ -135,12 +135,12 @@ fn every_predefined_query_works() {
             let sql = format!("SELECT COUNT(*) FROM {name}");
             let rows: i64 = db.query_row(&sql, [], |row| row.get(0)).expect(name);
             // These runs are short, so they are exported in full.
-            assert_eq!(rows == 0, name == "partial_runs", "{of}: {name}");
+            assert_eq!(rows == 0, name == "partial_runs", "{source}: {name}");
         }
         let runs: i64 = db
             .query_row("SELECT COUNT(*) FROM runs", [], |row| row.get(0))
             .expect("a number");
-        assert_eq!(runs, if of == "run" { 1 } else { 4 });
+        assert_eq!(runs, if source == "run" { 1 } else { 4 });
     }
 }
 
@@ -170,7 +170,7 @@ fn a_chrome_trace_follows_its_format() {
                     .push((from, from + length));
             }
             "M" => {
-                let name = event["name"].as_str().expect("text");
+                let name = event["name"].as_str().expect("a valid string");
                 let key = if name.ends_with("_name") {
                     "name"
                 } else {
@@ -276,10 +276,11 @@ fn a_shiviz_log_has_valid_vector_clocks() {
 fn invalid_report_input_is_rejected_and_leaves_no_file() {
     let campaigns = &*CAMPAIGNS;
     fs::create_dir_all(campaigns.path("empty")).expect("the directory is created");
-    fs::write(campaigns.path("notes.html"), "mine").expect("writes");
+    fs::write(campaigns.path("notes.html"), "mine").expect("the file is writable");
     let torn = read(&campaigns.path("run/run.json"));
     fs::create_dir_all(campaigns.path("torn")).expect("the directory is created");
-    fs::write(campaigns.path("torn/run.json"), &torn[..torn.len() / 2]).expect("writes");
+    fs::write(campaigns.path("torn/run.json"), &torn[..torn.len() / 2])
+        .expect("the file is writable");
     for (arguments, reason) in [
         ("report empty", "neither a saved run"),
         ("report nowhere", "nowhere"),
@@ -310,20 +311,21 @@ fn a_failure_is_explained_and_two_runs_are_compared() {
     let campaigns = &*CAMPAIGNS;
     let run = json(&read(&campaigns.path("run/run.json")));
     let printed_text =
-        String::from_utf8(campaigns.assert_exit(0, "explain run").stdout).expect("text");
+        String::from_utf8(campaigns.assert_exit(0, "explain run").stdout).expect("a valid string");
     let violation = &run["violation"];
-    let check = violation["check"].as_str().expect("text");
-    let again = zabsim_reports::typed(run["reproduce"].as_str().expect("text"));
+    let check = violation["check"].as_str().expect("a valid string");
+    let again = zabsim_reports::typed(run["reproduce"].as_str().expect("a valid string"));
     for part in [check, &again] {
         assert!(printed_text.contains(part), "{part}: {printed_text}");
     }
     assert!(printed_text.contains("led epoch"), "{printed_text}");
 
-    let same =
-        String::from_utf8(campaigns.assert_exit(0, "diff run run/run.json").stdout).expect("text");
+    let same = String::from_utf8(campaigns.assert_exit(0, "diff run run/run.json").stdout)
+        .expect("a valid string");
     assert!(same.starts_with("The runs are identical"), "{same}");
     campaigns.assert_exit(0, "run small.toml --seed 1 --out sound");
-    let other = String::from_utf8(campaigns.assert_exit(1, "diff sound run").stdout).expect("text");
+    let other = String::from_utf8(campaigns.assert_exit(1, "diff sound run").stdout)
+        .expect("a valid string");
     for part in [
         "First difference",
         "Consequences",

@@ -15,7 +15,7 @@ use zabsim_types::run::{RunReport, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// Everything that is derived from a report's timeline.
-fn views(report: &RunReport, recording: &Recording) -> [String; 6] {
+fn render_all_views(report: &RunReport, recording: &Recording) -> [String; 6] {
     let page = RunPage {
         report,
         picture: recording,
@@ -63,7 +63,8 @@ fn rewording_the_timeline_changes_no_report() {
         let reworded: RunReport = serde_json::from_value(json).expect("a report");
         assert_ne!(reworded.timeline, finished.report.timeline);
         assert!(
-            views(&reworded, &recording) == views(&finished.report, &recording),
+            render_all_views(&reworded, &recording)
+                == render_all_views(&finished.report, &recording),
             "{name}"
         );
     }
@@ -102,7 +103,7 @@ fn the_timelines_of_released_versions_are_read_as_events() {
     assert!(runs > 0);
 }
 
-/// Replaces every word of a message. Its clauses and the paths and claims that it names remain.
+/// Replaces each clause of a message with a placeholder, keeping only paths and quoted names.
 fn reworded(message: &str) -> String {
     let clauses = message.split(CLAUSE_SEPARATOR).map(|clause| {
         let names = clause.split(' ').filter(|word| word.contains(['/', '"']));
@@ -113,8 +114,8 @@ fn reworded(message: &str) -> String {
 
 const REWORDED: &str = "REWORDED";
 
-/// Runs a scenario that fails with `code`, rewords its messages, and asserts that its reports
-/// differ only where they quote a message. Returns the reworded short report.
+/// Runs a scenario that fails with the cause `code`, rewords its messages, and asserts that its
+/// reports differ only where they quote a message. Returns the reworded short report.
 fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
     let options = How {
         draw: true,
@@ -125,10 +126,10 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
     assert_eq!(report.cause().expect("a cause").code, code);
 
     let mut json = serde_json::to_value(&report).expect("JSON");
-    let reword = |text: &mut Value| *text = reworded(text.as_str().expect("text")).into();
+    let reword = |text: &mut Value| *text = reworded(text.as_str().expect("a valid string")).into();
     reword(&mut json["violation"]["message"]);
     for check in json["checks"].as_array_mut().expect("a list") {
-        // This detail shares `phrases::PROCESSED` with its reader.
+        // Reports still parse this check's detail for `phrases::PROCESSED`, so keep it.
         if check["name"] != "at-least-once" {
             reword(&mut check["detail"]);
         }
@@ -164,7 +165,7 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
 }
 
 #[test]
-fn a_reworded_stuck_run_still_timed_out() {
+fn a_reworded_stuck_run_is_still_reported_as_timed_out() {
     let scenario = library::find("article-lock-holder-dies").expect("in the library");
     let text = assert_independent_of_wording(&scenario, "client-stuck");
     assert!(text.contains("\nTimed out "), "{text}");

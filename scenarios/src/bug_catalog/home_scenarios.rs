@@ -4,13 +4,13 @@ use zab::Bug;
 use zabsim_format::format::{FormatError, Scenario};
 use zabsim_format::library::{GENERATOR, find};
 
-/// Returns the name of a bug's home scenario, which defaults to the generator.
+/// Returns the name of a bug's home scenario, which defaults to the fully generated `swarm`.
 pub(crate) fn name(bug: Bug) -> &'static str {
     bug.home().unwrap_or(GENERATOR)
 }
 
 /// Loads a bug's home scenario.
-pub(crate) fn of(bug: Bug) -> Result<Scenario, FormatError> {
+pub(crate) fn load(bug: Bug) -> Result<Scenario, FormatError> {
     find(name(bug))
 }
 
@@ -18,7 +18,7 @@ pub(crate) fn of(bug: Bug) -> Result<Scenario, FormatError> {
 mod tests {
     use super::*;
     use crate::bug_catalog::results::Results;
-    use crate::bug_catalog::scripts::{check_of, with_bugs};
+    use crate::bug_catalog::scripts::{expected_check, with_bugs};
     use zab::InjectedBugs;
     use zabsim_bugs::Kind;
     use zabsim_runner::run::run_scenario;
@@ -29,18 +29,18 @@ mod tests {
     /// Enough seeds for the rarest of these bugs, which needs 28.
     const SEEDS: u64 = 60;
 
-    /// Each bug must fail the check that the results name.
+    /// Each bug must fail the check that its stored measurement records.
     #[test]
     fn every_recipe_and_application_bug_is_detected_in_its_scenario() {
-        let results = Results::embedded().expect("right");
+        let results = Results::embedded().expect("the built-in results are valid");
         let bugs = Bug::ALL.iter().copied();
         let bugs: Vec<Bug> = bugs.filter(|bug| bug.entry().kind == Kind::Slip).collect();
         let missed = spread(&bugs, JOBS, |bug| {
             let home = with_bugs(
-                &of(*bug).expect("in the library"),
+                &load(*bug).expect("in the library"),
                 InjectedBugs::of(&[*bug]),
             );
-            let check = check_of(*bug, &results).expect("the bug has been measured");
+            let check = expected_check(*bug, &results).expect("the bug has been measured");
             let caught = (1..=SEEDS).any(|seed| {
                 let report = run_scenario(&home, name(*bug), seed, false).report;
                 report.violation.is_some_and(|found| found.check == check)

@@ -1,9 +1,9 @@
 //! Turns a run that detected a bug into a script that detects it with most seeds.
 //!
 //! A shrunk scenario may fail only with its own seed, so shrinking has two passes. The first
-//! preserves the fingerprint, as usual. The second starts from the last *robust* scenario of the
-//! first, meaning that 17 of the seeds 1 to 20 fail the check, and preserves robustness. If no
-//! scenario was robust, [`remove_seed_dependence`] derives one.
+//! preserves the fingerprint, as usual. The second preserves *robustness*: at least 17 of the seeds
+//! 1 to 20 must fail the check. It starts from the last robust scenario that the first pass
+//! produced. If there was none, [`remove_seed_dependence`] derives one.
 
 use super::remove_seed_dependence;
 use super::scripts::{self, MUST_FAIL, SEEDS, with_bugs};
@@ -77,7 +77,7 @@ pub(crate) fn script(
             shrunk.violation.check
         ));
     }
-    let robust = Robust {
+    let robust = RobustRunner {
         runner: &requires_bug,
         check,
     };
@@ -103,7 +103,7 @@ pub(crate) fn script(
         let again = shrink::shrink(&request, &mut |_| true);
         best = again.map_err(not_shrunk)?.scenario;
     }
-    let fails = robust.failing(&best);
+    let fails = robust.count_failing_seeds(&best);
     let script = for_storage(bug, &best);
     let failing_without_bug = failing_without_bug(&script, runner);
     if fails < MUST_FAIL || !failing_without_bug.is_empty() {
@@ -141,7 +141,7 @@ fn for_storage(bug: Bug, best: &Scenario) -> Scenario {
 }
 
 /// Returns the last robust scenario among a sample of `steps`, with its index.
-fn last_robust(steps: &[Scenario], robust: &Robust<'_>) -> Option<(usize, Scenario)> {
+fn last_robust(steps: &[Scenario], robust: &RobustRunner<'_>) -> Option<(usize, Scenario)> {
     let step = steps.len().div_ceil(SAMPLES).max(1);
     let indices = (1..steps.len()).rev().step_by(step).chain([0]);
     let found = indices
@@ -150,12 +150,12 @@ fn last_robust(steps: &[Scenario], robust: &Robust<'_>) -> Option<(usize, Scenar
     found.map(|(at, scenario)| (at, scenario.clone()))
 }
 
-/// Returns the first robust draft of the final scenario in `steps`, or else of the one halfway
-/// there.
+/// Returns the first robust draft (see [`remove_seed_dependence`]) of the last scenario in `steps`.
+/// If it has none, tries the scenario in the middle of `steps`.
 fn first_robust_draft(
     steps: &[Scenario],
     target: &Fingerprint,
-    robust: &Robust<'_>,
+    robust: &RobustRunner<'_>,
 ) -> Option<Scenario> {
     let indices = [steps.len() - 1, steps.len() / 2];
     indices.into_iter().find_map(|at| {
@@ -175,8 +175,8 @@ fn failing_without_bug(script: &Scenario, runner: &dyn Runner) -> Vec<u64> {
     SEEDS.filter(|seed| !passes(seed)).collect()
 }
 
-/// A runner that counts a failure only if it disappears without the injected bug. Explicit
-/// operations can preserve an application bug's wrong requests, and would then fail by themselves.
+/// A runner that counts a failure only if it disappears without the injected bug. Shrinking can
+/// turn a buggy application's requests into explicit operations, which fail even without the bug.
 struct RequiresBug<'a>(&'a dyn Runner);
 
 impl Runner for RequiresBug<'_> {
@@ -215,18 +215,18 @@ impl Runner for RequiresBug<'_> {
 }
 
 /// A runner that counts a failure only if most seeds fail the same check.
-struct Robust<'a> {
+struct RobustRunner<'a> {
     runner: &'a dyn Runner,
     check: &'a str,
 }
 
-impl Robust<'_> {
+impl RobustRunner<'_> {
     fn fails(&self, worker: usize, scenario: &Scenario, seed: u64) -> bool {
         let attempt = self.runner.attempt(worker, scenario, seed, None);
         matches!(attempt, Attempt::Shows(failure) if failure.violation.check == self.check)
     }
 
-    fn failing(&self, scenario: &Scenario) -> u64 {
+    fn count_failing_seeds(&self, scenario: &Scenario) -> u64 {
         SEEDS.filter(|seed| self.fails(0, scenario, *seed)).count() as u64
     }
 
@@ -241,7 +241,7 @@ impl Robust<'_> {
     }
 }
 
-impl Runner for Robust<'_> {
+impl Runner for RobustRunner<'_> {
     fn count(&self) -> usize {
         self.runner.count()
     }

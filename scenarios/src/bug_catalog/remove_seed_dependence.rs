@@ -1,4 +1,4 @@
-//! Makes a scenario that fails with one seed fail with nearly all, by fixing its random choices.
+//! Makes a scenario that fails with one seed fail with nearly all, by pinning its random choices.
 //!
 //! A shrunk run may depend on what its seed chose: the order of two messages, a client's server, or
 //! the loss of unsynced data. A *draft* samples these choices once and writes them into the
@@ -16,7 +16,7 @@ const DRAFTS: u64 = 500;
 
 /// The times at which clients are moved to their servers, in microseconds: before or after the
 /// first election.
-const PLACED_US: [u64; 2] = [1_000, 700_000];
+const CLIENT_MOVE_TIMES_US: [u64; 2] = [1_000, 700_000];
 
 /// Returns the valid drafts of a scenario. The result is deterministic.
 pub(super) fn drafts(scenario: &Scenario) -> Vec<Scenario> {
@@ -29,20 +29,20 @@ pub(super) fn drafts(scenario: &Scenario) -> Vec<Scenario> {
 fn draft(scenario: &Scenario, number: u64) -> Scenario {
     let mut out = scenario.clone();
     let mut stream = Stream::new(number, streams::DRAFTS_OF_SCRIPTS, 0);
-    fix_delays(&mut out.plan, &mut stream);
+    pin_delays(&mut out.plan, &mut stream);
     jitter_times(&mut out.plan, &mut stream);
-    fix_unsynced_data(&mut out.plan, &mut stream);
-    fix_client_servers(&mut out.plan, &mut stream);
+    pin_unsynced_data(&mut out.plan, &mut stream);
+    pin_client_servers(&mut out.plan, &mut stream);
     out
 }
 
-/// Fixes each delay range to one value. Sometimes also removes clock skew and the randomness in
+/// Narrows each delay range to one value. Sometimes also removes clock skew and the randomness in
 /// snapshot timing.
-fn fix_delays(plan: &mut Plan, stream: &mut Stream) {
+fn pin_delays(plan: &mut Plan, stream: &mut Stream) {
     let environment = &mut plan.climate;
     for range in environment.ranges_mut() {
-        let one = stream.range(*range);
-        *range = (one, one);
+        let delay = stream.range(*range);
+        *range = (delay, delay);
     }
     if stream.per_mille(700) {
         (
@@ -70,8 +70,8 @@ fn jitter_times(plan: &mut Plan, stream: &mut Stream) {
     plan.safety_us += max_us;
 }
 
-/// Fixes whether each crash loses or keeps its unsynced data.
-fn fix_unsynced_data(plan: &mut Plan, stream: &mut Stream) {
+/// Decides in advance whether each crash loses or keeps its unsynced data.
+fn pin_unsynced_data(plan: &mut Plan, stream: &mut Stream) {
     for fault in &mut plan.faults {
         if let Action::Crash { unsynced, .. } = &mut fault.action
             && *unsynced == Unsynced::Drawn
@@ -82,9 +82,9 @@ fn fix_unsynced_data(plan: &mut Plan, stream: &mut Stream) {
 }
 
 /// Moves each client to a fixed server at the start.
-fn fix_client_servers(plan: &mut Plan, stream: &mut Stream) {
+fn pin_client_servers(plan: &mut Plan, stream: &mut Stream) {
     let servers = plan.ensemble.servers();
-    let at = Time(*stream.pick(&PLACED_US));
+    let at = Time(*stream.pick(&CLIENT_MOVE_TIMES_US));
     for client in 1..=plan.clients {
         let server = ServerId(1 + stream.below(u64::from(servers)) as u8);
         plan.faults.push(Fault {

@@ -31,21 +31,23 @@ pub(crate) struct Measurement {
     pub(crate) alias: String,
     /// A one-line description of the bug.
     pub(crate) title: String,
-    /// `documented`, `feared`, or `slip`.
+    /// The bug's origin: `documented`, `feared` (invented for zabsim) or `slip` (a mistake in a
+    /// recipe or application).
     pub(crate) kind: String,
     /// Whether at least five of the nine seed ranges detected the bug.
     pub(crate) caught: bool,
     /// The median number of seeds to detection over the nine ranges. `None` if fewer than five
     /// detected the bug.
     pub(crate) seeds_median: Option<u64>,
-    /// The check that the bug's script fails or, without a script, the check that detected it most
-    /// often.
+    /// The check that the bug's script fails. If there is no script, the check that detected the
+    /// bug most often.
     pub(crate) check: Option<String>,
     /// The path of the bug's script relative to the repository root, if it has one.
     pub(crate) scenario: Option<String>,
     /// The total seed budget of all ranges. 0 means that the bug has not been measured.
     pub(crate) seeds: u64,
-    /// The five fastest detections at most, each from a different range.
+    /// Up to five detections, each from a different range. Those that took the fewest seeds are
+    /// kept.
     pub(crate) catches: Vec<Detection>,
     /// The commit at which the bug was measured.
     pub(crate) commit: String,
@@ -173,23 +175,23 @@ impl Results {
             )
         })?;
         let mut results = Results::default();
-        for found in list {
-            let bug = Bug::by_name(&found.id).ok_or_else(|| {
+        for measurement in list {
+            let bug = Bug::by_name(&measurement.id).ok_or_else(|| {
                 format!(
                     "unknown bug `{}`\nhint: `zabsim list bugs` prints the known IDs",
-                    found.id
+                    measurement.id
                 )
             })?;
             // An older file may describe the bug differently, so use the current catalog's text.
             let current = Measurement::unmeasured(bug);
-            let found = Measurement {
+            let measurement = Measurement {
                 id: current.id,
                 alias: current.alias,
                 title: current.title,
                 kind: current.kind,
-                ..found
+                ..measurement
             };
-            if results.0.insert(bug, found).is_some() {
+            if results.0.insert(bug, measurement).is_some() {
                 return Err(format!(
                     "duplicate entry for {}\nhint: remove one of the entries",
                     bug.entry().id
@@ -206,8 +208,8 @@ impl Results {
     }
 
     /// Replaces the entry of `bug`.
-    pub(crate) fn put(&mut self, bug: Bug, found: Measurement) {
-        self.0.insert(bug, found);
+    pub(crate) fn put(&mut self, bug: Bug, measurement: Measurement) {
+        self.0.insert(bug, measurement);
     }
 
     /// Writes the results to `file` atomically.
@@ -243,28 +245,37 @@ mod tests {
             let check = |n| if n % 2 == 0 { "b" } else { "a" };
             (1..=count).map(|n| catch(n, n * 3, check(n))).collect()
         };
-        let found = before.measured(100, some(5));
-        assert_eq!((found.caught, found.seeds_median), (true, Some(15)));
-        assert_eq!(found.detected_by().as_deref(), Some("a"));
+        let measurement = before.measured(100, some(5));
         assert_eq!(
-            found.check.as_deref(),
+            (measurement.caught, measurement.seeds_median),
+            (true, Some(15))
+        );
+        assert_eq!(measurement.detected_by().as_deref(), Some("a"));
+        assert_eq!(
+            measurement.check.as_deref(),
             Some("by-script"),
             "a hunt keeps the script's check"
         );
-        assert_eq!((found.seeds, &found.scenario), (900, &before.scenario));
-        let found = before.measured(100, some(4));
-        assert_eq!((found.caught, found.seeds_median), (false, None));
         assert_eq!(
-            found.detected_by().as_deref(),
+            (measurement.seeds, &measurement.scenario),
+            (900, &before.scenario)
+        );
+        let measurement = before.measured(100, some(4));
+        assert_eq!(
+            (measurement.caught, measurement.seeds_median),
+            (false, None)
+        );
+        assert_eq!(
+            measurement.detected_by().as_deref(),
             Some("a"),
             "ties are broken alphabetically"
         );
-        let found = before.measured(100, Vec::new());
-        assert_eq!(found.detected_by().as_deref(), Some("by-script"));
+        let measurement = before.measured(100, Vec::new());
+        assert_eq!(measurement.detected_by().as_deref(), Some("by-script"));
         // The script's check wins if any range failed it.
         let catches = vec![catch(1, 1, "a"), catch(2, 2, "a"), catch(3, 3, "by-script")];
-        let found = before.measured(100, catches);
-        assert_eq!(found.detected_by().as_deref(), Some("by-script"));
+        let measurement = before.measured(100, catches);
+        assert_eq!(measurement.detected_by().as_deref(), Some("by-script"));
     }
 
     #[test]
@@ -280,15 +291,15 @@ mod tests {
         for bug in [Bug::VoteById, Bug::NotifyOnce] {
             results.put(bug, Measurement::unmeasured(bug));
         }
-        results.write(&file).expect("writes");
-        let mut again = Results::read(&file).expect("reads");
+        results.write(&file).expect("the file is writable");
+        let mut again = Results::read(&file).expect("the file is readable");
         assert_eq!(again, results);
         let measured = again
             .of(Bug::NotifyOnce)
             .measured(1, vec![catch(1, 1, "c")]);
         again.put(Bug::NotifyOnce, measured.clone());
-        again.write(&file).expect("writes");
-        let again = Results::read(&file).expect("reads");
+        again.write(&file).expect("the file is writable");
+        let again = Results::read(&file).expect("the file is readable");
         assert_eq!(again.of(Bug::NotifyOnce), measured);
         assert_eq!(again.of(Bug::VoteById), results.of(Bug::VoteById));
         assert_eq!(

@@ -35,7 +35,7 @@ pub(crate) fn path(bug: Bug) -> String {
 }
 
 /// Parses the built-in script of `bug`, or returns `None` if it has none.
-pub(crate) fn of(bug: Bug) -> Option<Result<Scenario, String>> {
+pub(crate) fn load(bug: Bug) -> Option<Result<Scenario, String>> {
     let named = name(bug);
     let (_, text) = SCRIPTS.iter().find(|(name, _)| *name == named)?;
     let scenario = Scenario::parse(&path(bug), text);
@@ -61,9 +61,9 @@ pub(crate) fn with_bugs(scenario: &Scenario, bugs: InjectedBugs) -> Scenario {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Verification {
     /// The number of runs with the bug.
-    pub(crate) with: u64,
-    /// How many of those runs failed the expected check.
-    pub(crate) by_check: u64,
+    pub(crate) runs_with_bug: u64,
+    /// The number of runs with the bug that failed the expected check.
+    pub(crate) detections: u64,
     /// The seeds that failed the check without reaching the bug's injection point.
     pub(crate) unreached: Vec<u64>,
     /// A description of each run with the bug that did not fail the check.
@@ -99,6 +99,7 @@ pub(crate) fn verify(
 }
 
 impl Verification {
+    /// Adds the result of one run. `with` is true if the run had the bug injected.
     fn record(&mut self, seed: u64, with: bool, check: &str, bug: Bug, report: &RunReport) {
         let description = || match &report.violation {
             Some(violation) => format!("seed {seed}: {}: {}", violation.check, violation.message),
@@ -112,11 +113,11 @@ impl Verification {
             }
             return;
         }
-        self.with += 1;
+        self.runs_with_bug += 1;
         let violated = report.violation.as_ref().map(|violated| &*violated.check);
         let is_detected = report.verdict != Verdict::Pass && violated == Some(check);
         match is_detected {
-            true => self.by_check += 1,
+            true => self.detections += 1,
             false => self.undetected.push(description()),
         }
         if is_detected && !report.consulted.contains(&bug.to_string()) {
@@ -127,11 +128,11 @@ impl Verification {
     /// Describes the script's problems, given that `must_fail` of the runs with the bug must fail.
     pub(crate) fn problems(&self, check: &str, must_fail: u64) -> Vec<String> {
         let mut problems = Vec::new();
-        if self.by_check < must_fail {
+        if self.detections < must_fail {
             problems.push(format!(
                 "with the bug, {} of {} seeds fail {check}; expected at least {must_fail}: {}",
-                self.by_check,
-                self.with,
+                self.detections,
+                self.runs_with_bug,
                 self.undetected.join("; ")
             ));
         }
@@ -150,7 +151,11 @@ impl Verification {
 
 impl fmt::Display for Verification {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {} seeds fail the check", self.by_check, self.with)
+        write!(
+            f,
+            "{} of {} seeds fail the check",
+            self.detections, self.runs_with_bug
+        )
     }
 }
 
@@ -159,7 +164,7 @@ const REACH_RUNS_MAX: u64 = 2_000;
 
 /// Whether any run of the bug's home scenario reaches its injection point.
 pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
-    let home = home_scenarios::of(bug).map_err(|error| error.to_string())?;
+    let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
     let home = with_bugs(&home, InjectedBugs::of(&[bug]));
     let mut seeds = 1..=REACH_RUNS_MAX;
     Ok(seeds.any(|seed| {
@@ -169,7 +174,7 @@ pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
 }
 
 /// Returns the check that the bug's script must fail.
-pub(crate) fn check_of(bug: Bug, results: &Results) -> Result<String, String> {
+pub(crate) fn expected_check(bug: Bug, results: &Results) -> Result<String, String> {
     let found = results.of(bug);
     let missing = || {
         format!(
@@ -189,10 +194,10 @@ mod tests {
     #[test]
     fn scripts_are_named_after_their_bugs_and_inject_nothing() {
         assert_eq!(orphans(), Vec::<&str>::new());
-        let results = Results::embedded().expect("right");
+        let results = Results::embedded().expect("the built-in results are valid");
         for bug in Bug::ALL {
             let description = results.of(*bug).scenario;
-            let Some(script) = of(*bug) else {
+            let Some(script) = load(*bug) else {
                 assert_eq!(
                     description, None,
                     "{bug}: the results name a missing script"
@@ -214,12 +219,12 @@ mod tests {
                 script.plan.about.ends_with('.'),
                 "{bug}: `about` is a sentence"
             );
-            check_of(*bug, &results).unwrap_or_else(|reason| panic!("{reason}"));
+            expected_check(*bug, &results).unwrap_or_else(|reason| panic!("{reason}"));
         }
     }
 
-    /// Verification detects both a script for another bug and an injection point that is never
-    /// reached.
+    /// Verification rejects a script that belongs to another bug, and one that never reaches its
+    /// bug's injection point.
     #[test]
     fn a_script_that_does_not_expose_its_bug_is_rejected() {
         let script = library::find("zookeeper-4643").expect("in the library");

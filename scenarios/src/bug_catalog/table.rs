@@ -11,7 +11,7 @@ use zabsim_format::library::GENERATOR;
 pub(crate) const BEGIN: &str =
     "<!-- From here to the end mark: `zabsim bugs --into docs/reference/bugs.md` -->";
 /// The prefix and suffix that identify a begin marker, whichever file it names.
-const BEGINS: (&str, &str) = (
+const BEGIN_AFFIXES: (&str, &str) = (
     "<!-- From here to the end mark: `zabsim bugs --into ",
     "-->",
 );
@@ -55,16 +55,16 @@ const GROUPS: [Group; 4] = [
 impl Group {
     /// Returns the bugs of this section with their measurements.
     fn bugs(&self, results: &Results) -> Vec<(Bug, Measurement)> {
-        let is_one = |bug: &&Bug| {
+        let is_in_group = |bug: &&Bug| {
             let entry = bug.entry();
             entry.kind == self.kind && self.room.is_none_or(|room| entry.room == room)
         };
-        let bugs = Bug::ALL.iter().filter(is_one);
+        let bugs = Bug::ALL.iter().filter(is_in_group);
         bugs.map(|bug| (*bug, results.of(*bug))).collect()
     }
 }
 
-/// Returns the bug's component, or its home scenario if that is not the generator.
+/// Returns the bug's component, or its home scenario if that is not `swarm`.
 fn component(bug: Bug) -> &'static str {
     match home_scenarios::name(bug) {
         GENERATOR => bug.entry().room.name(),
@@ -74,15 +74,26 @@ fn component(bug: Bug) -> &'static str {
 
 /// Summarizes in one line how many of `bugs` are detected.
 fn summary_line(kind: &str, bugs: &[(Bug, Measurement)]) -> String {
-    let caught = bugs.iter().filter(|(_, found)| found.caught).count();
-    let quick = |found: &Measurement| {
-        found
+    let caught = bugs
+        .iter()
+        .filter(|(_, measurement)| measurement.caught)
+        .count();
+    let quick = |measurement: &Measurement| {
+        measurement
             .seeds_median
             .is_some_and(|median| median <= QUICK_SEEDS)
     };
-    let quick = bugs.iter().filter(|(_, found)| quick(found)).count();
-    let measured = bugs.iter().filter(|(_, found)| found.seeds > 0).count();
-    let scripts = bugs.iter().filter(|(_, found)| found.scenario.is_some());
+    let quick = bugs
+        .iter()
+        .filter(|(_, measurement)| quick(measurement))
+        .count();
+    let measured = bugs
+        .iter()
+        .filter(|(_, measurement)| measurement.seeds > 0)
+        .count();
+    let scripts = bugs
+        .iter()
+        .filter(|(_, measurement)| measurement.scenario.is_some());
     let unmeasured = match bugs.len() - measured {
         0 => String::new(),
         n => format!(", {n} not measured"),
@@ -96,8 +107,8 @@ fn summary_line(kind: &str, bugs: &[(Bug, Measurement)]) -> String {
 }
 
 /// Formats the median, or the number of seeds tried without detection.
-fn seeds(found: &Measurement) -> String {
-    match (found.seeds_median, found.seeds) {
+fn format_seeds(measurement: &Measurement) -> String {
+    match (measurement.seeds_median, measurement.seeds) {
         (Some(median), _) => median.to_string(),
         (None, 0) => "not measured".to_string(),
         (None, seeds) => format!("missed in {seeds}"),
@@ -110,7 +121,7 @@ pub(crate) fn text(results: &Results) -> String {
     for group in GROUPS {
         let bugs = group.bugs(results);
         push_line(&mut out, &summary_line(group.title, &bugs));
-        for (bug, found) in &bugs {
+        for (bug, measurement) in &bugs {
             let entry = bug.entry();
             push_line(
                 &mut out,
@@ -121,12 +132,15 @@ pub(crate) fn text(results: &Results) -> String {
                 push_line(&mut out, &format!("  affected  {}", entry.affected));
             }
             push_line(&mut out, &format!("  breaks    {}", entry.breaks));
-            let check = match found.detected_by() {
+            let check = match measurement.detected_by() {
                 Some(check) => format!("  check {check}"),
                 None => String::new(),
             };
-            push_line(&mut out, &format!("  seeds     {}{check}", seeds(found)));
-            if let Some(scenario) = &found.scenario {
+            push_line(
+                &mut out,
+                &format!("  seeds     {}{check}", format_seeds(measurement)),
+            );
+            if let Some(scenario) = &measurement.scenario {
                 push_line(&mut out, &format!("  script    {scenario}"));
             }
         }
@@ -155,11 +169,11 @@ pub(crate) fn markdown(results: &Results, home: &str) -> String {
             &mut out,
             &format!("| --- | --- | --- |{line} --- | --- | --- |"),
         );
-        for (bug, found) in &bugs {
+        for (bug, measurement) in &bugs {
             let entry = bug.entry();
             // Show the alias unless the ID refers to an issue tracker.
             let name = if reported { entry.id } else { entry.alias };
-            let name = match &found.scenario {
+            let name = match &measurement.scenario {
                 Some(scenario) => format!("[{name}]({home}{scenario})"),
                 None => name.to_string(),
             };
@@ -167,7 +181,7 @@ pub(crate) fn markdown(results: &Results, home: &str) -> String {
                 true => format!("{} | ", entry.affected),
                 false => String::new(),
             };
-            let check = found.detected_by().unwrap_or_default();
+            let check = measurement.detected_by().unwrap_or_default();
             push_line(
                 &mut out,
                 &format!(
@@ -175,7 +189,7 @@ pub(crate) fn markdown(results: &Results, home: &str) -> String {
                     component(*bug),
                     entry.title,
                     entry.breaks,
-                    seeds(found)
+                    format_seeds(measurement)
                 ),
             );
         }
@@ -196,9 +210,9 @@ pub(crate) fn put_into(page: &str, results: &Results, home: &str) -> Result<Stri
              hint: the table is written between a begin marker and an end marker; add both"
         )
     };
-    let begin = page.find(BEGINS.0).ok_or_else(|| missing(BEGIN))?;
-    let length = page[begin..].find(BEGINS.1);
-    let length = length.ok_or_else(|| missing(BEGIN))? + BEGINS.1.len();
+    let begin = page.find(BEGIN_AFFIXES.0).ok_or_else(|| missing(BEGIN))?;
+    let length = page[begin..].find(BEGIN_AFFIXES.1);
+    let length = length.ok_or_else(|| missing(BEGIN))? + BEGIN_AFFIXES.1.len();
     let (before, rest) = page.split_at(begin + length);
     let end = rest.find(END).ok_or_else(|| missing(END))?;
     Ok(format!(
@@ -215,7 +229,7 @@ mod tests {
     #[test]
     fn a_row_shows_the_measurements() {
         let mut results = Results::default();
-        let found = Measurement {
+        let measurement = Measurement {
             caught: true,
             seeds_median: Some(7),
             check: Some("total-order".to_string()),
@@ -223,12 +237,12 @@ mod tests {
             seeds: 900,
             ..Measurement::unmeasured(Bug::CommitWithoutPredecessor)
         };
-        results.put(Bug::CommitWithoutPredecessor, found);
-        let found = Measurement {
+        results.put(Bug::CommitWithoutPredecessor, measurement);
+        let measurement = Measurement {
             seeds: 900,
             ..Measurement::unmeasured(Bug::VoteById)
         };
-        results.put(Bug::VoteById, found);
+        results.put(Bug::VoteById, measurement);
         let page = markdown(&results, "");
         assert!(
             page.contains(
@@ -269,16 +283,16 @@ mod tests {
     fn the_table_replaces_only_the_marked_region() {
         let results = Results::default();
         let page = format!("a\n{BEGIN}\nobsolete\n{END}\nb\n");
-        let once = put_into(&page, &results, "").expect("it has the marks");
+        let once = put_into(&page, &results, "").expect("the page has both markers");
         assert!(once.starts_with(&format!("a\n{BEGIN}\n\n0 of ")), "{once}");
         assert!(once.ends_with(&format!("|\n\n{END}\nb\n")), "{once}");
         assert!(!once.contains("obsolete"));
         assert_eq!(put_into(&once, &results, ""), Ok(once.clone()));
-        let error = put_into("no marks", &results, "").expect_err("there are none");
+        let error = put_into("no marks", &results, "").expect_err("the page has no markers");
         assert!(error.contains("<!-- From here"), "{error}");
         // Older pages have a marker that names the README.
         let page = page.replace("docs/reference/bugs.md", "README.md");
-        let again = put_into(&page, &results, "").expect("it has the marks");
+        let again = put_into(&page, &results, "").expect("the page has both markers");
         assert_eq!(again, once.replace("docs/reference/bugs.md", "README.md"));
     }
 }

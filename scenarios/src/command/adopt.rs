@@ -40,7 +40,7 @@ pub(super) struct Arguments {
 const REGRESSIONS: &str = "scenarios/regressions";
 
 pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let file = shrunk_file(&arguments.run)?;
+    let file = scenario_file_of(&arguments.run)?;
     let from = file.display();
     let text =
         read_bounded(&file, BYTES_MAX, "scenario").map_err(|reason| format!("{from}: {reason}"))?;
@@ -110,7 +110,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             scenario.to_toml()
         ),
     };
-    let target = target(&arguments.into, &scenario.plan.name)?;
+    let target = regression_path(&arguments.into, &scenario.plan.name)?;
     if target.exists() {
         let existing = read_bounded(&target, BYTES_MAX, "scenario")
             .map_err(|reason| format!("{}: {reason}", target.display()))?;
@@ -152,7 +152,7 @@ fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attemp
 }
 
 /// Returns the minimal scenario of a saved run, or `run` itself if it is a scenario file.
-fn shrunk_file(run: &Path) -> Result<PathBuf, String> {
+fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
     let is_saved_run = has_extension(run, "json");
     let directory = match (run.is_dir(), is_saved_run) {
         (true, _) => run,
@@ -171,7 +171,8 @@ fn shrunk_file(run: &Path) -> Result<PathBuf, String> {
     }
 }
 
-fn target(into: &Path, name: &str) -> Result<PathBuf, String> {
+/// Returns the file for the regression `name` in the directory `into`, after validating both.
+fn regression_path(into: &Path, name: &str) -> Result<PathBuf, String> {
     require_directory(into, "a directory with --into")?;
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     match !name.is_empty() && name.chars().all(plain) {

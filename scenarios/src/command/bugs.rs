@@ -51,12 +51,12 @@ pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         Some(Command::Adopt(arguments)) => adopt::adopt(arguments, output),
         Some(Command::Check(arguments)) => check::check(arguments, output),
         Some(Command::Mutants(arguments)) => mutants::mutants(arguments),
-        None => show(arguments, output),
+        None => print_catalog(arguments, output),
     }
 }
 
-fn show(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let results = results(arguments.results.as_deref())?;
+fn print_catalog(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    let results = read_results(arguments.results.as_deref())?;
     if let Some(file) = &arguments.into {
         let named = |reason: String| format!("{}: {reason}", file.display());
         let page = read_bounded(file, PAGE_BYTES_MAX, "page").map_err(named)?;
@@ -78,17 +78,17 @@ fn path_to_root(file: &Path) -> String {
     let directories = directory
         .components()
         .filter(|part| *part != Component::CurDir);
-    let ways: Option<String> = directories
+    let parents: Option<String> = directories
         .map(|part| matches!(part, Component::Normal(_)).then_some("../"))
         .collect();
-    ways.unwrap_or_default()
+    parents.unwrap_or_default()
 }
 
 /// Maximum size of the page that `--into` updates.
 const PAGE_BYTES_MAX: u64 = 8 << 20;
 
 /// Reads the results from `named`, which must exist, or from the default location if it is `None`.
-fn results(named: Option<&Path>) -> Result<Results, String> {
+fn read_results(named: Option<&Path>) -> Result<Results, String> {
     match named {
         Some(file) if !file.exists() => Err(format!(
             "{}: no such file\nhint: omit --results to use the built-in results",

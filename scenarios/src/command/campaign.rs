@@ -101,7 +101,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let options = options(arguments, output)?;
+    let options = parse_options(arguments, output)?;
     let known = Known::read(&arguments.after)?;
     let mut outcome = campaign::run(&options, &mut output.log())?;
     if let Some(known) = &known {
@@ -172,20 +172,28 @@ pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
     }
 }
 
-fn options(arguments: &Arguments, output: &mut Output<'_>) -> Result<Wanted, String> {
-    let seeds = arguments.seeds.as_deref().map(seeds).transpose()?;
+fn parse_options(arguments: &Arguments, output: &mut Output<'_>) -> Result<Wanted, String> {
+    let seeds = arguments
+        .seeds
+        .as_deref()
+        .map(parse_seed_range)
+        .transpose()?;
     let duration = match &arguments.duration {
         Some(text) => Some(positive_duration("--for", text)?),
         None => None,
     };
-    let recheck = arguments.recheck.as_deref().map(per_mille).transpose()?;
+    let recheck = arguments
+        .recheck
+        .as_deref()
+        .map(parse_percent_as_per_mille)
+        .transpose()?;
     let jobs = arguments.jobs.map_or_else(cores, NonZeroUsize::get);
     if jobs > JOBS_MAX {
         return Err(format!(
             "invalid value {jobs} for --jobs\nhint: use at most {JOBS_MAX}"
         ));
     }
-    let scenarios = subjects(arguments, output)?;
+    let scenarios = load_scenarios(arguments, output)?;
     if let (Some(_), Some(subjects)) = (&arguments.corpus, &scenarios)
         && !subjects.iter().any(|s| s.scenario().is_ok_and(|s| s.whole))
     {
@@ -220,7 +228,7 @@ const JOBS_MAX: usize = 1_024;
 
 /// Loads the scenarios named on the command line. `None` means that the resumed campaign's
 /// scenarios apply.
-fn subjects(
+fn load_scenarios(
     arguments: &Arguments,
     output: &mut Output<'_>,
 ) -> Result<Option<Vec<CampaignScenario>>, String> {
@@ -258,7 +266,8 @@ fn subjects(
     Ok(Some(subjects))
 }
 
-fn seeds(text: &str) -> Result<Seeds, String> {
+/// Parses `FIRST..LAST`, or `FIRST..` for a range without an end.
+fn parse_seed_range(text: &str) -> Result<Seeds, String> {
     if let Some(first) = text.strip_suffix("..") {
         let (first, last) = (parse_seed(first)?, u64::MAX);
         return Ok(Seeds { first, last });
@@ -268,8 +277,8 @@ fn seeds(text: &str) -> Result<Seeds, String> {
     Ok(Seeds { first, last })
 }
 
-fn per_mille(text: &str) -> Result<u32, String> {
-    let wrong = || {
+fn parse_percent_as_per_mille(text: &str) -> Result<u32, String> {
+    let invalid = || {
         format!(
             "invalid percentage \"{text}\" for --recheck\nhint: use a whole number from 0% to 100%"
         )
@@ -278,10 +287,10 @@ fn per_mille(text: &str) -> Result<u32, String> {
         .strip_suffix('%')
         .unwrap_or(text)
         .parse()
-        .map_err(|_| wrong())?;
+        .map_err(|_| invalid())?;
     match percent {
         0..=100 => Ok(percent * 10),
-        _ => Err(wrong()),
+        _ => Err(invalid()),
     }
 }
 
@@ -291,11 +300,11 @@ mod tests {
 
     #[test]
     fn seed_ranges_may_be_open_ended() {
-        assert_eq!(seeds("1..9"), Ok(Seeds { first: 1, last: 9 }));
+        assert_eq!(parse_seed_range("1..9"), Ok(Seeds { first: 1, last: 9 }));
         let last = u64::MAX;
-        assert_eq!(seeds("7.."), Ok(Seeds { first: 7, last }));
+        assert_eq!(parse_seed_range("7.."), Ok(Seeds { first: 7, last }));
         for bad in ["", "..", "..9", "9..1", "x.."] {
-            seeds(bad).expect_err(bad);
+            parse_seed_range(bad).expect_err(bad);
         }
     }
 
@@ -309,10 +318,10 @@ mod tests {
             let reason = positive_duration("--for", bad).expect_err(bad);
             assert!(reason.contains("for --for\nhint: "), "{reason}");
         }
-        assert_eq!(per_mille("5%"), Ok(50));
-        assert_eq!(per_mille("100"), Ok(1_000));
+        assert_eq!(parse_percent_as_per_mille("5%"), Ok(50));
+        assert_eq!(parse_percent_as_per_mille("100"), Ok(1_000));
         for bad in ["", "%", "101%", "-5%", "0.5%"] {
-            per_mille(bad).expect_err(bad);
+            parse_percent_as_per_mille(bad).expect_err(bad);
         }
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Arguments {
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Select the model [default: inferred from the history]
-    #[arg(long, value_parser = models())]
+    #[arg(long, value_parser = model_names())]
     model: Option<String>,
     /// Set the number of permits for --model semaphore or ownerless-semaphore
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
@@ -53,14 +53,14 @@ pub(super) struct Arguments {
 }
 
 /// The file names that are tried, in this order, if an argument is a directory.
-const HISTORIES: [&str; 4] = [
+const HISTORY_FILE_NAMES: [&str; 4] = [
     "history.jsonl",
     "history.edn",
     "history.json",
     "history.txt",
 ];
 
-fn models() -> Vec<&'static str> {
+fn model_names() -> Vec<&'static str> {
     let others = Object::ALL.map(Object::name);
     let locks = CountingLock::all(1).map(CountingLock::name);
     std::iter::once(znodes::MODEL)
@@ -109,12 +109,12 @@ struct Checked {
 }
 
 pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let initial = arguments.initial.as_deref().map(objects::value);
+    let initial = arguments.initial.as_deref().map(objects::parse_initial);
     let initial = initial.transpose()?;
     let model = model::Model::from_arguments(arguments.model.as_deref(), arguments.permits)?;
     let files = arguments.files.iter();
     let files: Vec<PathBuf> = files.map(|file| history_in(file)).collect();
-    let histories = histories(&files, arguments.together);
+    let histories = group_into_histories(&files, arguments.together);
     if let Some(page) = &arguments.html {
         if histories.len() > 1 {
             return Err("--html accepts only one history\n\
@@ -170,34 +170,34 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     Ok(code)
 }
 
-/// The history file in the directory `file`, or `file` itself if there is none.
+/// If `file` is a directory with a history file, returns that file. Otherwise returns `file`.
 fn history_in(file: &Path) -> PathBuf {
-    let mut within = HISTORIES.iter().map(|name| file.join(name));
+    let mut within = HISTORY_FILE_NAMES.iter().map(|name| file.join(name));
     let found = within.find(|history| history.is_file());
     found.unwrap_or_else(|| file.to_path_buf())
 }
 
 /// Groups files into histories. Each file is its own history, except with `--together` and for
 /// etcd's `client-N/operations.json` files.
-fn histories(files: &[PathBuf], is_one: bool) -> Vec<Vec<&Path>> {
+fn group_into_histories(files: &[PathBuf], together: bool) -> Vec<Vec<&Path>> {
     let files = files.iter().map(PathBuf::as_path);
-    if is_one {
+    if together {
         return vec![files.collect()];
     }
     /// The directory of the etcd test run that `file` belongs to.
     fn run_of(file: &Path) -> Option<&Path> {
         let client = file.parent()?;
-        let is_one = client.file_name()?.to_str()?.starts_with("client-");
-        (is_one && file.file_name()? == "operations.json").then(|| client.parent())?
+        let is_client_dir = client.file_name()?.to_str()?.starts_with("client-");
+        (is_client_dir && file.file_name()? == "operations.json").then(|| client.parent())?
     }
     let mut histories: Vec<Vec<&Path>> = Vec::new();
     for file in files {
         let run = run_of(file);
-        let is_same = |before: &&mut Vec<&Path>| {
-            run.is_some() && run_of(before[0]) == run && !before.contains(&file)
+        let is_same = |group: &&mut Vec<&Path>| {
+            run.is_some() && run_of(group[0]) == run && !group.contains(&file)
         };
         match histories.iter_mut().find(is_same) {
-            Some(before) => before.push(file),
+            Some(group) => group.push(file),
             None => histories.push(vec![file]),
         }
     }
@@ -215,7 +215,7 @@ fn worse_exit_code(one: u8, other: u8) -> u8 {
     std::cmp::max_by_key(one, other, rank)
 }
 
-/// Formats errors with the file name and line.
+/// Returns a function that formats an input error with the file `name` and the line.
 fn at(name: &str) -> impl Fn(Fault) -> String + Copy {
     move |fault| fault.in_file(name)
 }
@@ -235,6 +235,7 @@ const PROGRESS_BYTES: u64 = 64 << 20;
 /// Reports progress while a large file is read.
 struct Progress<'o, 'w> {
     name: String,
+    /// The number of multiples of [`PROGRESS_BYTES`] reported so far.
     intervals_reported: u64,
     output: &'o mut Output<'w>,
 }

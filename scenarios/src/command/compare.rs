@@ -40,7 +40,8 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     let mut real = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
     let seeds = parse_seeds(&arguments.seeds)?;
     select_servers(&mut real, arguments.zookeeper.as_deref())?;
-    // Real servers cannot report these, which would make every comparison differ.
+    // Real servers do not report coverage marks or internal checks, so expecting them would make
+    // every comparison differ.
     real.expect.reach.clear();
     real.expect.examine.clear();
     let mut simulated = real.clone();
@@ -77,13 +78,13 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         }
     }
     for more in 1..=arguments.extra_seeds {
-        if sides.only_real().is_none() {
+        if sides.seed_of_real_only_behavior().is_none() {
             break;
         }
         run(&simulated, seeds.end().wrapping_add(more), &mut sides.extra);
     }
     output.print(&sides.table());
-    let Some(seed) = first_difference.or(sides.only_real()) else {
+    let Some(seed) = first_difference.or(sides.seed_of_real_only_behavior()) else {
         output.print(
             "\n\
              The verdicts match, and the simulated servers showed every behavior of the real \
@@ -124,6 +125,7 @@ fn describe_outcome(report: &RunReport) -> String {
 #[derive(Default)]
 struct Observations(BTreeMap<String, Occurrences>);
 
+/// How often one kind of event occurred.
 struct Occurrences {
     count: u64,
     /// The seed, time and client of the first occurrence.
@@ -141,13 +143,13 @@ impl Observations {
                     requests.insert(*id, request.kind());
                     None
                 }
-                HistoryKind::Ok { id, result, .. } => response(id, outcome(result)),
+                HistoryKind::Ok { id, result, .. } => response(id, describe_reply(result)),
                 HistoryKind::Fail { id, error, .. } => response(id, error.name().to_string()),
                 // Omit the request type, because it is random which request loses its response.
                 HistoryKind::Info { error, .. } => Some(format!("no response: {}", error.name())),
                 HistoryKind::Watch { event, .. } => Some(format!("notification: {:?}", event.kind)),
                 HistoryKind::Session { change } => {
-                    session(change).map(|is| format!("session: {is}"))
+                    describe_session_change(change).map(|is| format!("session: {is}"))
                 }
                 HistoryKind::Recipe(_) | HistoryKind::Claim(_) => None,
             };
@@ -166,7 +168,7 @@ impl Observations {
     }
 }
 
-fn outcome(reply: &Reply) -> String {
+fn describe_reply(reply: &Reply) -> String {
     let Reply::MultiFailed { errors } = reply else {
         return "ok".to_string();
     };
@@ -175,7 +177,8 @@ fn outcome(reply: &Reply) -> String {
     cause.map_or("failed", |error| error.name()).to_string()
 }
 
-fn session(change: &SessionChange) -> Option<&'static str> {
+/// Returns `None` for watch registrations, which are not compared.
+fn describe_session_change(change: &SessionChange) -> Option<&'static str> {
     Some(match change {
         SessionChange::Connected {
             read_only: true, ..
@@ -192,6 +195,7 @@ fn session(change: &SessionChange) -> Option<&'static str> {
     })
 }
 
+/// What clients observed on the simulated servers and on the real ones.
 #[derive(Default)]
 struct Sides {
     simulated: Observations,
@@ -202,7 +206,7 @@ struct Sides {
 
 impl Sides {
     /// Returns a seed in which the real servers showed behavior that the simulated ones never did.
-    fn only_real(&self) -> Option<u64> {
+    fn seed_of_real_only_behavior(&self) -> Option<u64> {
         let mut all = self.real.0.iter();
         let only = all.find(|(kind, _)| self.simulated.count(kind) + self.extra.count(kind) == 0);
         only.map(|(_, seen)| seen.first.0)
@@ -257,7 +261,7 @@ mod tests {
     use zabsim_types::{CallId, ErrorCode, Op, ProcessId, SessionId, Xid, Zxid};
 
     /// Returns the observations of a client whose requests fail with `errors`.
-    fn refused(seed: u64, errors: &[ErrorCode]) -> Observations {
+    fn observations_of_errors(seed: u64, errors: &[ErrorCode]) -> Observations {
         let (id, request) = (CallId(1), Op::WhoAmI);
         let kinds = errors.iter().flat_map(|error| {
             let response = HistoryKind::answered(id, (Xid(1), 1, Zxid::ZERO), Err(*error));
@@ -279,11 +283,11 @@ mod tests {
     fn real_only_behavior_differs_until_a_simulated_seed_shows_it() {
         use ErrorCode::{NoAuth, NoNode, SystemError};
         let mut sides = Sides {
-            simulated: refused(3, &[NoNode, NoAuth]),
-            real: refused(3, &[NoNode, SystemError, SystemError]),
+            simulated: observations_of_errors(3, &[NoNode, NoAuth]),
+            real: observations_of_errors(3, &[NoNode, SystemError, SystemError]),
             extra: Observations::default(),
         };
-        assert_eq!(sides.only_real(), Some(3));
+        assert_eq!(sides.seed_of_real_only_behavior(), Some(3));
         let normalized = |sides: &Sides| Vec::from_iter(sides.table().split_whitespace()).join(" ");
         let table = normalized(&sides);
         for part in [
@@ -293,8 +297,8 @@ mod tests {
         ] {
             assert!(table.contains(part), "{part}: {table}");
         }
-        sides.extra = refused(9, &[SystemError]);
-        assert_eq!(sides.only_real(), None);
+        sides.extra = observations_of_errors(9, &[SystemError]);
+        assert_eq!(sides.seed_of_real_only_behavior(), None);
         assert!(normalized(&sides).contains("also simulated, in seed 9"));
     }
 }

@@ -43,6 +43,7 @@ pub(super) struct Arguments {
     reset_command: Option<String>,
 }
 
+/// The implementation that the cases are replayed against.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Target {
     Model,
@@ -60,6 +61,7 @@ struct Totals {
     steps: usize,
     agree: usize,
     differ: usize,
+    /// The number of cases skipped because they need a standalone server.
     standalone_only: usize,
     /// The number of cases skipped on real servers, by reason.
     skipped: BTreeMap<&'static str, usize>,
@@ -73,7 +75,7 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         cases.extend(read.cases);
         errors.extend(read.errors);
     }
-    let mut count = Totals::default();
+    let mut totals = Totals::default();
     let servers = match arguments.to.as_slice() {
         [] => None,
         to => Some(RealServers::at(
@@ -85,15 +87,16 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         if let Some(remark) = servers.remark() {
             output.warning(remark);
         }
-        // Run these cases last, because they can leave older servers unusable.
+        // Run the cases with a `check` outside a multi last, because they can leave older servers
+        // unusable.
         cases.sort_by_key(has_bare_check);
     }
     for case in &cases {
         if let Some(servers) = &servers {
             let text = match servers.play(case)? {
-                OnServers::Played(outcome) => count.take(case, &outcome),
+                OnServers::Played(outcome) => totals.add_case(case, &outcome),
                 OnServers::LeftOut(reason) => {
-                    *count.skipped.entry(reason).or_default() += 1;
+                    *totals.skipped.entry(reason).or_default() += 1;
                     String::new()
                 }
             };
@@ -103,11 +106,11 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
             continue;
         }
         let text = match arguments.on {
-            Target::Model => count.take(case, &run_on_model(case)),
+            Target::Model => totals.add_case(case, &run_on_model(case)),
             Target::Ensemble => match run_on_ensemble(case, Placement::Apart, SEED) {
-                OnEnsemble::Played(outcome) => count.take(case, &outcome),
+                OnEnsemble::Played(outcome) => totals.add_case(case, &outcome),
                 OnEnsemble::StandaloneOnly => {
-                    count.standalone_only += 1;
+                    totals.standalone_only += 1;
                     String::new()
                 }
                 OnEnsemble::Unplayable(reason) => {
@@ -126,11 +129,11 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
             "cannot delete the nodes of the last case: {reason}"
         ));
     }
-    output.print(&count.last_line(cases.len(), arguments.on));
+    output.print(&totals.summary(cases.len(), arguments.on));
     for fault in &errors {
         output.error(&format!("skipped a case: {fault}"));
     }
-    if !arguments.to.is_empty() && count.agree + count.differ == 0 {
+    if !arguments.to.is_empty() && totals.agree + totals.differ == 0 {
         output.error(
             "no case was replayed, so nothing was compared\n\
              hint: the summary lists why cases were skipped",
@@ -138,7 +141,7 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         return Ok(USAGE);
     }
     Ok(match errors.is_empty() {
-        true => u8::from(count.differ > 0),
+        true => u8::from(totals.differ > 0),
         false => USAGE,
     })
 }
@@ -193,7 +196,7 @@ fn read(file: &Path) -> Result<CaseFile, String> {
 impl Totals {
     /// Counts a replayed case and returns its differences as text, which is empty if there are
     /// none.
-    fn take(&mut self, case: &Case, outcome: &Outcome) -> String {
+    fn add_case(&mut self, case: &Case, outcome: &Outcome) -> String {
         self.steps += outcome.steps;
         if outcome.agrees() {
             self.agree += 1;
@@ -211,7 +214,7 @@ impl Totals {
         text
     }
 
-    fn last_line(&self, cases: usize, on: Target) -> String {
+    fn summary(&self, cases: usize, on: Target) -> String {
         let Totals {
             steps,
             agree,

@@ -21,22 +21,22 @@ pub(super) struct Arguments {
 }
 
 /// The number of common events shown before the first difference.
-const BEFORE: usize = 3;
+const CONTEXT_EVENTS: usize = 3;
 
-/// The number of trace lines that one pass keeps of each run.
-const FIRST_PASS_EVENTS: u64 = 2 * TRACE_CHECKPOINT_EVENTS;
+/// The number of events captured per run in each pass.
+const TRACE_WINDOW_EVENTS: u64 = 2 * TRACE_CHECKPOINT_EVENTS;
 
 /// The maximum number of differing timeline lines shown per run.
-const AFTER: usize = 12;
+const TIMELINE_LINES_MAX: usize = 12;
 
 pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let runs = [
         SavedRun::read(&arguments.one)?,
         SavedRun::read(&arguments.other)?,
     ];
-    // The traces of long runs do not fit in memory. The first pass keeps their start and their
-    // checkpoints, which show whether a second pass has to keep a later part.
-    let mut pass = rerun(&runs, FIRST_PASS_EVENTS);
+    // The traces of long runs do not fit in memory. The first pass keeps the start of each trace
+    // and periodic checkpoints. If the traces diverge later, a second pass captures that window.
+    let mut pass = rerun(&runs, TRACE_WINDOW_EVENTS);
     if let Some(end) = second_pass_end(&pass) {
         drop(pass);
         pass = rerun(&runs, end);
@@ -52,7 +52,7 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     // compared.
     let text = match (one.trace.take(), other.trace.take()) {
         (Some(left), Some(right)) => {
-            first_event(&left.lines, &right.lines, kept.trace_lines_skipped)
+            render_first_difference(&left.lines, &right.lines, kept.trace_lines_skipped)
         }
         _ => {
             let is_same =
@@ -70,14 +70,14 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     if let Some(response) = first_differing_response(&one.history, &other.history) {
         text += &response;
     }
-    text += &consequences(&one.report, &other.report);
+    text += &render_consequences(&one.report, &other.report);
     output.print(text.trim_start());
     Ok(1)
 }
 
-/// Reruns both runs and keeps their traces for up to [`FIRST_PASS_EVENTS`] events before `end`.
+/// Reruns both runs and keeps their traces for up to [`TRACE_WINDOW_EVENTS`] events before `end`.
 fn rerun(runs: &[SavedRun; 2], end: u64) -> [(Reopened, Captured); 2] {
-    let start = end - FIRST_PASS_EVENTS;
+    let start = end - TRACE_WINDOW_EVENTS;
     runs.each_ref().map(|run| {
         let options = How {
             keep_trace: true,
@@ -90,7 +90,8 @@ fn rerun(runs: &[SavedRun; 2], end: u64) -> [(Reopened, Captured); 2] {
     })
 }
 
-/// Where a second pass must end to include the first difference. `None` if none is needed.
+/// Returns the event number at which a second pass must end to capture the first difference, or
+/// `None` if the first pass is enough.
 fn second_pass_end([(one, left), (other, right)]: &[(Reopened, Captured); 2]) -> Option<u64> {
     let (one, other) = (&one.finished, &other.finished);
     let is_start_same = one.trace.is_some() && one.trace == other.trace;
@@ -101,15 +102,20 @@ fn second_pass_end([(one, left), (other, right)]: &[(Reopened, Captured); 2]) ->
     let same = checkpoints
         .take_while(|(left, right)| left == right)
         .count() as u64;
-    Some((same + 1) * TRACE_CHECKPOINT_EVENTS).filter(|end| *end > FIRST_PASS_EVENTS)
+    Some((same + 1) * TRACE_CHECKPOINT_EVENTS).filter(|end| *end > TRACE_WINDOW_EVENTS)
 }
 
 /// Renders the first differing event with its context, or returns `None` if the traces are equal.
-fn first_event(left: &[TraceLine], right: &[TraceLine], skipped: u64) -> Option<String> {
+/// `skipped` is the number of events before the captured window.
+fn render_first_difference(
+    left: &[TraceLine],
+    right: &[TraceLine],
+    skipped: u64,
+) -> Option<String> {
     let at = first_difference(left, right)?;
     let same = skipped + at as u64;
     let mut text = format!("{same} events are identical.\n\nFirst difference\n");
-    for line in &left[at.saturating_sub(BEFORE)..at] {
+    for line in &left[at.saturating_sub(CONTEXT_EVENTS)..at] {
         text += &format!("  both   {line}\n");
     }
     for (name, lines) in [("one", left), ("other", right)] {
@@ -177,25 +183,25 @@ const REQUEST_CHARS_MAX: usize = 160;
 
 /// Renders the timeline entries that only one run has, and how each run ended. Entries that differ
 /// only in time count as equal.
-fn consequences(one: &RunReport, other: &RunReport) -> String {
+fn render_consequences(one: &RunReport, other: &RunReport) -> String {
     let mut text = "\nConsequences\n".to_string();
     for (name, report, counterpart) in [("one", one, other), ("other", other, one)] {
-        let mut both: BTreeMap<(&str, String), usize> = BTreeMap::new();
+        let mut unmatched: BTreeMap<(&str, String), usize> = BTreeMap::new();
         for line in &counterpart.timeline {
-            *both.entry(comparison_key(line)).or_default() += 1;
+            *unmatched.entry(comparison_key(line)).or_default() += 1;
         }
         let mut lines =
             report
                 .timeline
                 .iter()
-                .filter(|line| match both.get_mut(&comparison_key(line)) {
+                .filter(|line| match unmatched.get_mut(&comparison_key(line)) {
                     Some(left) if *left > 0 => {
                         *left -= 1;
                         false
                     }
                     _ => true,
                 });
-        for line in lines.by_ref().take(AFTER) {
+        for line in lines.by_ref().take(TIMELINE_LINES_MAX) {
             let who = if line.who.is_empty() { "--" } else { &line.who };
             text += &format!(
                 "  {name:<5}  {:>10}  {who:<3}  {}\n",

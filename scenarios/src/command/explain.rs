@@ -24,8 +24,8 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     if let Some(remark) = remark {
         output.warning(&remark);
     }
-    // Restore the scenario's description, without any remark that reopening appended. A test's
-    // description is in its own code.
+    // Restore the scenario's description, without any remark that reopening appended. A run that a
+    // test saved has no scenario to describe.
     finished.report.about = match saved.is_from_test() {
         true => String::new(),
         false => saved.report.about.clone(),

@@ -1,4 +1,5 @@
-//! Reads the history limit from the environment, which campaign workers inherit.
+//! Reads the limit on the size of a run's history from an environment variable. Campaign workers
+//! inherit the variable, so they use the same limit.
 
 use zabsim_simulator::plan::limits::{HISTORY_LIMIT_VARIABLE, set_history_limit_mib};
 

@@ -23,7 +23,7 @@ const STEP_BYTES: usize = 64 << 10;
 impl Input {
     /// Opens `file` and buffers at least its first line, or the first MiB of gzipped input.
     pub fn open(file: &Path) -> Result<Input, String> {
-        let fault = |what: String| format!("{}: {what}", name(file));
+        let fault = |what: String| format!("{}: {what}", display_name(file));
         let unreadable = |error: io::Error| {
             fault(format!(
                 "cannot read the file: {error}\nhint: check the path and its permissions"
@@ -44,11 +44,11 @@ impl Input {
             let before = head.len();
             let mut step = (&mut rest).take(STEP_BYTES as u64);
             step.read_to_end(&mut head).map_err(unreadable)?;
-            let is_all = head.len() - before < STEP_BYTES;
+            let is_at_end = head.len() - before < STEP_BYTES;
             let text = head.iter().position(|byte| !byte.is_ascii_whitespace());
             let has_line = text.is_some_and(|from| head[from..].contains(&b'\n'));
             // For gzipped input, buffer enough blocks to decompress the first line.
-            if is_all
+            if is_at_end
                 || head.len() as u64 >= HEAD_BYTES
                 || has_line && !head.starts_with(&GZIP)
                 || head.starts_with(&GZIP) && head.len() >= 16 * STEP_BYTES
@@ -70,7 +70,7 @@ impl Input {
 
     /// The name to use in messages.
     pub fn name(&self) -> String {
-        name(&self.file)
+        display_name(&self.file)
     }
 
     /// The buffered first bytes.
@@ -84,7 +84,7 @@ impl Input {
     }
 }
 
-fn name(file: &Path) -> String {
+fn display_name(file: &Path) -> String {
     match file == Path::new(STDIN) {
         true => "standard input".to_owned(),
         false => file.display().to_string(),

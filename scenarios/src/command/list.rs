@@ -46,7 +46,7 @@ pub(super) fn list(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     let mut out = String::new();
     for (title, entries) in lists()? {
         if wanted.is_none_or(|wanted| wanted == title) {
-            write(title, &entries, &mut out);
+            write_list(title, &entries, &mut out);
         }
     }
     if wanted.is_none() {
@@ -56,6 +56,7 @@ pub(super) fn list(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     Ok(0)
 }
 
+/// Returns the title and the entries of every list, in display order.
 pub(super) fn lists() -> Result<Vec<(&'static str, Vec<Entry>)>, String> {
     let mut scenarios = Vec::new();
     for one in LIBRARY {
@@ -118,7 +119,7 @@ fn bug_entry(bug: Bug) -> Entry {
 /// Maximum width of the name column. Longer names overflow it.
 const NAME_MAX: usize = 60;
 
-fn write(title: &str, entries: &[Entry], out: &mut String) {
+fn write_list(title: &str, entries: &[Entry], out: &mut String) {
     let lengths = entries.iter().map(|entry| entry.name.len());
     let width = lengths.filter(|length| *length <= NAME_MAX).max();
     let width = width.unwrap_or(0);

@@ -77,13 +77,14 @@ pub(super) fn record(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     record_until(&stop, arguments, output)
 }
 
+/// Records until `stop` is set, the time limit passes or writing the history fails.
 fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let duration = arguments
         .duration
         .as_deref()
         .map(|text| options::duration("--for", text))
         .transpose()?;
-    let listeners = listeners(arguments)?;
+    let listeners = bind_listeners(arguments)?;
     let first = arguments.port.saturating_sub(1);
     let control = arguments.control.unwrap_or(first);
     let control = listen(
@@ -100,7 +101,7 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     let at = |listener: &TcpListener| listener.local_addr().map_err(|error| error.to_string());
     let addresses: Vec<SocketAddr> = listeners.iter().map(at).collect::<Result<_, _>>()?;
     let commands = at(&control)?;
-    announce(&addresses, commands, arguments.json, output);
+    print_addresses(&addresses, commands, arguments.json, output);
     let began = clock::now();
     let recorder = std::thread::scope(|scope| {
         for (server, listener) in listeners.iter().enumerate() {
@@ -109,8 +110,8 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
         }
         scope.spawn(|| serve_commands(&control, &proxy));
         let has_failed = || proxy.with(|recorder| recorder.has_failed()) == Some(true);
-        let is_due = || duration.is_some_and(|duration| began.elapsed() >= duration);
-        while !stop.is_set() && !is_due() && !has_failed() {
+        let is_time_up = || duration.is_some_and(|duration| began.elapsed() >= duration);
+        while !stop.is_set() && !is_time_up() && !has_failed() {
             std::thread::sleep(POLL_INTERVAL);
             let remarks = proxy.with(Recorder::take_warnings);
             for remark in remarks.into_iter().flatten() {
@@ -125,8 +126,8 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
         recorder
     });
     let recorder = recorder.expect("the proxy is shut down only once");
-    let cannot = |error| format!("cannot write {}: {error}", arguments.out.display());
-    let counts = recorder.end().map_err(cannot)?;
+    let write_error = |error| format!("cannot write {}: {error}", arguments.out.display());
+    let counts = recorder.end().map_err(write_error)?;
     if counts.sessions == 0 {
         output.warning("no client connected, so the history is empty");
     }
@@ -152,7 +153,7 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
 }
 
 /// Binds one listener for each server.
-fn listeners(arguments: &Arguments) -> Result<Vec<TcpListener>, String> {
+fn bind_listeners(arguments: &Arguments) -> Result<Vec<TcpListener>, String> {
     let servers = arguments.to.len();
     if servers > usize::from(u8::MAX) {
         return Err(format!(
@@ -166,6 +167,7 @@ fn listeners(arguments: &Arguments) -> Result<Vec<TcpListener>, String> {
         .collect()
 }
 
+/// Binds `address`. An error suggests changing the option `flag`.
 fn listen(address: SocketAddr, flag: &str) -> Result<TcpListener, String> {
     TcpListener::bind(address).map_err(|error| {
         format!(
@@ -175,7 +177,12 @@ fn listen(address: SocketAddr, flag: &str) -> Result<TcpListener, String> {
     })
 }
 
-fn announce(addresses: &[SocketAddr], control: SocketAddr, is_json: bool, output: &mut Output<'_>) {
+fn print_addresses(
+    addresses: &[SocketAddr],
+    control: SocketAddr,
+    is_json: bool,
+    output: &mut Output<'_>,
+) {
     let servers: Vec<String> = addresses.iter().map(SocketAddr::to_string).collect();
     let connect = servers.join(",");
     if is_json {

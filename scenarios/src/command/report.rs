@@ -118,7 +118,7 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         .unwrap_or_else(|| campaign_dir.join(format.file()));
     // Fail before doing any work.
     may_replace(&out, *format)?;
-    let source = find(path)?;
+    let source = identify_source(path)?;
     let mut remarks = Vec::new();
     replace_with(&out, |file| match &source {
         Source::Run(saved) => {
@@ -170,7 +170,8 @@ fn resolve_within(campaign_dir: &Path, named: &str) -> Option<PathBuf> {
     is_below.then(|| campaign_dir.join(named))
 }
 
-fn find(path: &Path) -> Result<Source, String> {
+/// Determines whether `path` is a saved run or a campaign.
+fn identify_source(path: &Path) -> Result<Source, String> {
     let saved = || Ok(Source::Run(Box::new(SavedRun::read(path)?)));
     if !path.is_dir() {
         let is_journal = has_extension(path, "jsonl");
@@ -180,9 +181,9 @@ fn find(path: &Path) -> Result<Source, String> {
             _ => saved(),
         };
     }
-    let holds = |name: &str| path.join(name).exists();
+    let contains = |name: &str| path.join(name).exists();
     let journal = journal_in(path);
-    match (holds("run.json"), journal.exists() || holds(SUMMARY)) {
+    match (contains("run.json"), journal.exists() || contains(SUMMARY)) {
         (true, false) => saved(),
         (false, true) => Ok(Source::Campaign(journal)),
         (true, true) => Err(format!(

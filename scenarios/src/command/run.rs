@@ -92,6 +92,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     }
 }
 
+/// Runs one seed, prints and optionally saves the result, and returns the exit code.
 fn run_one(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -188,11 +189,15 @@ pub(super) fn exit_code(finished: &Finished) -> u8 {
     }
 }
 
+/// Serializes the run's report for `--json`.
 pub(super) fn json(finished: &Finished) -> Result<String, String> {
     serde_json::to_string(&finished.report)
         .map_err(|error| format!("cannot serialize the report: {error}"))
 }
 
+/// Runs a range of seeds and prints the unexpected results and a summary. Returns the exit code of
+/// the first unexpected result. Otherwise returns 1 if several runs all missed the same part of the
+/// scenario.
 fn run_several(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -200,10 +205,11 @@ fn run_several(
     seeds: RangeInclusive<u64>,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    let mut worst = 0;
+    let mut first_failure_code = 0;
     let mut verdicts: BTreeMap<&str, u64> = BTreeMap::new();
     let subjects = Subject::all(scenario);
-    // Indices of the subjects that no run has exercised so far.
+    // Indices of the scenario's parts, such as faults and operations, that no run has exercised so
+    // far.
     let mut missed: Vec<usize> = (0..subjects.len()).collect();
     let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
     // The command that reproduces the first unexpected result.
@@ -229,23 +235,23 @@ fn run_several(
                 zabsim_reports::seed(&report.seed)
             ));
         }
-        let mut is_read = true;
+        let mut is_stdout_open = true;
         if arguments.json {
-            is_read = output.print_json(&json(&finished)?);
+            is_stdout_open = output.print_json(&json(&finished)?);
         } else if !report.as_expected {
             first.get_or_insert_with(|| zabsim_reports::typed(&report.reproduce));
             let cause = reason(report);
-            is_read = output.print(&format!(
+            is_stdout_open = output.print(&format!(
                 "seed {}  {}  {cause}\n",
                 zabsim_reports::seed(&report.seed),
                 report.verdict.word()
             ));
         }
-        if worst == 0 {
-            worst = exit_code(&finished);
+        if first_failure_code == 0 {
+            first_failure_code = exit_code(&finished);
         }
-        if !is_read {
-            return Ok(worst);
+        if !is_stdout_open {
+            return Ok(first_failure_code);
         }
     }
     let missed = missed.iter().map(|index| &subjects[*index]);
@@ -280,8 +286,8 @@ fn run_several(
             output.print(&format!("never triggered, so not tested: {labels}\n"));
         }
     }
-    if worst != 0 {
-        return Ok(worst);
+    if first_failure_code != 0 {
+        return Ok(first_failure_code);
     }
     let is_failure = runs > 1 && missed.len() > 0;
     // The text output has already listed the faults.

@@ -1,9 +1,9 @@
 //! Loads a saved run from `run.json` or its directory.
 //!
-//! Details that the files do not store are recovered by executing the run again. A different build
-//! may produce a different run from the same scenario and seed, or only a different trace hash for
-//! the same run. [`SavedRun::rerun`] distinguishes these cases by comparing the client histories.
-//! If the run differs, commands show the stored data and print a remark.
+//! Details that the files do not store are recovered by executing the run again. Another build may
+//! produce a different run from the same scenario and seed. It may also produce the same run but
+//! hash it differently. [`SavedRun::rerun`] distinguishes these cases by comparing the client
+//! histories. If the run differs, commands show the stored data and print a remark.
 
 pub(super) mod excerpt;
 
@@ -80,7 +80,7 @@ pub(super) struct Reopened {
 }
 
 impl SavedRun {
-    /// Whether external clients took part. Such a run can be replayed but not shrunk.
+    /// Whether external clients took part. If so, the run can be replayed but not shrunk.
     pub(super) fn has_external_clients(&self) -> bool {
         self.inputs.is_some() && self.scenario.programs.is_empty()
     }
@@ -132,7 +132,7 @@ impl SavedRun {
     }
 
     /// Executes the run again and compares the results. Replays the recorded external input unless
-    /// `how.outside` is set.
+    /// `options.outside` is set.
     pub(super) fn rerun(&self, options: How<'_>) -> Rerun {
         let recorded = || self.inputs.clone().map(Outside::Recorded);
         let options = How {
@@ -162,7 +162,7 @@ impl SavedRun {
                 };
             }
         };
-        // Keep the identifiers of the saved run, because journals refer to it by them.
+        // Keep the identifiers of the saved run, because campaign journals refer to them.
         let (saved, current) = (&self.report, &mut finished.report);
         current.reproduce.clone_from(&saved.reproduce);
         current.trace_hash.clone_from(&saved.trace_hash);

@@ -27,7 +27,7 @@ pub(super) fn select_servers(
             Some(real_server) => real_server.program = program,
             none => *none = Some(ForeignServer::new(program)),
         }
-        // The plan was validated for simulated servers, which support more.
+        // Validate again, because real servers support fewer features than simulated ones.
         zabsim_simulator::validate(&scenario.plan)?;
     }
     zabsim_simulator::ProgramSpec::check_all(&scenario.programs)
@@ -38,17 +38,21 @@ pub(super) fn select_servers(
 
 /// Returns warnings about the scenario that do not prevent it from running.
 pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
-    let all = [even_voters, client_crash_duration, ignored_by_real_servers]
-        .map(|remark| remark(scenario));
+    let all = [
+        even_voters_warning,
+        client_crash_duration_warning,
+        ignored_settings_warning,
+    ]
+    .map(|remark| remark(scenario));
     all.into_iter().flatten()
 }
 
 /// Warns about settings that have no effect on real servers.
-fn ignored_by_real_servers(scenario: &Scenario) -> Option<String> {
+fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
     let (configured, defaults) = (&scenario.plan.ensemble, Plan::of(1, 1).ensemble);
     configured.foreign.as_ref()?;
-    let of_clients = [Component::Client, Component::Recipe, Component::Application];
-    let is_of_servers = |bug: Bug| !of_clients.contains(&bug.entry().room);
+    let client_components = [Component::Client, Component::Recipe, Component::Application];
+    let is_server_bug = |bug: Bug| !client_components.contains(&bug.entry().room);
     let keys = [
         (
             "snap_retain",
@@ -84,7 +88,7 @@ fn ignored_by_real_servers(scenario: &Scenario) -> Option<String> {
         ),
         (
             "bugs injected into servers",
-            scenario.plan.bugs.iter().any(is_of_servers),
+            scenario.plan.bugs.iter().any(is_server_bug),
         ),
     ];
     let keys: Vec<&str> = keys.iter().filter(|key| key.1).map(|key| key.0).collect();
@@ -96,12 +100,14 @@ fn ignored_by_real_servers(scenario: &Scenario) -> Option<String> {
     })
 }
 
-/// Warns that `for` has no effect on a client crash. Scenarios and runs saved by 0.1.0 contain it,
-/// so giving it a meaning would change them.
-fn client_crash_duration(scenario: &Scenario) -> Option<String> {
+/// Warns that `for` has no effect on a client crash. Files saved by 0.1.0 contain this combination,
+/// so implementing it would change their runs.
+fn client_crash_duration_warning(scenario: &Scenario) -> Option<String> {
     let expects_restart = |fault: &&Fault| {
-        let is_written = !fault.label.starts_with(RANDOM_PREFIX);
-        matches!(fault.action, Action::ClientCrash { .. }) && fault.lasts_us.is_some() && is_written
+        let is_scripted = !fault.label.starts_with(RANDOM_PREFIX);
+        matches!(fault.action, Action::ClientCrash { .. })
+            && fault.lasts_us.is_some()
+            && is_scripted
     };
     let label = &scenario.plan.faults.iter().find(expects_restart)?.label;
     Some(format!(
@@ -111,7 +117,7 @@ fn client_crash_duration(scenario: &Scenario) -> Option<String> {
     ))
 }
 
-fn even_voters(scenario: &Scenario) -> Option<String> {
+fn even_voters_warning(scenario: &Scenario) -> Option<String> {
     let ensemble = &scenario.plan.ensemble;
     (ensemble.voters > 0
         && ensemble.voters.is_multiple_of(2)

@@ -30,7 +30,7 @@ use zabsim_types::cause::Cause;
 use zabsim_types::run::{RunReport, Verdict, Violation};
 
 /// The default for `--out`.
-const OUT: &str = "zabsim-serve";
+const DEFAULT_OUT_DIR: &str = "zabsim-serve";
 
 /// The minimum and maximum session timeout in milliseconds, regardless of the tick.
 const SESSION_TIMEOUT_MS: (u32, u32) = (1_000, 60_000);
@@ -98,6 +98,7 @@ pub(super) struct Arguments {
 /// The scenario being served and the directory that its run is saved to.
 struct Session<'a> {
     scenario: &'a Scenario,
+    /// The scenario's name or path, as the user passed it.
     named: &'a str,
     seed: u64,
     dir: &'a Path,
@@ -177,8 +178,10 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         link_us,
         session_timeout_ms: Some(SESSION_TIMEOUT_MS),
         clock_start_us: Some(clock::unix_time().as_micros() as u64),
-        first_configuration: Some(configuration(arguments, &scenario.plan, &addresses)?.into()),
-        // Loading the tree must not use up the record of the clients.
+        first_configuration: Some(
+            initial_configuration(arguments, &scenario.plan, &addresses)?.into(),
+        ),
+        // Loading the tree must not count toward the recording limit.
         record_bytes_max: (arguments.record_limit << 20) + tree::record_bytes(&nodes),
     };
     let stop = stop.clone();
@@ -215,7 +218,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         for event in receiver {
             match event {
                 ServeEvent::Ready(Ok(ready)) => {
-                    announce(&ready, &addresses, control, arguments.json, output);
+                    print_addresses(&ready, &addresses, control, arguments.json, output);
                 }
                 ServeEvent::Ready(Err(reason)) => failure = Some(reason),
                 ServeEvent::Warning(text) => output.warning(&text),
@@ -234,7 +237,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
                                 finished.report.verdict.word(),
                                 dir.display()
                             ));
-                            leave_undecided(&mut finished.report, end);
+                            mark_undecided(&mut finished.report, end);
                             checked = Some(finished);
                         }
                         Err(reason) => {
@@ -278,7 +281,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
 
 /// Turns a pass into an undecided verdict, because only the part before `end` was checked. The
 /// saved run covers only that part and keeps its own verdict.
-fn leave_undecided(report: &mut RunReport, end: Time) {
+fn mark_undecided(report: &mut RunReport, end: Time) {
     if report.verdict == Verdict::Pass {
         report.verdict = Verdict::Undecided;
         report.as_expected = false;
@@ -293,7 +296,7 @@ fn leave_undecided(report: &mut RunReport, end: Time) {
     }
 }
 
-fn announce(
+fn print_addresses(
     ready: &Ready,
     addresses: &[SocketAddr],
     control: SocketAddr,
@@ -343,7 +346,7 @@ fn print_report(
 /// finished session.
 fn out_dir(arguments: &Arguments, scenario: &str, seed: u64) -> Result<PathBuf, String> {
     let Some(dir) = &arguments.out else {
-        return Ok(PathBuf::from(OUT));
+        return Ok(PathBuf::from(DEFAULT_OUT_DIR));
     };
     match obstacle(dir, scenario, &seed_text(seed)) {
         Some(reason) if !arguments.force => Err(format!(
@@ -355,7 +358,7 @@ fn out_dir(arguments: &Arguments, scenario: &str, seed: u64) -> Result<PathBuf, 
 
 /// Returns the initial content of `/zookeeper/config`. It must list reachable client addresses
 /// because Curator connects to them.
-fn configuration(
+fn initial_configuration(
     arguments: &Arguments,
     plan: &zabsim_simulator::plan::Plan,
     addresses: &[SocketAddr],
@@ -407,8 +410,8 @@ fn is_address(text: &str) -> bool {
     let is_host = match address {
         Some(address) => address.parse::<Ipv6Addr>().is_ok(),
         None => {
-            let is_of_names = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
-            !host.is_empty() && host.chars().all(is_of_names)
+            let is_hostname_char = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+            !host.is_empty() && host.chars().all(is_hostname_char)
         }
     };
     is_host && port.parse::<u16>().is_ok_and(|port| port > 0)

@@ -51,13 +51,14 @@ pub(super) struct Arguments {
 /// The failing run to shrink, and the default output file.
 struct Failure {
     scenario: Scenario,
+    /// The scenario's name or path, for messages.
     named: String,
     seed: u64,
     file: PathBuf,
 }
 
 pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let failure = find(arguments)?;
+    let failure = load_failure(arguments)?;
     let file = arguments.out.as_ref().unwrap_or(&failure.file);
     if file.exists() && !arguments.force {
         return Err(format!(
@@ -79,6 +80,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     }
 }
 
+/// Shrinks `failure` within `budget` runs, saves each improvement to `file` and prints a summary.
 fn shrink_with(
     failure: &Failure,
     file: &Path,
@@ -108,19 +110,19 @@ fn shrink_with(
     if let Some(reason) = write_error {
         return Err(reason);
     }
-    let is_kept = kept.put(&shrunk)?;
-    output.print(&summary(&shrunk, file, is_kept));
+    let is_saved = kept.put(&shrunk)?;
+    output.print(&format_summary(&shrunk, file, is_saved));
     Ok(0)
 }
 
-fn summary(shrunk: &Shrunk, file: &Path, is_kept: bool) -> String {
+fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
     let violation = &shrunk.violation;
     let minimal = match shrunk.state {
         State::Minimal => "1-minimal",
         State::Spent => "may not be minimal; raise --budget to continue",
         State::UnderWay => "interrupted; best result so far",
     };
-    let saved = match is_kept {
+    let saved = match is_saved {
         true => "Saved      ",
         false => "Not saved  the existing file is smaller and has the same failure: ",
     };
@@ -143,7 +145,8 @@ fn summary(shrunk: &Shrunk, file: &Path, is_kept: bool) -> String {
     )
 }
 
-fn find(arguments: &Arguments) -> Result<Failure, String> {
+/// Loads the scenario or saved run, and checks that a saved failure reproduces.
+fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
     let path = Path::new(&arguments.run);
     if !path.is_dir() && !library::has_extension(path, "json") {
         let mut scenario =
@@ -219,8 +222,10 @@ fn find(arguments: &Arguments) -> Result<Failure, String> {
 /// Rate-limits progress messages.
 #[derive(Default)]
 struct ProgressLog {
-    next: u64,
-    last: String,
+    /// The run count from which the next message may be printed.
+    next_report_run: u64,
+    /// The scenario size in the last message.
+    last_sizes: String,
 }
 
 /// The minimum number of runs between two progress messages.
@@ -229,11 +234,11 @@ const RUNS_PER_LINE: u64 = 50;
 impl ProgressLog {
     fn report(&mut self, best: &Shrunk, budget: u64, output: &mut Output<'_>) {
         let sizes = sizes(&best.scenario);
-        if best.runs < self.next || sizes == self.last {
+        if best.runs < self.next_report_run || sizes == self.last_sizes {
             return;
         }
-        self.next = best.runs + RUNS_PER_LINE;
+        self.next_report_run = best.runs + RUNS_PER_LINE;
         output.progress(&format!("run {} of at most {budget}: {}", best.runs, sizes));
-        self.last = sizes;
+        self.last_sizes = sizes;
     }
 }

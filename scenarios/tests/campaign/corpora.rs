@@ -12,7 +12,7 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
         let entries = fs::read_dir(test_dir.path(dir)).into_iter().flatten();
         let names = entries.map(|entry| entry.expect("readable").file_name());
         names
-            .map(|name| name.into_string().expect("text"))
+            .map(|name| name.into_string().expect("a valid string"))
             .collect()
     };
     let found = files("corpus");
@@ -27,7 +27,7 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
         fs::create_dir(test_dir.path(copy)).expect("the directory is created");
         for name in &found {
             let from = test_dir.path("corpus").join(name);
-            fs::copy(from, test_dir.path(copy).join(name)).expect("copies");
+            fs::copy(from, test_dir.path(copy).join(name)).expect("the file is copied");
         }
     }
     let campaign = "campaign swarm --seeds 12..23 --no-shrink --plant panic@14";
@@ -80,15 +80,15 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
     test_dir.assert_rejected("run standard --corpus corpus", "standard is not one");
     let damaged = test_dir
         .path("corpus")
-        .join(found.iter().next().expect("one"));
-    fs::write(&damaged, "name = \"other\"\n").expect("writes");
+        .join(found.iter().next().expect("the corpus has an entry"));
+    fs::write(&damaged, "name = \"other\"\n").expect("the file is writable");
     test_dir.assert_rejected(
         "campaign swarm --seeds 1..2 --corpus corpus --out refused",
         "or damaged: the hash of its text is",
     );
     assert!(!test_dir.path("refused").exists());
     for name in files(&frozen) {
-        fs::remove_file(test_dir.path(&frozen).join(name)).expect("it exists");
+        fs::remove_file(test_dir.path(&frozen).join(name)).expect("the file exists");
     }
     test_dir.assert_rejected(
         "campaign --resume --out whole",
@@ -118,7 +118,7 @@ fn resuming_does_not_change_what_is_added_to_the_corpus() {
         let entries = fs::read_dir(test_dir.path(dir)).expect("a directory");
         let names = entries.map(|entry| entry.expect("an entry").file_name());
         names
-            .map(|name| name.into_string().expect("text"))
+            .map(|name| name.into_string().expect("a valid string"))
             .collect()
     };
     assert!(!names("whole").is_empty());
@@ -135,10 +135,10 @@ fn a_released_corpus_is_usable() {
     let test_dir = TestDir::new();
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/released/corpus");
     fs::create_dir(test_dir.path("corpus")).expect("the directory is created");
-    for entry in fs::read_dir(released).expect("it was released") {
+    for entry in fs::read_dir(released).expect("the released data exists") {
         let entry = entry.expect("an entry");
         let to = test_dir.path("corpus").join(entry.file_name());
-        fs::copy(entry.path(), to).expect("copies");
+        fs::copy(entry.path(), to).expect("the file is copied");
     }
     let campaign = "campaign swarm --seeds 1..3 --corpus corpus --no-shrink --out night";
     test_dir.assert_exit(0, campaign);

@@ -29,12 +29,12 @@ fn a_directory_resumes_only_its_own_campaign() {
     );
     assert!(!test_dir.path("oen").exists());
     fs::create_dir(test_dir.path("other")).expect("the directory is created");
-    fs::write(test_dir.path("other/notes.txt"), "").expect("writes");
+    fs::write(test_dir.path("other/notes.txt"), "").expect("the file is writable");
     test_dir.assert_rejected(
         "campaign small.toml --resume --out other",
         "(it contains notes.txt)",
     );
-    fs::write(test_dir.path("other/campaign.lock"), "").expect("writes");
+    fs::write(test_dir.path("other/campaign.lock"), "").expect("the file is writable");
     test_dir.assert_rejected(
         "campaign --resume --out other",
         "killed before it started\nhint: repeat the original command",
@@ -60,16 +60,16 @@ fn a_directory_resumes_only_its_own_campaign() {
         test_dir.path("small.toml"),
         SMALL.replace("servers = 3", "servers = 5"),
     )
-    .expect("writes");
+    .expect("the file is writable");
     let other_servers = "was `servers = 3` and is now `servers = 5`";
     test_dir.assert_rejected("campaign small.toml --out one --resume", other_servers);
     let journal = test_dir.path("one/campaign.jsonl");
     let text = fs::read_to_string(&journal).expect("a journal");
     let commit = text.split("\"commit\":\"").nth(1).expect("a commit");
-    let commit = &commit[..commit.find('"').expect("its end")];
-    fs::write(&journal, text.replace(commit, "f00")).expect("writes");
+    let commit = &commit[..commit.find('"').expect("a closing quote")];
+    fs::write(&journal, text.replace(commit, "f00")).expect("the file is writable");
     test_dir.assert_rejected(resume, "its commit is f00, not");
-    fs::write(&journal, "{}\n").expect("writes");
+    fs::write(&journal, "{}\n").expect("the file is writable");
     test_dir.assert_rejected(resume, "campaign.jsonl:1: invalid journal line");
 }
 
@@ -83,14 +83,14 @@ fn a_directory_in_use_is_refused() {
         "campaign small.toml --out one --resume",
         "in use by another campaign",
     );
-    first.kill().expect("a child");
-    first.wait().expect("it terminates");
+    first.kill().expect("the child process exists");
+    first.wait().expect("the process exits");
 }
 
 #[test]
 fn invalid_options_are_rejected_with_the_allowed_values() {
     let test_dir = TestDir::new();
-    fs::write(test_dir.path("file"), "no directory").expect("writes");
+    fs::write(test_dir.path("file"), "no directory").expect("the file is writable");
     for (arguments, reason) in [
         (
             "campaign small.toml --seeds 9..1",
@@ -123,7 +123,7 @@ fn invalid_options_are_rejected_with_the_allowed_values() {
         ("merge file", "file:1: "),
     ] {
         if arguments == "merge file" {
-            fs::write(test_dir.path("file"), "no journal\n").expect("writes");
+            fs::write(test_dir.path("file"), "no journal\n").expect("the file is writable");
         }
         test_dir.assert_rejected(arguments, reason);
     }
@@ -134,18 +134,19 @@ fn invalid_options_are_rejected_with_the_allowed_values() {
 #[test]
 fn an_unusable_corpus_or_directory_is_rejected_at_startup() {
     let test_dir = TestDir::new();
-    fs::write(test_dir.path("file"), "precious").expect("writes");
+    fs::write(test_dir.path("file"), "precious").expect("the file is writable");
     test_dir.assert_rejected(
         "campaign swarm --seeds 1..2 --corpus file/x --out a",
         "file/x",
     );
     fs::create_dir(test_dir.path("b")).expect("the directory is created");
-    fs::write(test_dir.path("b").join("summary.json"), "precious").expect("writes");
+    fs::write(test_dir.path("b").join("summary.json"), "precious").expect("the file is writable");
     test_dir.assert_rejected(
         "campaign small.toml --seeds 1..2 --out b",
         "contains a summary.json",
     );
-    let existing = fs::read_to_string(test_dir.path("b").join("summary.json")).expect("it exists");
+    let existing =
+        fs::read_to_string(test_dir.path("b").join("summary.json")).expect("the file exists");
     assert_eq!(existing, "precious");
     test_dir.assert_rejected(
         "campaign small.toml --seeds 1..3 --shard 4/4 --out c",

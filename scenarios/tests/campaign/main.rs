@@ -63,8 +63,8 @@ struct TestDir {
 impl TestDir {
     fn new() -> TestDir {
         let temp_dir = tempfile::tempdir().expect("a directory");
-        fs::write(temp_dir.path().join("small.toml"), SMALL).expect("writes");
-        fs::write(temp_dir.path().join("loss.toml"), LOSS).expect("writes");
+        fs::write(temp_dir.path().join("small.toml"), SMALL).expect("the file is writable");
+        fs::write(temp_dir.path().join("loss.toml"), LOSS).expect("the file is writable");
         TestDir { temp_dir }
     }
 
@@ -87,7 +87,7 @@ impl TestDir {
     fn run(&self, arguments: &str) -> Output {
         self.start(arguments)
             .wait_with_output()
-            .expect("it terminates")
+            .expect("the process exits")
     }
 
     /// Runs the command and asserts its exit code.
@@ -122,12 +122,14 @@ impl TestDir {
     }
 }
 
+/// Clears the wall-clock measurements, so that two summaries can be compared.
 fn without_times(mut summary: Summary) -> Summary {
     summary.wall_ms = 0;
     summary.slowest.clear();
     summary
 }
 
+/// Counts the complete lines of a file. A missing file has none.
 fn lines(path: &Path) -> usize {
     let bytes = fs::read(path).unwrap_or_default();
     bytes.iter().filter(|byte| **byte == b'\n').count()

@@ -5,7 +5,8 @@ mod properties;
 
 use super::*;
 
-/// The copies lead at different times, unless a fault delays the first one.
+/// A scenario in which the copies of a program lead at different times, unless a fault delays the
+/// first one.
 const MASTERS: &str = r#"
 name = "masters"
 duration = "30s"
@@ -25,14 +26,20 @@ claims = { what = "office", from = "^leads$", until = "^led$" }
 #[test]
 fn program_campaigns_support_resume_recheck_and_shrinking() {
     let test_dir = TestDir::new();
-    fs::write(test_dir.path("masters.toml"), MASTERS).expect("writes");
+    fs::write(test_dir.path("masters.toml"), MASTERS).expect("the file is writable");
     let campaign = "campaign masters.toml --seeds 1..24 --recheck 20% --jobs 2 --no-shrink";
     test_dir.assert_exit(1, &format!("{campaign} --out whole"));
     let mut child = test_dir.start(&format!("{campaign} --out killed"));
     let journal = test_dir.path("killed").join("campaign.jsonl");
-    wait_until(|| lines(&journal) >= 6 || child.try_wait().expect("a child").is_some());
-    child.kill().expect("a child");
-    let output = child.wait_with_output().expect("it terminates");
+    wait_until(|| {
+        lines(&journal) >= 6
+            || child
+                .try_wait()
+                .expect("the child process exists")
+                .is_some()
+    });
+    child.kill().expect("the child process exists");
+    let output = child.wait_with_output().expect("the process exits");
     assert_eq!(output.status.code(), None, "it was killed: {output:?}");
     test_dir.assert_exit(1, "campaign --resume --out killed --no-shrink");
     let (killed, whole) = (test_dir.summary("killed"), test_dir.summary("whole"));
@@ -49,7 +56,7 @@ fn program_campaigns_support_resume_recheck_and_shrinking() {
         0,
         &format!("shrink masters.toml --seed {found} --budget 250 --out fewer.toml"),
     );
-    let small = fs::read_to_string(test_dir.path("fewer.toml")).expect("it exists");
+    let small = fs::read_to_string(test_dir.path("fewer.toml")).expect("the file exists");
     assert!(
         small.contains("copies = 2\n") && small.contains("do = "),
         "{small}"
@@ -64,6 +71,6 @@ fn the_worker_memory_limit_does_not_apply_to_programs() {
     let run = r#"["dd", "if=/dev/zero", "of=/dev/null", "bs=600M", "count=1"]"#;
     let scenario =
         format!("name = \"big\"\nduration = \"5s\"\n[[program]]\nname = \"big\"\nrun = {run}\n");
-    fs::write(test_dir.path("big.toml"), scenario).expect("writes");
+    fs::write(test_dir.path("big.toml"), scenario).expect("the file is writable");
     test_dir.assert_exit(0, "campaign big.toml --seeds 1..1 --memory 512 --out big");
 }

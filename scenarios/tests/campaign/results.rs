@@ -46,32 +46,33 @@ fn injected_bugs_are_reported_and_reproduced() {
         "campaign small.toml --seeds 1..4 --out night --bug sequence-from-children --bug \
          ack-before-fsync --no-shrink",
     );
-    let diverging = ["fear#18", "fear#30"];
+    let injected = ["fear#18", "fear#30"];
     let summary = test_dir.summary("night");
-    assert_eq!(summary.scenarios[0].planted, diverging);
+    assert_eq!(summary.scenarios[0].planted, injected);
     let failure = &summary.failures[0];
     let again = &failure.seeds[0].reproduce;
     assert!(
         again.ends_with(" --bug 'fear#18' --bug 'fear#30'"),
         "{again}"
     );
-    let text = fs::read_to_string(test_dir.path("night/summary.txt")).expect("a text");
+    let text =
+        fs::read_to_string(test_dir.path("night/summary.txt")).expect("the file is readable");
     assert!(
         text.contains("small.toml with fear#18, fear#30 injected: 4 runs"),
         "{text}"
     );
     let saved = test_dir
         .path("night")
-        .join(failure.saved.as_ref().expect("saved"));
+        .join(failure.saved.as_ref().expect("the run was saved"));
     let text = fs::read_to_string(saved.join("run.json")).expect("a run");
     let report: zabsim_types::run::RunReport = serde_json::from_str(&text).expect("a report");
-    assert_eq!(report.planted, diverging);
+    assert_eq!(report.planted, injected);
     test_dir.assert_exit(0, &format!("replay {}", saved.display()));
     // A campaign can be resumed only with the same bugs.
     test_dir.assert_exit(0, "campaign small.toml --seeds 1..2 --out sound");
     assert!(
         !fs::read_to_string(test_dir.path("sound/summary.json"))
-            .expect("a text")
+            .expect("the file is readable")
             .contains("planted")
     );
     test_dir.assert_rejected(
@@ -88,7 +89,7 @@ fn the_same_seed_of_another_scenario_is_saved_elsewhere() {
         test_dir.path("other.toml"),
         LOSS.replace("\"loss\"", "\"other\""),
     )
-    .expect("writes");
+    .expect("the file is writable");
     let dirs = ["loss", "other"].map(|name| {
         test_dir.assert_exit(
             3,
@@ -97,21 +98,21 @@ fn the_same_seed_of_another_scenario_is_saved_elsewhere() {
         test_dir.summary(name).failures[0]
             .saved
             .clone()
-            .expect("saved")
+            .expect("the run was saved")
     });
     assert_ne!(dirs[0], dirs[1]);
     test_dir.assert_exit(3, "merge loss other --out both");
     let failure = &test_dir.summary("both").failures[0];
-    let (saved, of) = (
-        failure.saved.as_ref().expect("saved"),
+    let (saved, scenario_name) = (
+        failure.saved.as_ref().expect("the run was saved"),
         &failure.seeds[0].scenario,
     );
     let text =
         fs::read_to_string(test_dir.path("both").join(saved).join("run.json")).expect("a run");
     let run: serde_json::Value = serde_json::from_str(&text).expect("JSON");
     assert!(
-        of.contains(run["scenario"].as_str().expect("a name")),
-        "{of}: {}",
+        scenario_name.contains(run["scenario"].as_str().expect("a name")),
+        "{scenario_name}: {}",
         run["scenario"]
     );
 }
@@ -139,7 +140,7 @@ fn a_scenario_path_need_not_be_utf8() {
     use std::os::unix::ffi::OsStrExt;
     let test_dir = TestDir::new();
     let name = OsStr::from_bytes(b"sm\xffall.toml");
-    fs::write(test_dir.temp_dir.path().join(name), SMALL).expect("writes");
+    fs::write(test_dir.temp_dir.path().join(name), SMALL).expect("the file is writable");
     let mut command = Command::new(PROGRAM);
     let arguments = ["--seeds", "1..2", "--jobs", "1", "--out", "out"];
     let output = command
@@ -148,7 +149,7 @@ fn a_scenario_path_need_not_be_utf8() {
         .arg(name)
         .args(arguments)
         .output()
-        .expect("it terminates");
+        .expect("the process exits");
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert_eq!(test_dir.summary("out").runs, 2);
     test_dir.assert_exit(0, "campaign --resume --out out");

@@ -16,15 +16,15 @@ fn failures_are_shrunk_at_the_end() {
             .minimal
             .as_ref()
             .map(|file| test_dir.path(dir).join(file));
-        file.map(|file| fs::read_to_string(file).expect("it exists"))
+        file.map(|file| fs::read_to_string(file).expect("the file exists"))
     };
     assert_eq!(minimal("none"), None);
     test_dir.assert_exit(3, "campaign --resume --out none");
     test_dir.assert_exit(3, &format!("{campaign} --out all"));
-    let shrunk = minimal("all").expect("it is shrunk");
+    let shrunk = minimal("all").expect("the failure was shrunk");
     assert!(shrunk.contains("# 1-minimal: "), "{shrunk}");
     assert_eq!(minimal("none"), Some(shrunk));
-    let text = fs::read_to_string(test_dir.path("all/summary.txt")).expect("a text");
+    let text = fs::read_to_string(test_dir.path("all/summary.txt")).expect("the file is readable");
     assert!(
         text.contains("Shrunk ") && !text.contains("may not be minimal"),
         "{text}"
@@ -32,7 +32,10 @@ fn failures_are_shrunk_at_the_end() {
     assert!(test_dir.summary("all").failures[0].is_minimal);
     // The minimal scenario reproduces the failure by itself.
     let file = test_dir.summary("all").failures[0].minimal.clone();
-    test_dir.assert_exit(3, &format!("run all/{}", file.expect("it is shrunk")));
+    test_dir.assert_exit(
+        3,
+        &format!("run all/{}", file.expect("the failure was shrunk")),
+    );
 }
 
 /// A campaign that is stopped while shrinking keeps its best result, and finishes shrinking when
@@ -50,10 +53,10 @@ fn a_stopped_campaign_keeps_its_partial_shrink() {
         files.find(|file| file.exists())
     };
     wait_until(|| found().is_some());
-    kill_process(Pid::from_child(&child), Signal::TERM).expect("a child");
-    let output = child.wait_with_output().expect("it terminates");
+    kill_process(Pid::from_child(&child), Signal::TERM).expect("the child process exists");
+    let output = child.wait_with_output().expect("the process exits");
     assert_eq!(output.status.code(), Some(3), "{output:?}");
-    let file = found().expect("it exists");
+    let file = found().expect("the file exists");
     let best = fs::read_to_string(&file).expect("readable");
     assert!(
         best.contains("# Not minimal: the search is in progress"),
@@ -75,8 +78,8 @@ fn an_interrupted_shrink_reports_its_best_and_keeps_a_smaller_file() {
     let file = test_dir.path("min.toml");
     let child = test_dir.start("shrink loss.toml --seed 1 --out min.toml");
     wait_until(|| file.exists());
-    kill_process(Pid::from_child(&child), Signal::INT).expect("a child");
-    let output = child.wait_with_output().expect("it terminates");
+    kill_process(Pid::from_child(&child), Signal::INT).expect("the child process exists");
+    let output = child.wait_with_output().expect("the process exits");
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     let printed_text = String::from_utf8_lossy(&output.stdout).to_string();
     assert!(
@@ -111,7 +114,10 @@ fn a_run_that_aborts_its_process_is_shrunk() {
         panic!("expected only the injected failure: {:?}", summary.failures);
     };
     assert!(failure.is_minimal);
-    let file = format!("night/{}", failure.minimal.as_ref().expect("it is shrunk"));
+    let file = format!(
+        "night/{}",
+        failure.minimal.as_ref().expect("the failure was shrunk")
+    );
     let minimal = fs::read_to_string(test_dir.path(&file)).expect("readable");
     assert!(
         minimal.contains(
@@ -125,7 +131,7 @@ fn a_run_that_aborts_its_process_is_shrunk() {
         "{minimal}"
     );
     // Without the injected abort the run passes, so there is nothing to adopt or shrink.
-    let saved = failure.saved.as_ref().expect("saved");
+    let saved = failure.saved.as_ref().expect("the run was saved");
     test_dir.assert_rejected(&format!("adopt night/{saved}"), "passes with its seed");
     test_dir.assert_rejected(
         &format!("shrink night/{saved} --force"),

@@ -10,7 +10,7 @@ fn a_killed_and_resumed_campaign_equals_an_uninterrupted_one() {
     let campaign = "campaign small.toml --seeds 1..120 --recheck 10% --jobs 2";
     test_dir.assert_exit(0, &format!("{campaign} --out whole"));
     let journal = test_dir.path("killed").join("campaign.jsonl");
-    let mut moments = Stream::new(1, "when a test kills", 0);
+    let mut random = Stream::new(1, "when a test kills", 0);
     for kill in 0..10 {
         let before = lines(&journal);
         // The first kill is immediate, possibly before the journal exists. Later ones wait for some
@@ -18,7 +18,7 @@ fn a_killed_and_resumed_campaign_equals_an_uninterrupted_one() {
         let more = if kill == 0 {
             0
         } else {
-            moments.range((1, 12)) as usize
+            random.range((1, 12)) as usize
         };
         // `--resume` fails if the campaign never started.
         let resume = match test_dir.path("killed").join("campaign.lock").exists() {
@@ -27,19 +27,19 @@ fn a_killed_and_resumed_campaign_equals_an_uninterrupted_one() {
         };
         let mut child = test_dir.start(&format!("{campaign} --out killed {resume}"));
         wait_until(|| {
-            let ended = child.try_wait().expect("a child");
+            let ended = child.try_wait().expect("the child process exists");
             lines(&journal) >= before + more || ended.is_some()
         });
-        child.kill().expect("a child");
-        let output = child.wait_with_output().expect("it terminates");
+        child.kill().expect("the child process exists");
+        let output = child.wait_with_output().expect("the process exits");
         assert_eq!(output.status.code(), None, "it was killed: {output:?}");
     }
     test_dir.assert_exit(0, "campaign --out killed --resume");
     let seeds = test_dir.seeds("killed");
-    let once: BTreeSet<&String> = seeds.iter().collect();
+    let distinct: BTreeSet<&String> = seeds.iter().collect();
     assert_eq!(seeds.len(), 120, "no seed twice");
     assert_eq!(
-        once,
+        distinct,
         (1..=120)
             .map(seed_text)
             .collect::<Vec<_>>()
@@ -118,19 +118,22 @@ fn hangs_panics_and_aborts_are_reported_and_the_campaign_continues() {
     for failure in &summary.failures {
         let saved = test_dir
             .path("night")
-            .join(failure.saved.as_ref().expect("saved"));
-        let observed = match failure.check.as_str() {
+            .join(failure.saved.as_ref().expect("the run was saved"));
+        let details = match failure.check.as_str() {
             "panic" => "run.json",
             _ => "why.txt",
         };
-        for name in ["scenario.toml", observed] {
+        for name in ["scenario.toml", details] {
             assert!(saved.join(name).is_file(), "{}: {name}", failure.check);
         }
     }
-    let silent = summary.failures.iter().find(|f| f.verdict == "hung");
-    let silent = silent.and_then(|f| f.saved.as_ref()).expect("saved");
-    test_dir.assert_rejected(&format!("replay night/{silent}"), "has no report");
-    let text = fs::read_to_string(test_dir.path("night/summary.txt")).expect("a text");
+    let hung = summary.failures.iter().find(|f| f.verdict == "hung");
+    let hung = hung
+        .and_then(|f| f.saved.as_ref())
+        .expect("the run was saved");
+    test_dir.assert_rejected(&format!("replay night/{hung}"), "has no report");
+    let text =
+        fs::read_to_string(test_dir.path("night/summary.txt")).expect("the file is readable");
     for word in [
         "5 distinct failures",
         "stack overflow",
@@ -163,8 +166,8 @@ fn an_interrupted_campaign_writes_its_report() {
         let journal = test_dir.path("stopped").join("campaign.jsonl");
         let before = lines(&journal);
         wait_until(|| lines(&journal) >= before + 4);
-        kill_process(Pid::from_child(&child), signal).expect("a child");
-        let output = child.wait_with_output().expect("it terminates");
+        kill_process(Pid::from_child(&child), signal).expect("the child process exists");
+        let output = child.wait_with_output().expect("the process exits");
         assert_eq!(output.status.code(), Some(6), "{output:?}");
         let printed_text = String::from_utf8_lossy(&output.stdout).to_string();
         assert!(
@@ -206,22 +209,22 @@ fn a_signal_to_all_processes_stops_cleanly_and_saves_failures() {
             kill_process(*process, signal).expect("the process is alive");
         }
         // Signal again during shutdown. The workers may have exited by now.
-        let mut observed = 0;
+        let mut rounds = 0;
         wait_until(|| {
             for process in &all {
                 let _ = kill_process(*process, signal);
             }
-            observed += 1;
-            observed == 20
+            rounds += 1;
+            rounds == 20
         });
-        let output = child.wait_with_output().expect("it terminates");
+        let output = child.wait_with_output().expect("the process exits");
         assert_eq!(output.status.code(), Some(5), "{output:?}");
         let summary = test_dir.summary(&format!("group-{n}"));
         let [failure] = &summary.failures[..] else {
             panic!("expected only the injected failure: {:?}", summary.failures);
         };
         assert_eq!((failure.check.as_str(), failure.runs), ("panic", 1));
-        let saved = failure.saved.as_ref().expect("it is saved");
+        let saved = failure.saved.as_ref().expect("the run was saved");
         assert!(
             test_dir
                 .path(&format!("group-{n}"))
@@ -241,8 +244,8 @@ fn a_worker_does_not_outlive_its_supervisor() {
         test_dir.start("campaign small.toml --seeds 1..2 --jobs 1 --out w --plant spin@1");
     wait_until(|| !children(&child).is_empty());
     let worker = children(&child)[0].as_raw_nonzero();
-    child.kill().expect("a child");
-    child.wait().expect("it terminates");
+    child.kill().expect("the child process exists");
+    child.wait().expect("the process exits");
     let stat = format!("/proc/{worker}/stat");
     // The worker is gone, or is a zombie that its new parent has not reaped.
     wait_until(|| match fs::read_to_string(&stat) {
@@ -260,9 +263,11 @@ fn a_partly_saved_failure_is_saved_again_on_resume() {
     let test_dir = TestDir::new();
     test_dir.assert_exit(3, "campaign loss.toml --seeds 1..2 --no-shrink --out night");
     let saved = test_dir.summary("night").failures[0].saved.clone();
-    let saved = test_dir.path("night").join(saved.expect("it is saved"));
-    fs::remove_file(saved.join("scenario.toml")).expect("it exists");
-    fs::write(saved.join(".scenario.toml.part"), "name = ").expect("writes");
+    let saved = test_dir
+        .path("night")
+        .join(saved.expect("the run was saved"));
+    fs::remove_file(saved.join("scenario.toml")).expect("the file exists");
+    fs::write(saved.join(".scenario.toml.part"), "name = ").expect("the file is writable");
     test_dir.assert_exit(3, "campaign --resume --no-shrink --out night");
     test_dir.assert_exit(0, &format!("replay {}", saved.display()));
     assert!(saved.join("scenario.toml").is_file());
@@ -290,11 +295,11 @@ fn a_campaign_survives_the_replacement_of_its_binary() {
     let child = command.spawn().expect("the program starts");
     let journal = test_dir.path("night").join("campaign.jsonl");
     wait_until(|| lines(&journal) >= 3 && children(&child).len() == 1);
-    fs::remove_file(&copy).expect("it exists");
+    fs::remove_file(&copy).expect("the file exists");
     for worker in children(&child) {
         kill_process(worker, Signal::KILL).expect("the process is alive");
     }
-    let output = child.wait_with_output().expect("it terminates");
+    let output = child.wait_with_output().expect("the process exits");
     assert_eq!(output.status.code(), Some(5), "{output:?}");
     let summary = test_dir.summary("night");
     assert_eq!(summary.runs, 400);
@@ -316,6 +321,7 @@ fn the_summary_marks_an_incomplete_campaign() {
     );
     let reason = "stopped at the first failure (--fail-fast)";
     assert_eq!(test_dir.summary("night").cut_short.as_deref(), Some(reason));
-    let text = fs::read_to_string(test_dir.path("night/summary.txt")).expect("a text");
+    let text =
+        fs::read_to_string(test_dir.path("night/summary.txt")).expect("the file is readable");
     assert!(text.contains(&format!("Incomplete: {reason}")), "{text}");
 }

@@ -1,224 +1,226 @@
-//! Every expectation is evaluated or fails the command, and a run has one verdict in all formats.
+//! Tests that a command fails if it cannot evaluate an expectation, and that a run has the same
+//! verdict in every output format.
 
 use super::*;
 use zabsim_types::run::{RunReport, Verdict};
 
-/// One kind of expectation or claim, as parts of a scenario that meets it.
-struct Kind {
+/// One kind of expectation or claim, with the TOML fragments of a scenario that meets it.
+struct ExpectationKind {
     name: &'static str,
     /// Tables of the scenario. Keys before the first table belong to its `[[program]]`.
     tables: &'static str,
     /// Keys of `[expect]`.
     expect: &'static str,
-    /// A replacement that keeps the subject from appearing. Kinds that expect an absence are
-    /// contradicted instead.
+    /// A text replacement `(from, to)` that prevents the subject, which is the event that the
+    /// expectation is about. If the expectation forbids an event, the replacement causes it.
     without_subject: (&'static str, &'static str),
-    /// Text that names this expectation in each failure.
-    named: &'static str,
+    /// Text that the output must contain if the expectation is unmet. Empty for `tree`, whose
+    /// message depends on the test.
+    expected_text: &'static str,
 }
 
-const PROGRAM_STAYS: &str = "['sh', '-c', 'sleep 3; echo leads; sleep 99']";
+const LONG_RUNNING_PROGRAM: &str = "['sh', '-c', 'sleep 3; echo leads; sleep 99']";
 /// Crashes client 2, which does the work, instead of the idle client 3.
-const CLIENT_IS_DEAD: (&str, &str) = ("client_crash = [3]", "client_crash = [2]");
-const PROGRAM_IS_SILENT: (&str, &str) = ("echo leads", "echo follows");
+const CRASH_ACTIVE_CLIENT: (&str, &str) = ("client_crash = [3]", "client_crash = [2]");
+const PROGRAM_NEVER_CLAIMS: (&str, &str) = ("echo leads", "echo follows");
 
-const KINDS: &[Kind] = &[
-    Kind {
+const KINDS: &[ExpectationKind] = &[
+    ExpectationKind {
         name: "reach",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a' }\n\
                  [[fault]]\nat = '3s'\ndo = { crash = 'leader' }\nfor = '1s'",
         expect: "reach = ['leader-link-broke']",
         without_subject: ("crash = 'leader' }\nfor = '1s'", "mark = true }"),
-        named: "leader-link-broke",
+        expected_text: "leader-link-broke",
     },
-    Kind {
+    ExpectationKind {
         name: "examine",
         tables: "[[hold]]\nclient = 2\nat = '2s'\nlock = '/l'\nfor = '1s'",
         expect: "examine = ['mutual-exclusion']",
-        without_subject: CLIENT_IS_DEAD,
-        named: "mutual-exclusion",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "mutual-exclusion",
     },
-    Kind {
+    ExpectationKind {
         name: "every_trigger",
         tables: "[[fault]]\nlabel = 'late'\nat = '2s'\ndo = { client_pause = [2] }\nfor = '1s'",
         expect: "every_trigger = true",
-        without_subject: CLIENT_IS_DEAD,
-        named: "never triggered: `",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "never triggered: `",
     },
-    Kind {
+    ExpectationKind {
         name: "held by a client",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a' }\nclaims = 'office'",
         expect: "held = { what = 'office', within = '3s' }",
-        without_subject: CLIENT_IS_DEAD,
-        named: "\"office\"",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "\"office\"",
     },
-    Kind {
+    ExpectationKind {
         name: "held by a program",
         tables: "claims = { what = 'office', from = '^leads$' }",
         expect: "held = { what = 'office', within = '5s' }",
-        without_subject: PROGRAM_IS_SILENT,
-        named: "\"office\"",
+        without_subject: PROGRAM_NEVER_CLAIMS,
+        expected_text: "\"office\"",
     },
-    Kind {
+    ExpectationKind {
         name: "tree with a node",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a' }",
         expect: "tree = { '/a' = true, '/zookeeper' = true }",
-        without_subject: CLIENT_IS_DEAD,
-        named: "",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "",
     },
-    Kind {
+    ExpectationKind {
         name: "tree with data",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a', data = 'x' }",
         expect: "tree = { '/a' = 'x' }",
-        without_subject: CLIENT_IS_DEAD,
-        named: "",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "",
     },
-    Kind {
+    ExpectationKind {
         name: "tree without a node",
         tables: "",
         expect: "tree = { '/a' = false }",
         without_subject: ("'/a'", "'/zookeeper'"),
-        named: "",
+        expected_text: "",
     },
-    Kind {
+    ExpectationKind {
         name: "worked_on_once",
         tables: "[[workload]]\nkind = 'locking-queue'\nclients = [2]",
         expect: "worked_on_once = true",
         without_subject: ("locking-queue", "registers"),
-        named: "`processed_once` was not evaluated",
+        expected_text: "`processed_once` was not evaluated",
     },
-    Kind {
+    ExpectationKind {
         name: "op",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a' }",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "was never issued",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "was never issued",
     },
-    Kind {
+    ExpectationKind {
         name: "op with expect",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a' }\nexpect = ['ok', 'unsent']",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "ended as not invoked",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "ended as not invoked",
     },
-    Kind {
+    ExpectationKind {
         name: "op with claims",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a' }\nclaims = 'office'",
         expect: "",
         without_subject: ("'/a'", "'/no/parent'"),
-        named: "no client ever claimed \"office\"",
+        expected_text: "no client ever claimed \"office\"",
     },
-    Kind {
+    ExpectationKind {
         name: "op with as_holder_of",
         tables: "[[op]]\nclient = 2\nat = '2s'\ndo = { create = '/a' }\nclaims = 'office'\n\
                  [[op]]\nclient = 2\nat = '3s'\ndo = { create = '/b' }\nas_holder_of = 'office'",
         expect: "",
         without_subject: ("'/a'", "'/no/parent'"),
-        named: "op-2",
+        expected_text: "op-2",
     },
-    Kind {
+    ExpectationKind {
         name: "fault",
         tables: "[[fault]]\nlabel = 'late'\nat = '2s'\ndo = { client_pause = [2] }\nfor = '1s'",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "late",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "late",
     },
-    Kind {
+    ExpectationKind {
         name: "fault that is triggered",
         tables: "[[fault]]\nlabel = 'late'\nat = '2s'\ndo = { client_pause = [2] }\nfor = '1s'\n\
                  expect = 'triggered'",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "`late` was never triggered",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "`late` was never triggered",
     },
-    Kind {
+    ExpectationKind {
         name: "fault that is never triggered",
         tables: "[[fault]]\nlabel = 'late'\nwhen = { send = 'SNAP', nth = 99 }\n\
                  do = { mark = true }\nexpect = 'never'",
         expect: "",
         without_subject: ("when = { send = 'SNAP', nth = 99 }", "at = '2s'"),
-        named: "`late` was ",
+        expected_text: "`late` was ",
     },
-    Kind {
+    ExpectationKind {
         name: "hold",
         tables: "[[hold]]\nclient = 2\nat = '2s'\nelection = '/e'\nfor = '1s'",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "was never requested",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "was never requested",
     },
-    Kind {
+    ExpectationKind {
         name: "hold of a claim",
         tables: "[[hold]]\nclient = 2\nat = '2s'\nclaim = 'office'\nfor = '1s'",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "was never requested",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "was never requested",
     },
-    Kind {
+    ExpectationKind {
         name: "hold that is held",
         tables: "[[hold]]\nclient = 2\nat = '2s'\nlock = '/l'\nfor = '1s'\nexpect = 'held'",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "ended as never",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "ended as never",
     },
-    Kind {
+    ExpectationKind {
         name: "hold that may never be held",
         tables: "[[hold]]\nclient = 2\nat = '2s'\nlock = '/l'\nfor = '1s'\n\
                  expect = ['held', 'never']",
         expect: "",
-        without_subject: CLIENT_IS_DEAD,
-        named: "hold-1",
+        without_subject: CRASH_ACTIVE_CLIENT,
+        expected_text: "hold-1",
     },
-    Kind {
+    ExpectationKind {
         name: "claim",
         tables: "claims = { what = 'office', from = '^leads$' }",
         expect: "",
-        without_subject: PROGRAM_IS_SILENT,
-        named: "no claim was held",
+        without_subject: PROGRAM_NEVER_CLAIMS,
+        expected_text: "no claim was held",
     },
-    Kind {
+    ExpectationKind {
         name: "claim named by its line",
         tables: "claims = { from = '^(?<what>leads)$', for = '1s' }",
         expect: "",
-        without_subject: PROGRAM_IS_SILENT,
-        named: "no claim was held",
+        without_subject: PROGRAM_NEVER_CLAIMS,
+        expected_text: "no claim was held",
     },
-    Kind {
+    ExpectationKind {
         name: "claim with within",
         tables: "claims = { what = 'office', from = '^leads$', within = '5s' }",
         expect: "",
-        without_subject: PROGRAM_IS_SILENT,
-        named: "\"office\"",
+        without_subject: PROGRAM_NEVER_CLAIMS,
+        expected_text: "\"office\"",
     },
 ];
 
-impl Kind {
+impl ExpectationKind {
     fn scenario(&self) -> String {
-        let Kind { tables, expect, .. } = self;
+        let ExpectationKind { tables, expect, .. } = self;
         format!(
             "name = 'kind'\nclients = 3\nduration = '6s'\n\
-             [[program]]\nname = 'app'\nrun = {PROGRAM_STAYS}\n{tables}\n\
+             [[program]]\nname = 'app'\nrun = {LONG_RUNNING_PROGRAM}\n{tables}\n\
              [[fault]]\nat = '0s'\ndo = {{ client_crash = [3] }}\n\
              [expect]\n{expect}\n"
         )
     }
 
     /// Runs a variant of the scenario with two seeds, and checks the exit code and the output.
-    fn assert(&self, command: &str, scenario: &str, passes: bool, named: &str) {
+    fn assert(&self, command: &str, scenario: &str, passes: bool, expected_text: &str) {
         let test_dir = TestDir::new();
-        fs::write(test_dir.path("kind.toml"), scenario).expect("writes");
+        fs::write(test_dir.path("kind.toml"), scenario).expect("the file is writable");
         let output = test_dir.run(&format!("{command} kind.toml --seeds 1..2"));
         let text = printed(&output);
         let case = format!("{}, {command}:\n{scenario}\n{text}", self.name);
         assert_eq!(output.status.success(), passes, "{case}");
         assert!(
-            text.replace("\\\"", "\"").contains(named),
-            "{named}: {case}"
+            text.replace("\\\"", "\"").contains(expected_text),
+            "{expected_text}: {case}"
         );
     }
 
-    fn assert_in_both(&self, scenario: &str, passes: bool, named: &str) {
+    fn assert_run_and_campaign(&self, scenario: &str, passes: bool, expected_text: &str) {
         for command in ["run --json", "campaign --no-shrink --jobs 1"] {
-            self.assert(command, scenario, passes, named);
+            self.assert(command, scenario, passes, expected_text);
         }
     }
 }
@@ -235,19 +237,19 @@ fn replaced(text: &str, (from, to): (&str, &str)) -> String {
 #[test]
 fn each_kind_passes_when_it_is_met() {
     for kind in KINDS {
-        kind.assert_in_both(&kind.scenario(), true, "");
+        kind.assert_run_and_campaign(&kind.scenario(), true, "");
     }
 }
 
 #[test]
 fn each_kind_fails_when_its_subject_never_appears() {
     for kind in KINDS {
-        let named = match kind.named {
+        let expected_text = match kind.expected_text {
             "" => "in the final tree, /",
-            named => named,
+            expected_text => expected_text,
         };
         let scenario = replaced(&kind.scenario(), kind.without_subject);
-        kind.assert_in_both(&scenario, false, named);
+        kind.assert_run_and_campaign(&scenario, false, expected_text);
     }
 }
 
@@ -255,7 +257,7 @@ fn each_kind_fails_when_its_subject_never_appears() {
 /// the other expectation can fail the command.
 #[test]
 fn each_kind_fails_when_the_run_ends_early() {
-    let halted = |kind: &Kind| {
+    let halted = |kind: &ExpectationKind| {
         let scenario = kind.scenario();
         let scenario = replaced(
             &scenario,
@@ -263,13 +265,13 @@ fn each_kind_fails_when_the_run_ends_early() {
         );
         format!("bugs = ['epoch-promised-before-durable']\n{scenario}verdict = 'fail'\n")
     };
-    NOTHING.assert_in_both(&halted(&NOTHING), true, "");
+    VERDICT_ONLY.assert_run_and_campaign(&halted(&VERDICT_ONLY), true, "");
     for kind in KINDS {
-        let named = match kind.named {
+        let expected_text = match kind.expected_text {
             "" => "`tree` was not evaluated",
-            named => named,
+            expected_text => expected_text,
         };
-        kind.assert("run --json", &halted(kind), false, named);
+        kind.assert("run --json", &halted(kind), false, expected_text);
         kind.assert("campaign --no-shrink --jobs 1", &halted(kind), false, "");
     }
 }
@@ -280,58 +282,64 @@ fn each_kind_of_program_claim_fails_when_every_program_exits_early() {
         .iter()
         .filter(|kind| kind.tables.starts_with("claims"))
     {
-        let exits = |command| replaced(&kind.scenario(), (PROGRAM_STAYS, command));
-        kind.assert_in_both(&exits("['true']"), false, kind.named);
+        let exits = |command| replaced(&kind.scenario(), (LONG_RUNNING_PROGRAM, command));
+        kind.assert_run_and_campaign(&exits("['true']"), false, kind.expected_text);
         let needs_holder = kind.scenario().contains("within");
         for command in ["['echo', 'leads']", "['sh', '-c', 'echo leads; sleep 7']"] {
-            kind.assert_in_both(&exits(command), !needs_holder, "");
+            kind.assert_run_and_campaign(&exits(command), !needs_holder, "");
         }
     }
 }
 
-/// Not even a scenario that expects a crash may pass because its program is missing.
+/// A missing program fails the command, even if the scenario expects a crash.
 #[test]
 fn each_kind_fails_when_no_program_starts() {
-    for kind in KINDS.iter().chain([&NOTHING]) {
-        let scenario = replaced(&kind.scenario(), (PROGRAM_STAYS, "['no-such-program']"));
+    for kind in KINDS.iter().chain([&VERDICT_ONLY]) {
+        let scenario = replaced(
+            &kind.scenario(),
+            (LONG_RUNNING_PROGRAM, "['no-such-program']"),
+        );
         for verdict in ["pass", "crashed"] {
             let scenario = format!("{scenario}verdict = '{verdict}'\n");
-            kind.assert_in_both(&scenario, false, "no-such-program");
+            kind.assert_run_and_campaign(&scenario, false, "no-such-program");
         }
     }
 }
 
-/// A scenario that expects only its verdict, and that its program does not fail.
-const NOTHING: Kind = Kind {
+/// A scenario without explicit expectations. Only a wrong verdict or a failed program fails it.
+const VERDICT_ONLY: ExpectationKind = ExpectationKind {
     name: "verdict",
     tables: "",
     expect: "",
     without_subject: ("", ""),
-    named: "",
+    expected_text: "",
 };
 
 #[test]
 fn an_expected_verdict_fails_when_it_does_not_occur() {
     for verdict in ["fail", "stuck", "crashed"] {
-        let scenario = format!("{}verdict = '{verdict}'\n", NOTHING.scenario());
-        NOTHING.assert_in_both(&scenario, false, "no check was violated");
-        let exits = replaced(&scenario, (PROGRAM_STAYS, "['true']"));
-        NOTHING.assert_in_both(&exits, false, "no check was violated");
+        let scenario = format!("{}verdict = '{verdict}'\n", VERDICT_ONLY.scenario());
+        VERDICT_ONLY.assert_run_and_campaign(&scenario, false, "no check was violated");
+        let exits = replaced(&scenario, (LONG_RUNNING_PROGRAM, "['true']"));
+        VERDICT_ONLY.assert_run_and_campaign(&exits, false, "no check was violated");
     }
-    let crashes = replaced(&NOTHING.scenario(), (PROGRAM_STAYS, "['false']"));
-    NOTHING.assert_in_both(&crashes, false, "exit code 1");
-    NOTHING.assert_in_both(&format!("{crashes}verdict = 'crashed'\n"), true, "");
+    let crashes = replaced(
+        &VERDICT_ONLY.scenario(),
+        (LONG_RUNNING_PROGRAM, "['false']"),
+    );
+    VERDICT_ONLY.assert_run_and_campaign(&crashes, false, "exit code 1");
+    VERDICT_ONLY.assert_run_and_campaign(&format!("{crashes}verdict = 'crashed'\n"), true, "");
 }
 
 /// Creates a directory that holds a case from `tests/data/verdicts` as `case.toml`.
-fn case(name: &str) -> TestDir {
+fn dir_with_case(name: &str) -> TestDir {
     let test_dir = TestDir::new();
     let cases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/verdicts");
     fs::copy(
         cases.join(format!("{name}.toml")),
         test_dir.path("case.toml"),
     )
-    .expect("copies");
+    .expect("the file is copied");
     test_dir
 }
 
@@ -343,9 +351,9 @@ fn a_run_has_the_same_verdict_in_every_format() {
         ("node-lost", Verdict::Fail, "/provider was deleted"),
         ("error-output-hidden", Verdict::Crashed, "exit code 1"),
     ] {
-        let test_dir = case(name);
+        let test_dir = dir_with_case(name);
         let (code, word) = (i32::from(verdict.exit_code()), verdict.word());
-        let read = |file| fs::read_to_string(test_dir.path(file)).expect("it was written");
+        let read = |file| fs::read_to_string(test_dir.path(file)).expect("the output exists");
 
         let text = printed(&test_dir.assert_exit(code, "run case.toml --out saved"));
         let line = format!("Verdict    {}", word.to_uppercase());
@@ -378,7 +386,7 @@ fn a_run_has_the_same_verdict_in_every_format() {
 
 #[test]
 fn the_last_error_lines_are_shown_with_the_verdict() {
-    let text = printed(&case("error-output-hidden").assert_exit(5, "run case.toml"));
+    let text = printed(&dir_with_case("error-output-hidden").assert_exit(5, "run case.toml"));
     let (verdict, _) = text.split_once("Timeline").expect("a timeline");
     assert!(verdict.contains("no module named kazoo"), "{text}");
     assert!(
@@ -389,7 +397,7 @@ fn the_last_error_lines_are_shown_with_the_verdict() {
 
 #[test]
 fn an_operation_of_a_crashed_client_is_a_note_in_one_run_and_fails_a_series() {
-    let test_dir = case("op-of-a-dead-client");
+    let test_dir = dir_with_case("op-of-a-dead-client");
     let warning = "1, { create = \"/config\" }) was never issued";
     for (code, command) in [
         (0, "run case.toml"),
@@ -401,7 +409,7 @@ fn an_operation_of_a_crashed_client_is_a_note_in_one_run_and_fails_a_series() {
         let text = printed(&test_dir.assert_exit(code, command));
         assert!(text.contains(warning), "{command}: {text}");
     }
-    let junit = fs::read_to_string(test_dir.path("night/junit.xml")).expect("it was written");
+    let junit = fs::read_to_string(test_dir.path("night/junit.xml")).expect("the output exists");
     assert!(junit.contains("failures=\"1\""), "{junit}");
     // Neither shard has enough runs to fail, but together they do.
     for shard in [1, 2] {
@@ -414,11 +422,11 @@ fn an_operation_of_a_crashed_client_is_a_note_in_one_run_and_fails_a_series() {
 
 #[test]
 fn a_subject_that_one_seed_exercises_does_not_fail_a_series() {
-    let test_dir = case("op-of-a-dead-client");
-    let scenario = fs::read_to_string(test_dir.path("case.toml")).expect("it was copied");
+    let test_dir = dir_with_case("op-of-a-dead-client");
+    let scenario = fs::read_to_string(test_dir.path("case.toml")).expect("the file exists");
     let scenario = replaced(&scenario, ("clients = 1", "clients = 2"));
     let scenario = replaced(&scenario, ("client_crash = [1]", "client_crash = 'any'"));
-    fs::write(test_dir.path("case.toml"), scenario).expect("writes");
+    fs::write(test_dir.path("case.toml"), scenario).expect("the file is writable");
     let text = printed(&test_dir.assert_exit(0, "run case.toml --seeds 1..8 --json"));
     assert!(
         (1..8).contains(&text.matches("was never issued").count()),
@@ -429,10 +437,11 @@ fn a_subject_that_one_seed_exercises_does_not_fail_a_series() {
 
 #[test]
 fn a_missed_expectation_shrinks_to_a_scenario_that_misses_only_that_one() {
-    let test_dir = case("node-lost");
+    let test_dir = dir_with_case("node-lost");
     test_dir.assert_exit(1, "run case.toml --out saved");
     test_dir.assert_exit(0, "shrink saved --budget 150");
-    let minimal = fs::read_to_string(test_dir.path("saved/minimal.toml")).expect("it was written");
+    let minimal =
+        fs::read_to_string(test_dir.path("saved/minimal.toml")).expect("the output exists");
     assert!(
         minimal.contains("tree = { \"/provider\" = true }"),
         "{minimal}"
@@ -470,9 +479,9 @@ fn missed_expectations_of_operations_and_holds_survive_shrinking() {
     ] {
         let test_dir = TestDir::new();
         let scenario = format!("name = 'x'\nclients = 2\nduration = '5s'\n{noise}\n{tables}\n");
-        fs::write(test_dir.path("x.toml"), scenario).expect("writes");
+        fs::write(test_dir.path("x.toml"), scenario).expect("the file is writable");
         test_dir.assert_exit(0, "shrink x.toml --budget 200 --out minimal.toml");
-        let minimal = fs::read_to_string(test_dir.path("minimal.toml")).expect("it was written");
+        let minimal = fs::read_to_string(test_dir.path("minimal.toml")).expect("the output exists");
         assert!(!minimal.contains("noise"), "{minimal}");
         let text = printed(&test_dir.assert_exit(1, "run minimal.toml"));
         assert!(text.contains(unmet), "{text}");
@@ -484,7 +493,7 @@ fn a_run_that_only_misses_coverage_is_not_shrunk() {
     let test_dir = TestDir::new();
     for expect in ["examine = ['mutual-exclusion']", "verdict = 'fail'"] {
         let scenario = format!("name = 'x'\nduration = '2s'\n[expect]\n{expect}\n");
-        fs::write(test_dir.path("x.toml"), scenario).expect("writes");
+        fs::write(test_dir.path("x.toml"), scenario).expect("the file is writable");
         test_dir.assert_rejected("shrink x.toml", "something did not happen");
     }
 }
@@ -505,19 +514,20 @@ fn a_program_that_restarts_counts_as_one_client() {
          [[program]]\nname = 'app'\nrun = ['bash', '-c', '{script}']\n\
          [[fault]]\nat = '3s'\ndo = {{ client_crash = 'app' }}\nfor = '1s'\n"
     );
-    fs::write(test_dir.path("x.toml"), scenario).expect("writes");
+    fs::write(test_dir.path("x.toml"), scenario).expect("the file is writable");
     let json = test_dir
         .assert_exit(0, "run x.toml --json --out saved")
         .stdout;
     let report: RunReport = serde_json::from_slice(&json).expect("a report");
-    let history = fs::read_to_string(test_dir.path("saved/history.jsonl")).expect("it was written");
+    let history =
+        fs::read_to_string(test_dir.path("saved/history.jsonl")).expect("the output exists");
     assert_eq!(history.matches("\"connected\"").count(), 2, "{history}");
     assert_eq!(report.clients, 1);
 }
 
 #[test]
 fn a_campaign_runs_one_seed_however_short_its_time_limit() {
-    let test_dir = case("color");
+    let test_dir = dir_with_case("color");
     test_dir.assert_exit(1, "campaign case.toml --for 1ms --no-shrink --out night");
     assert!(test_dir.summary("night").runs > 0);
 }
@@ -540,7 +550,7 @@ fn a_pattern_counts_only_if_its_own_claim_is_held_for_some_time() {
     ] {
         let second = program("second", script);
         let scenario = format!("name = 'x'\nduration = '2s'\n{leader}{second}copies = {copies}");
-        fs::write(test_dir.path("case.toml"), scenario).expect("writes");
+        fs::write(test_dir.path("case.toml"), scenario).expect("the file is writable");
         let text = printed(&test_dir.assert_exit(code, "run case.toml --seeds 1..2"));
         assert_eq!(text.contains("no claim was held"), code == 1, "{text}");
     }

@@ -63,10 +63,10 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         MEMORY_MIB,
         &stop,
     );
-    let mut without = Vec::new();
+    let mut unscripted = Vec::new();
     for bug in bugs {
-        let found = results.of(bug);
-        let adopted = adopt_one(arguments, bug, &found, &shrink_runs, output)?;
+        let measurement = results.of(bug);
+        let adopted = adopt_one(arguments, bug, &measurement, &shrink_runs, output)?;
         if let Some(reason) = shrink_runs.broken() {
             return Err(reason.to_string());
         }
@@ -74,7 +74,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             break;
         }
         let Some((script, check)) = adopted else {
-            without.push(bug.entry().id);
+            unscripted.push(bug.entry().id);
             continue;
         };
         let file = arguments.into.join(format!("{}.toml", scripts::name(bug)));
@@ -83,18 +83,18 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             "{bug}: {} of 20 seeds fail {check}; {}\n",
             script.fails, script.size
         ));
-        let found = Measurement {
+        let measurement = Measurement {
             check: Some(check),
             scenario: Some(scripts::path(bug)),
-            ..found
+            ..measurement
         };
-        results.put(bug, found);
+        results.put(bug, measurement);
         results.write(&arguments.results)?;
     }
-    if without.is_empty() {
+    if unscripted.is_empty() {
         return Ok(0);
     }
-    output.print(&format!("Without a script: {}\n", without.join(", ")));
+    output.print(&format!("Without a script: {}\n", unscripted.join(", ")));
     Ok(1)
 }
 
@@ -103,11 +103,11 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
 fn adopt_one(
     arguments: &Arguments,
     bug: Bug,
-    found: &Measurement,
+    measurement: &Measurement,
     runner: &dyn Runner,
     output: &mut Output<'_>,
 ) -> Result<Option<(Script, String)>, String> {
-    for (exposing, check) in exposing_runs(arguments, bug, found, runner)? {
+    for (exposing, check) in exposing_runs(arguments, bug, measurement, runner)? {
         match script(bug, &check, &exposing, arguments.budget, runner) {
             Ok(script) => return Ok(Some((script, check))),
             Err(reason) => output.warning(&format!("{bug}: {reason}")),
@@ -124,7 +124,7 @@ fn adopt_one(
 fn exposing_runs(
     arguments: &Arguments,
     bug: Bug,
-    found: &Measurement,
+    measurement: &Measurement,
     runner: &dyn Runner,
 ) -> Result<Vec<(ExposingRun, String)>, String> {
     if let Some(name) = &arguments.from {
@@ -133,10 +133,11 @@ fn exposing_runs(
             .into_iter()
             .collect());
     }
-    let home = home_scenarios::of(bug).map_err(|error| error.to_string())?;
-    // Keep the runs that fail the check named in the table. Fewer events mean a smaller run.
-    let mut catches = found.catches.clone();
-    let detected_by = found.detected_by();
+    let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
+    // Keep the runs that fail the check that the bug catalog lists for this bug. Fewer events mean
+    // a smaller run.
+    let mut catches = measurement.catches.clone();
+    let detected_by = measurement.detected_by();
     catches.retain(|catch| Some(&catch.check) == detected_by.as_ref());
     catches.sort_by_key(|catch| catch.events);
     let caught = catches.into_iter().map(|catch| {
@@ -150,7 +151,12 @@ fn exposing_runs(
     let mut all: Vec<_> = caught.collect();
     for entry in LIBRARY {
         let scenario = entry.scenario().map_err(|error| error.to_string())?;
-        let by_check = |check: &str| found.check.as_deref().is_none_or(|known| known == check);
+        let by_check = |check: &str| {
+            measurement
+                .check
+                .as_deref()
+                .is_none_or(|known| known == check)
+        };
         if !scenario.whole
             && scenario.expect.verdict == Verdict::Pass
             && let Some((exposing, check)) = first_exposing_run(bug, entry.name, &scenario, runner)
@@ -172,13 +178,13 @@ fn first_exposing_run(
     const SEEDS: u64 = 3;
     let with_bug = with_bugs(scenario, InjectedBugs::of(&[bug]));
     (1..=SEEDS).find_map(|seed| match runner.attempt(0, &with_bug, seed, None) {
-        Attempt::Shows(shown) => {
+        Attempt::Shows(failure) => {
             let exposing = ExposingRun {
                 scenario: scenario.clone(),
                 named: name.to_string(),
                 seed,
             };
-            Some((exposing, shown.violation.check))
+            Some((exposing, failure.violation.check))
         }
         _ => None,
     })

@@ -1,8 +1,8 @@
 //! `zabsim bugs check`: verifies that each script fails with its bug and passes without it.
 
 use super::super::{Output, cores};
-use super::{resolve_names, results};
-use crate::bug_catalog::scripts::{self, MUST_FAIL, SEEDS, check_of, is_reached, verify};
+use super::{read_results, resolve_names};
+use crate::bug_catalog::scripts::{self, MUST_FAIL, SEEDS, expected_check, is_reached, verify};
 use std::path::PathBuf;
 use zab::Bug;
 use zabsim_simulator::parse_seeds;
@@ -34,12 +34,12 @@ pub(super) struct Arguments {
 
 pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let bugs = resolve_names(&arguments.bugs)?;
-    let results = results(arguments.results.as_deref())?;
+    let results = read_results(arguments.results.as_deref())?;
     let seeds = parse_seeds(&arguments.seeds)?;
     let count = seeds.end() - seeds.start() + 1;
     let must_fail = must_fail(count);
     let jobs = arguments.jobs.map_or_else(cores, usize::from);
-    let (mut verified, mut failed, mut without) = (0, 0, 0);
+    let (mut verified, mut failed, mut unscripted_count) = (0, 0, 0);
     for orphan in scripts::orphans() {
         failed += 1;
         output.print(&format!(
@@ -48,9 +48,9 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         ));
     }
     for bug in bugs {
-        let problems = match scripts::of(bug) {
+        let problems = match scripts::load(bug) {
             Some(script) => {
-                let (script, check) = (script?, check_of(bug, &results)?);
+                let (script, check) = (script?, expected_check(bug, &results)?);
                 let verification = verify(bug, &script, &check, seeds.clone(), seeds.clone(), jobs);
                 if arguments.verbose {
                     output.print(&format!("{bug}: {verification}: {check}\n"));
@@ -58,7 +58,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                 verification.problems(&check, must_fail)
             }
             None if arguments.scripted => continue,
-            None => check_unscripted(bug, &mut without)?,
+            None => check_unscripted(bug, &mut unscripted_count)?,
         };
         match problems.is_empty() {
             true => verified += 1,
@@ -69,16 +69,16 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         }
     }
     output.print(&format!(
-        "{verified} bugs verified ({without} of them without a script), {failed} failed\n"
+        "{verified} bugs verified ({unscripted_count} of them without a script), {failed} failed\n"
     ));
     Ok(u8::from(failed > 0))
 }
 
 /// Verifies that some run reaches the injection point of a bug without a script. Returns the
-/// problems, and increments `without` if there are none.
-fn check_unscripted(bug: Bug, without: &mut u64) -> Result<Vec<String>, String> {
+/// problems, and increments `unscripted_count` if there are none.
+fn check_unscripted(bug: Bug, unscripted_count: &mut u64) -> Result<Vec<String>, String> {
     if is_reached(bug)? {
-        *without += 1;
+        *unscripted_count += 1;
         return Ok(Vec::new());
     }
     Ok(vec![

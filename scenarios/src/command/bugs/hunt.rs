@@ -89,28 +89,28 @@ pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     if arguments.first {
         return hunt_first_detection(arguments, &bugs, seeds, &stop, output);
     }
-    let (mut done, mut caught, mut lost) = (0, 0, Vec::new());
+    let (mut done, mut caught, mut undetected) = (0, 0, Vec::new());
     for bug in &bugs {
         let before = results.of(*bug);
         let Some(catches) = hunt_one(arguments, *bug, seeds, &stop, output)? else {
             break;
         };
-        let found = before.measured(seeds, catches);
-        output.print(&result_line(&found));
+        let measurement = before.measured(seeds, catches);
+        output.print(&result_line(&measurement));
         let was_within_reach = before.seeds_median.is_some_and(|median| median <= seeds);
-        if was_within_reach && !found.caught {
-            lost.push(bug.entry().id);
+        if was_within_reach && !measurement.caught {
+            undetected.push(bug.entry().id);
         }
         done += 1;
-        caught += u64::from(found.caught);
-        if before.caught && !found.caught && !arguments.overwrite {
+        caught += u64::from(measurement.caught);
+        if before.caught && !measurement.caught && !arguments.overwrite {
             output.print(&format!(
                 "  keeping the earlier result of {} seeds; pass --overwrite to replace it\n",
                 before.seeds_median.unwrap_or_default()
             ));
             continue;
         }
-        results.put(*bug, found);
+        results.put(*bug, measurement);
         results.write(&arguments.out)?;
     }
     let out = arguments.out.display();
@@ -121,7 +121,7 @@ pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
             "Interrupted with {left} bugs left; continue with --resume\n"
         ));
     }
-    Ok(report_undetected(&lost, output))
+    Ok(report_undetected(&undetected, output))
 }
 
 /// Implements `--first`: checks that each bug is still detected, at about a ninth of the cost of
@@ -133,7 +133,7 @@ fn hunt_first_detection(
     stop: &Stop,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    let (mut done, mut lost) = (0, Vec::new());
+    let (mut done, mut undetected) = (0, Vec::new());
     for bug in bugs {
         let Some(catches) = hunt_one(arguments, *bug, seeds, stop, output)? else {
             break;
@@ -146,24 +146,24 @@ fn hunt_first_detection(
         } else {
             let tried = seeds * RANGES;
             output.print(&format!("{id} ({alias}): missed in {tried} seeds\n"));
-            lost.push(id);
+            undetected.push(id);
         }
     }
-    let caught = done - lost.len();
+    let caught = done - undetected.len();
     output.print(&format!("{caught} of {done} detected\n"));
     if done < bugs.len() {
         let left = bugs.len() - done;
         output.print(&format!("Interrupted with {left} bugs left\n"));
     }
-    Ok(report_undetected(&lost, output))
+    Ok(report_undetected(&undetected, output))
 }
 
 /// Prints the bugs that are no longer detected and returns the exit code.
-fn report_undetected(lost: &[&str], output: &mut Output<'_>) -> u8 {
-    if lost.is_empty() {
+fn report_undetected(undetected: &[&str], output: &mut Output<'_>) -> u8 {
+    if undetected.is_empty() {
         return 0;
     }
-    output.print(&format!("NO LONGER DETECTED: {}\n", lost.join(", ")));
+    output.print(&format!("NO LONGER DETECTED: {}\n", undetected.join(", ")));
     1
 }
 
@@ -175,7 +175,7 @@ fn hunt_one(
     stop: &Stop,
     output: &mut Output<'_>,
 ) -> Result<Option<Vec<Catch>>, String> {
-    let home = home_scenarios::of(bug).map_err(|error| error.to_string())?;
+    let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
     let hunt = Hunt {
         subject: CampaignScenario {
             name: home_scenarios::name(bug).to_string(),
@@ -195,18 +195,18 @@ fn hunt_one(
     })
 }
 
-fn result_line(found: &Measurement) -> String {
-    let Measurement { id, alias, .. } = found;
-    let check = found
+fn result_line(measurement: &Measurement) -> String {
+    let Measurement { id, alias, .. } = measurement;
+    let check = measurement
         .detected_by()
         .unwrap_or_else(|| "no check".to_string());
-    match (found.seeds_median, found.catches.len()) {
+    match (measurement.seeds_median, measurement.catches.len()) {
         (Some(median), _) => format!("{id} ({alias}): {median} seeds, {check}\n"),
-        (None, 0) => format!("{id} ({alias}): missed in {} seeds\n", found.seeds),
+        (None, 0) => format!("{id} ({alias}): missed in {} seeds\n", measurement.seeds),
         (None, n) => format!(
             "{id} ({alias}): no median in {} seeds; detected in {n} of {RANGES} ranges by \
              {check}\n",
-            found.seeds
+            measurement.seeds
         ),
     }
 }

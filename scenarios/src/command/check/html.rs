@@ -8,19 +8,19 @@ use zabsim_model::linear::NEVER;
 use zabsim_model::znode::{Conflict, Judged, Operation};
 use zabsim_reports::{Bar, HistoryPage, Tone, history_page};
 
-/// The number of context operations to show around a counterexample without a specific explanation.
-/// `PREVIEW_OPERATIONS` is the number shown if there is no counterexample.
+/// The number of nearby operations to add to a counterexample that has only a generic explanation.
 const CONTEXT_OPERATIONS: usize = 5;
+/// The number of operations to show if there is no counterexample.
 const PREVIEW_OPERATIONS: usize = 60;
 
-/// Renders the report for a history of objects. `of_part` names the key or element with the
-/// violation.
-pub(super) fn of_object(
+/// Renders the report for a history of objects. `understood` is the summary of the input.
+/// `part_label` names the key or element with the violation.
+pub(super) fn render_object_report(
     name: &str,
     understood: &str,
     calls: &Calls,
     verdict: &Verdict,
-    of_part: &str,
+    part_label: &str,
     hints: Vec<String>,
 ) -> String {
     let all = &calls.calls;
@@ -68,12 +68,12 @@ pub(super) fn of_object(
         ),
         Verdict::Illegal(cause) => (
             Tone::Bad,
-            format!("Not linearizable{of_part}"),
+            format!("Not linearizable{part_label}"),
             cause.reason.as_str(),
         ),
         Verdict::Unknown { .. } => (
             Tone::Doubt,
-            format!("Undecided{of_part}"),
+            format!("Undecided{part_label}"),
             "The search reached its limit; raise it with --effort",
         ),
     };
@@ -113,7 +113,8 @@ fn describe_differences(conflict: &Conflict) -> Option<String> {
 }
 
 /// Renders the report for a ZooKeeper history, with a diagram of the conflicting operations.
-pub(super) fn of_znodes(
+/// `understood` is the summary of the input.
+pub(super) fn render_znode_report(
     name: &str,
     understood: &str,
     result: &Judged,

@@ -9,6 +9,7 @@ use zabsim_model::intake::locks::{BoundLock, CountingLock, bind_lock};
 use zabsim_model::intake::verdict::{self, Verdict};
 use zabsim_model::linear::Effort;
 
+/// The sequential specification that a history is checked against.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Model {
     Object(Object),
@@ -75,6 +76,7 @@ impl Model {
         }
     }
 
+    /// Converts `calls` to this model's actions. `initial` is the value of `--initial`.
     pub fn translate(self, calls: &Calls, initial: Option<&Value>) -> Result<Translated, Fault> {
         match self {
             Model::Lock(lock) if initial.is_none() => bind_lock(calls, lock).map(Translated::Lock),
@@ -94,6 +96,7 @@ impl Model {
 }
 
 impl Translated {
+    /// Searches for a linearization within `effort`, and explains the violation if none exists.
     pub fn decide(self, calls: &Calls, effort: Effort) -> Verdict {
         match self {
             Translated::Object(bound) => verdict::decide(calls, bound, effort),

@@ -24,6 +24,7 @@ use zabsim_types::text::short;
 struct History {
     /// The paths as the user passed them.
     file: String,
+    /// The name to use in messages.
     name: String,
     format: Format,
     /// Whether the format has an end marker.
@@ -33,12 +34,14 @@ struct History {
     /// Why this model was selected.
     why: &'static str,
     calls: Calls,
+    /// The numbers of operations that succeeded, failed and have an unknown outcome.
     counts: [usize; 3],
 }
 
 /// The files of one history.
 pub(super) type Inputs = Vec<Input>;
 
+/// Checks one history and prints the result. If `model` is `None`, infers it from the operations.
 pub(super) fn check(
     inputs: Inputs,
     arguments: &Arguments,
@@ -87,15 +90,18 @@ pub(super) fn check(
         true => true,
         false => output.print(&format!(
             "{} ({wall_ms:.1} ms)\n{}{}",
-            history.verdict(&found),
+            history.format_verdict(&found),
             hint.as_ref()
                 .map_or(String::new(), |hint| format!("  hint: {hint}\n")),
-            history.never_dequeued(&left) + &remarks
+            history.format_never_dequeued(&left) + &remarks
         )),
     };
     let mut json = history.as_json(&found, wall_ms);
     if !left.is_empty() {
-        json["never_dequeued"] = left.iter().map(|left| history.left_as_json(left)).collect();
+        json["never_dequeued"] = left
+            .iter()
+            .map(|left| history.never_dequeued_json(left))
+            .collect();
     }
     if let Some(hint) = &hint {
         json["hint"] = hint.as_str().into();
@@ -117,12 +123,12 @@ pub(super) fn check(
             Verdict::Illegal(reason) => &reason.part,
             Verdict::Unknown { part, .. } => part,
         };
-        html::of_object(
+        html::render_object_report(
             &history.name,
             &history.summary(),
             &history.calls,
             &found,
-            &history.of_part(part),
+            &history.part_label(part),
             hint.into_iter()
                 .chain(warning.map(str::to_owned))
                 .chain(assumption)
@@ -146,6 +152,7 @@ fn run_verdict(verdict: &Verdict) -> run::Verdict {
     }
 }
 
+/// Parses the files, merges them by time if there are several, and selects the model.
 fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result<History, String> {
     let files: Vec<String> = inputs.iter().map(Input::name).collect();
     let paths = inputs.iter().map(|input| input.file().to_string_lossy());
@@ -155,30 +162,30 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
     let (mut format, mut marks_end) = (Format::Edn, true);
     // The entries of all files with their times, for a merge that preserves each file's order.
     let mut timed: Vec<(i64, usize, Entry)> = Vec::new();
-    let is_one = inputs.len() == 1;
-    for (which, input) in inputs.into_iter().enumerate() {
-        let file = &files[which];
-        let fault = |fault: Fault, is_begun: bool| match is_begun {
+    let is_single_file = inputs.len() == 1;
+    for (file_index, input) in inputs.into_iter().enumerate() {
+        let file = &files[file_index];
+        let fault = |fault: Fault, has_entries: bool| match has_entries {
             true => fault.in_file(file),
-            false => format!("{}\n{}", fault.in_file(file), example()),
+            false => format!("{}\n{}", fault.in_file(file), example_hint()),
         };
         let begins = first_line(&input);
         let mut source = Source::new(input.into_read()).map_err(at(file))?;
         let mut entries = Entries::new(&mut source).map_err(|reason| fault(reason, false))?;
         let mut progress = Progress::new(file, output);
-        let (mut is_begun, mut latest) = (false, i64::MIN);
-        if !is_one {
+        let (mut has_entries, mut latest) = (false, i64::MIN);
+        if !is_single_file {
             calls.begin_file(file);
         }
         while let Some(entry) = entries
             .read_next()
-            .map_err(|reason| fault(reason, is_begun))?
+            .map_err(|reason| fault(reason, has_entries))?
         {
-            is_begun = true;
+            has_entries = true;
             progress.read(entries.read());
-            if is_one || entry.whole.is_some() {
+            if is_single_file || entry.whole.is_some() {
                 pairs.push(&mut calls, entry).map_err(at(file))?;
-                if is_one {
+                if is_single_file {
                     let pushed =
                         pairs.push_all(&mut calls, &mut entries, &mut |bytes| progress.read(bytes));
                     pushed.map_err(at(file))?;
@@ -194,27 +201,29 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
                 ));
             };
             latest = latest.max(time);
-            timed.push((latest, which, entry));
+            timed.push((latest, file_index, entry));
         }
         progress.done();
         format = entries.format();
         marks_end &= entries.marks_end();
-        if !is_begun {
+        if !has_entries {
             return Err(format!(
                 "{file}: unrecognized history format; expected EDN, JSON, a Jepsen log, or CSV \
                  with a header such as `process,type,f,value`. The file begins with `{begins}`\n\
                  {}",
-                example()
+                example_hint()
             ));
         }
     }
     timed.sort_by_key(|(time, ..)| *time);
     let mut last = None;
-    for (_, which, entry) in timed {
-        if last.replace(which) != Some(which) {
-            calls.begin_file(&files[which]);
+    for (_, file_index, entry) in timed {
+        if last.replace(file_index) != Some(file_index) {
+            calls.begin_file(&files[file_index]);
         }
-        pairs.push(&mut calls, entry).map_err(at(&files[which]))?;
+        pairs
+            .push(&mut calls, entry)
+            .map_err(at(&files[file_index]))?;
     }
     pairs.finish(&mut calls).map_err(at(&name))?;
     if calls.calls.is_empty()
@@ -237,7 +246,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         Some(model) => (model.object(), "selected with --model"),
         None => match Object::guess_why(&calls) {
             Some(found) => found,
-            None => return Err(format!("{name}: {}", no_matching_model(&calls))),
+            None => return Err(format!("{name}: {}", no_matching_model_error(&calls))),
         },
     };
     part_keys(&mut calls, object).map_err(at(&name))?;
@@ -264,7 +273,7 @@ fn first_line(input: &Input) -> String {
 }
 
 /// A hint with a sample history.
-fn example() -> String {
+fn example_hint() -> String {
     let lines = EXAMPLE.replace('\n', "\n  ");
     format!(
         "hint: a history looks like this (see `zabsim check --help` for other formats):\n  {lines}"
@@ -272,7 +281,7 @@ fn example() -> String {
 }
 
 /// Parses the value of `--initial` as JSON or EDN.
-pub(super) fn value(text: &str) -> Result<Value, String> {
+pub(super) fn parse_initial(text: &str) -> Result<Value, String> {
     // Try JSON first, because EDN would read `{"x":0}` as a map to the keyword `:0`.
     if let Ok(value) = serde_json::from_str(text) {
         return Ok(value);
@@ -295,7 +304,7 @@ pub(super) fn value(text: &str) -> Result<Value, String> {
     }
 }
 
-fn no_matching_model(calls: &Calls) -> String {
+fn no_matching_model_error(calls: &Calls) -> String {
     // Each operation name with the line of its first invocation.
     let mut found: BTreeMap<&str, u64> = BTreeMap::new();
     for call in &calls.calls {

@@ -28,6 +28,7 @@ pub(super) fn is_znode_history(input: &Input) -> bool {
     }
 }
 
+/// Checks one ZooKeeper history and prints the result.
 pub(super) fn check(
     input: Input,
     arguments: &Arguments,
@@ -75,7 +76,7 @@ pub(super) fn check(
         )),
     };
     let page = (arguments.html.as_ref()).map(|_| {
-        html::of_znodes(
+        html::render_znode_report(
             &name,
             &format_summary(&name, &result.understood),
             &result,
@@ -99,7 +100,7 @@ fn format_summary(name: &str, understood: &Understood) -> String {
 
 /// Appends the violation, the conflicting operations, and the differences from the expected
 /// response.
-fn contradiction(conflict: &Conflict, text: &mut String) {
+fn write_conflict(conflict: &Conflict, text: &mut String) {
     let _ = writeln!(
         text,
         "NOT LEGAL ({}): {}",
@@ -126,7 +127,7 @@ fn format_verdict(result: &Judged) -> String {
     let mut text = String::new();
     match (conflict, doubt) {
         (Some(conflict), _) => {
-            contradiction(conflict, &mut text);
+            write_conflict(conflict, &mut text);
             let _ = write!(
                 text,
                 "  The first {explained} of {} responses are consistent.",
@@ -229,8 +230,8 @@ fn result_as_json(file: &Path, result: &Judged, wall_ms: f64) -> Value {
         (Some(conflict), _) => json!({
             "check": conflict.check,
             "detail": conflict.sentence,
-            "contradiction": conflict.parts.iter().map(as_json).collect::<Vec<_>>(),
-            "operation": conflict.culprit.map(|at| as_json(&conflict.parts[at])),
+            "contradiction": conflict.parts.iter().map(operation_as_json).collect::<Vec<_>>(),
+            "operation": conflict.culprit.map(|at| operation_as_json(&conflict.parts[at])),
             "differences": conflict.differences.iter().map(|(what, actual, expected)| {
                 json!({ "what": what, "answered": actual, "expected": expected })
             }).collect::<Vec<_>>(),
@@ -250,7 +251,7 @@ fn result_as_json(file: &Path, result: &Judged, wall_ms: f64) -> Value {
     value
 }
 
-fn as_json(operation: &Operation) -> Value {
+fn operation_as_json(operation: &Operation) -> Value {
     json!({
         "line": operation.line,
         "answer_line": (operation.answer_line > 0).then_some(operation.answer_line),

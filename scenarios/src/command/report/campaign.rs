@@ -19,25 +19,27 @@ use zabsim_types::campaign::Summary;
 const EARLIER_MAX: usize = 30;
 
 /// The maximum size of a minimal scenario.
-const BYTES_MAX: u64 = 64 << 20;
+const MINIMAL_BYTES_MAX: u64 = 64 << 20;
 
 /// Writes the report to `file` and returns a remark for everything that was omitted.
 pub(super) fn write(journal: &Path, format: Format, file: &Path) -> Result<Vec<String>, String> {
     match format {
         Format::Html => {
             let mut remarks = Vec::new();
-            let text = page(journal, file, &mut remarks)?;
+            let text = render_page(journal, file, &mut remarks)?;
             let written = fs::write(file, text);
             written.map(|()| remarks).map_err(|error| error.to_string())
         }
-        Format::Sqlite => sqlite_export::of_campaign(journal, file),
+        Format::Sqlite => sqlite_export::export_campaign(journal, file),
         Format::Chrome | Format::Shiviz | Format::Svg => Err("this format requires a single run\n\
              hint: pass one of the saved runs in the campaign's failures/ directory"
             .to_string()),
     }
 }
 
-fn page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String, String> {
+/// Renders the HTML report that the caller will write to `file`. If `file` is in the campaign's
+/// directory, also writes the reports of the saved runs.
+fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String, String> {
     let campaign_dir = dir_of(journal);
     let summary = match campaign_dir.join(SUMMARY) {
         file if file.exists() => read_summary(&file)?,
@@ -120,7 +122,7 @@ fn write_run_reports(
 fn read_minimal(campaign_dir: &Path, named: &str) -> Option<String> {
     let file = resolve_within(campaign_dir, named)?;
     let is_minimal = file.file_name().is_some_and(|name| name == MINIMAL);
-    is_minimal.then(|| read_bounded(&file, BYTES_MAX, "scenario").ok())?
+    is_minimal.then(|| read_bounded(&file, MINIMAL_BYTES_MAX, "scenario").ok())?
 }
 
 /// Returns the sibling campaign directories whose names sort before `canonical_dir`, oldest first.
@@ -206,7 +208,7 @@ mod tests {
             "minimal.toml",
             "night/failures/a/secret",
         ] {
-            fs::write(campaign_dir.path().join(file), file).expect("writes");
+            fs::write(campaign_dir.path().join(file), file).expect("the file is writable");
         }
         let found = |named| read_minimal(&below, named);
         assert!(found("failures/a/minimal.toml").is_some());

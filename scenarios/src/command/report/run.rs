@@ -10,7 +10,8 @@ use std::path::Path;
 use zabsim_reports::{change_of_leader, chrome_trace, shiviz};
 use zabsim_types::Time;
 
-/// Writes the report to `file`. Returns a remark if the run could not be reproduced.
+/// Writes the report to `file`. Returns a remark if the run could not be reproduced or the report
+/// covers only part of it.
 pub(super) fn write(
     saved: &SavedRun,
     arguments: &Arguments,
@@ -39,7 +40,7 @@ pub(super) fn write(
     let text = match format {
         Format::Html => page(saved, finished, window)?,
         Format::Sqlite => {
-            return sqlite_export::of_run(&finished, window, file).map(|()| remark.or(partial));
+            return sqlite_export::export_run(&finished, window, file).map(|()| remark.or(partial));
         }
         Format::Chrome => {
             trim(&mut finished, window);

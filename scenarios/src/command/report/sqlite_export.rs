@@ -16,8 +16,8 @@ use zabsim_runner::version::{COMMIT, build};
 use zabsim_simulator::plan::limits::StepWindow;
 use zabsim_simulator::seed_text;
 
-/// Exports one run with all of its events.
-pub(super) fn of_run(
+/// Exports one run with its recorded events. `window` is `None` if the whole run was recorded.
+pub(super) fn export_run(
     finished: &Finished,
     window: Option<StepWindow>,
     file: &Path,
@@ -30,7 +30,7 @@ pub(super) fn of_run(
 
 /// Exports every run of a campaign. Returns remarks about damaged journal lines and saved runs that
 /// could not be read or reproduced.
-pub(super) fn of_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, String> {
+pub(super) fn export_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, String> {
     let campaign_dir = journal.parent().unwrap_or(Path::new(""));
     let mut remarks = Vec::new();
     sqlite(file, |tables| {
@@ -131,11 +131,11 @@ fn row_of_run(finished: &Finished) -> RunRow {
         ops: measures.ops,
         reproduce: report.reproduce.clone(),
         violation: (report.violation.is_some() || !report.as_expected)
-            .then(|| violation(failure(report))),
+            .then(|| violation_row(failure(report))),
         probes: probes
             .map(|reached| (reached.mark.clone(), reached.count))
             .collect(),
-        waits: waits(&measures),
+        waits: wait_rows(&measures),
     }
 }
 
@@ -153,9 +153,9 @@ fn row_of_line(
     header_index: &HeaderIndex,
     campaign_dir: &Path,
 ) -> Result<RunRow, String> {
-    let mark = |(place, count): &(u16, u64)| {
-        let name = header_index.marks.get(usize::from(*place));
-        let name = name.ok_or_else(|| format!("mark {place} is not in the journal's header"))?;
+    let mark = |(index, count): &(u16, u64)| {
+        let name = header_index.marks.get(usize::from(*index));
+        let name = name.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
         Ok((name.to_string(), *count))
     };
     let scenario = header_index.scenarios.get(line.scenario);
@@ -174,13 +174,13 @@ fn row_of_line(
         reproduce: header_index
             .reproduce(line, campaign_dir)
             .unwrap_or_default(),
-        violation: line.failure.clone().map(violation),
+        violation: line.failure.clone().map(violation_row),
         probes: line.marks.iter().map(mark).collect::<Result<_, String>>()?,
-        waits: waits(&line.measures),
+        waits: wait_rows(&line.measures),
     })
 }
 
-fn violation(failure: FailureLine) -> ViolationRow {
+fn violation_row(failure: FailureLine) -> ViolationRow {
     ViolationRow {
         check: failure.check,
         fingerprint: failure.fingerprint,
@@ -189,7 +189,8 @@ fn violation(failure: FailureLine) -> ViolationRow {
     }
 }
 
-fn waits(measures: &Measures) -> Vec<(String, u64)> {
+/// Returns the kind and the duration in milliseconds of each election and recovery.
+fn wait_rows(measures: &Measures) -> Vec<(String, u64)> {
     let elections = measures
         .election_ms
         .iter()

@@ -13,7 +13,8 @@ pub(crate) const TABLE_EVENTS: usize = 1_000_000;
 /// Maximum number of lines in `trace.txt`.
 const TRACE_LINES_MAX: usize = 3_000_000;
 
-/// Keeps the end of the trace, because a failed invariant ends the run.
+/// Returns the capture settings for `trace.txt`. They keep the end of the trace, because a failed
+/// invariant ends the run.
 pub(crate) fn trace_file() -> Capture {
     Capture::default().trace_lines(TRACE_LINES_MAX, u64::MAX)
 }
@@ -29,7 +30,8 @@ pub(crate) fn trace_note(captured: &Captured) -> Option<String> {
     })
 }
 
-/// The time of the violation, or else of the first failover, or else of the first fault.
+/// Returns the time that an excerpt should include. In order of preference: the violation, the
+/// first failover, the first fault.
 pub(crate) fn focus(report: &RunReport) -> Time {
     // A violation records only its millisecond, so include all of it.
     let violation = report.violation.as_ref();

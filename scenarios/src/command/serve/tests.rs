@@ -26,16 +26,16 @@ use zabsim_types::{
 };
 use zabsim_wire::ClientConnection;
 
-/// Runs one server with `limits` while `act` uses it, and asserts that the run passes. Returns the
+/// Runs one server with `limits` while `test` uses it, and asserts that the run passes. Returns the
 /// warning about too many connections, if any.
-fn with_server(limits: ConnectionLimits, act: impl FnOnce(SocketAddr)) -> Option<String> {
-    with_server_and_control(limits, |address, _| act(address))
+fn with_server(limits: ConnectionLimits, test: impl FnOnce(SocketAddr)) -> Option<String> {
+    with_server_and_control(limits, |address, _| test(address))
 }
 
-/// Like [`with_server`], but also passes the control address to `act`.
+/// Like [`with_server`], but also passes the control address to `test`.
 fn with_server_and_control(
     limits: ConnectionLimits,
-    act: impl FnOnce(SocketAddr, SocketAddr),
+    test: impl FnOnce(SocketAddr, SocketAddr),
 ) -> Option<String> {
     let any = SocketAddr::from(([127, 0, 0, 1], 0));
     let mut sockets = Sockets::open(&[any], any).expect("there are free ports");
@@ -65,15 +65,15 @@ fn with_server_and_control(
             sockets.serve(live, &|_| stop.load(Ordering::Relaxed));
         })
     });
-    act(address, control);
+    test(address, control);
     is_over.store(true, Ordering::Relaxed);
-    let report = run.join().expect("it terminates").report;
+    let report = run.join().expect("the server thread does not panic").report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.violation);
     too_many.try_recv().ok()
 }
 
 /// Connects with a read timeout, so that a missing response fails the test instead of hanging it.
-fn socket(address: SocketAddr) -> TcpStream {
+fn connect(address: SocketAddr) -> TcpStream {
     let socket = TcpStream::connect(address).expect("the server is listening");
     let timeout = Some(Duration::from_secs(60));
     socket
@@ -102,7 +102,7 @@ impl Client {
     /// Connects with a session timeout of `timeout_ms`.
     fn with_timeout(address: SocketAddr, timeout_ms: u32) -> Client {
         let mut client = Client {
-            socket: socket(address),
+            socket: connect(address),
             wire: ClientConnection::new(ServerId(1)),
             xid: 0,
         };
@@ -137,14 +137,14 @@ impl Client {
         }
     }
 
-    fn request(&mut self, op: Op) -> ClientFrame {
+    fn next_request(&mut self, op: Op) -> ClientFrame {
         self.xid += 1;
         let xid = Xid(self.xid);
         ClientFrame::Request { xid, op }
     }
 
     fn call(&mut self, op: Op) -> OpResult {
-        let request = self.request(op);
+        let request = self.next_request(op);
         self.transmit(&request);
         match self.receive() {
             ServerFrame::Reply { result, .. } => result,
@@ -172,12 +172,12 @@ fn read(path: &str) -> Op {
 fn idle_and_malformed_connections_do_not_affect_others() {
     with_server(ConnectionLimits::default(), |address| {
         let mut client = Client::new(address);
-        let silent: Vec<TcpStream> = (0..200).map(|_| socket(address)).collect();
+        let silent: Vec<TcpStream> = (0..200).map(|_| connect(address)).collect();
         // One client sends half a handshake, and another disconnects immediately.
-        let mut half = socket(address);
+        let mut half = connect(address);
         half.write_all(&[0, 0, 0, 44, 0, 0])
             .expect("the request is accepted");
-        drop(socket(address));
+        drop(connect(address));
         client
             .call(create("/a", 1))
             .expect("the request is accepted");
@@ -188,7 +188,7 @@ fn idle_and_malformed_connections_do_not_affect_others() {
             &[0, 0x10, 0, 0, 0],
             &[0, 0, 0, 3, 1, 2, 3],
         ] {
-            let mut socket = socket(address);
+            let mut socket = connect(address);
             socket.write_all(garbage).expect("the request is accepted");
             assert!(is_closed(socket), "{garbage:?}");
         }
@@ -219,10 +219,12 @@ fn a_thousand_clients_are_served_concurrently() {
 fn a_client_that_does_not_read_blocks_only_itself() {
     with_server(ConnectionLimits::default(), |address| {
         let mut client = Client::new(address);
-        client.call(create("/large", 100_000)).expect("creates");
+        client
+            .call(create("/large", 100_000))
+            .expect("the node is created");
         let mut busy = Client::new(address);
         for _ in 0..4_000 {
-            let request = busy.request(read("/large"));
+            let request = busy.next_request(read("/large"));
             busy.transmit(&request);
         }
         for _ in 0..10 {
@@ -243,7 +245,7 @@ fn a_busy_client_does_not_starve_others() {
             .expect("the request is accepted");
         let mut busy = Client::new(address);
         for _ in 0..5_000 {
-            let request = busy.request(read("/a"));
+            let request = busy.next_request(read("/a"));
             busy.wire.send(&request).expect("the frame can be encoded");
         }
         let (requests, mut writer) = (busy.wire.take_output(), busy.socket);
@@ -279,23 +281,26 @@ fn a_closing_connection_that_does_not_read_is_dropped() {
         ..ConnectionLimits::default()
     };
     with_server(limits, |address| {
-        let mut gone = Client::new(address);
-        gone.call(create("/large", 1_000_000)).expect("creates");
+        let mut stalled = Client::new(address);
+        stalled
+            .call(create("/large", 1_000_000))
+            .expect("the node is created");
         // More data than both socket buffers hold.
         for _ in 0..50 {
-            let request = gone.request(read("/large"));
-            gone.transmit(&request);
+            let request = stalled.next_request(read("/large"));
+            stalled.transmit(&request);
         }
-        let close = gone.request(Op::CloseSession);
-        gone.transmit(&close);
+        let close = stalled.next_request(Op::CloseSession);
+        stalled.transmit(&close);
         // The server no longer reads, so these writes block until it closes the connection.
         let timeout = Some(Duration::from_secs(60));
-        (gone.socket.set_write_timeout(timeout)).expect("the timeout is nonzero");
+        (stalled.socket.set_write_timeout(timeout)).expect("the timeout is nonzero");
         let ended = loop {
-            gone.wire
+            stalled
+                .wire
                 .send(&ClientFrame::Ping)
                 .expect("the frame can be encoded");
-            if let Err(error) = gone.socket.write_all(&gone.wire.take_output()) {
+            if let Err(error) = stalled.socket.write_all(&stalled.wire.take_output()) {
                 break error.kind();
             }
         };
@@ -324,15 +329,17 @@ fn excess_connections_are_closed_until_a_slot_is_free() {
         ..ConnectionLimits::default()
     };
     let received = with_server(limits, |address| {
-        let (mut client, second) = (Client::new(address), socket(address));
+        let (mut client, second) = (Client::new(address), connect(address));
         assert!(
-            is_closed(socket(address)),
+            is_closed(connect(address)),
             "the connection limit is reached"
         );
         client
             .call(create("/a", 1))
             .expect("the client is still served");
-        second.shutdown(Shutdown::Write).expect("it is open");
+        second
+            .shutdown(Shutdown::Write)
+            .expect("the socket is open");
         assert!(is_closed(second));
         let mut next = Client::new(address);
         let exists = next.call(create("/a", 1));
@@ -352,17 +359,17 @@ fn handshakes_and_commands_time_out() {
         ..ConnectionLimits::default()
     };
     with_server_and_control(limits, |address, control| {
-        assert!(is_closed(socket(address)), "an idle connection times out");
-        assert!(is_closed(socket(control)), "an idle connection times out");
+        assert!(is_closed(connect(address)), "an idle connection times out");
+        assert!(is_closed(connect(control)), "an idle connection times out");
     });
 }
 
 #[test]
 fn excess_control_connections_are_closed() {
     with_server_and_control(ConnectionLimits::default(), |_, control| {
-        let mut silent: Vec<TcpStream> = (0..CLIENTS_MAX).map(|_| socket(control)).collect();
+        let mut silent: Vec<TcpStream> = (0..CLIENTS_MAX).map(|_| connect(control)).collect();
         assert!(
-            is_closed(socket(control)),
+            is_closed(connect(control)),
             "the connection limit is reached"
         );
         let first = &mut silent[0];
@@ -419,12 +426,12 @@ impl Write for ChannelWriter {
     }
 }
 
-/// Runs `serve` with `options` while `act` uses it, and saves the run to `out`. `act` receives the
-/// JSON line with the addresses, and the stderr messages. Returns the exit code and the report.
+/// Runs `serve` with `options` while `test` uses it, and saves the run to `out`. `test` receives
+/// the JSON line with the addresses, and the stderr messages. Returns the exit code and the report.
 fn run_serve(
     options: &[&str],
     out: &Path,
-    act: impl FnOnce(&Value, Receiver<String>),
+    test: impl FnOnce(&Value, Receiver<String>),
 ) -> (u8, Value) {
     let line = ["serve", "--port", "0", "--json", "--out"].map(OsStr::new);
     let options = options.iter().map(OsStr::new);
@@ -438,12 +445,15 @@ fn run_serve(
             serve_until(&stop, &line.arguments, output)
         });
         let ready = received.recv().expect("the ensemble starts");
-        act(
+        test(
             &serde_json::from_str(&ready).expect("a line of JSON"),
             stderr,
         );
         stop.set();
-        served.join().expect("it terminates").expect("it is saved")
+        served
+            .join()
+            .expect("the server thread does not panic")
+            .expect("the run was saved")
     });
     let report = received
         .iter()
@@ -458,7 +468,7 @@ fn address(text: &Value) -> SocketAddr {
 
 /// When the recording is full, the command reports it, saves the checked part and keeps serving.
 #[test]
-fn clients_are_served_when_their_record_is_full() {
+fn clients_are_served_after_the_recording_is_full() {
     let temp_dir = tempfile::tempdir().expect("a directory");
     let out = temp_dir.path().join("out");
     let (code, report) = run_serve(&["--record", "1"], &out, |ready, stderr| {
@@ -488,7 +498,7 @@ fn clients_are_served_when_their_record_is_full() {
     assert!(out.join("inputs.jsonl").exists() && out.join("history.jsonl").exists());
 
     // The session cannot be regenerated from its seed, so overwriting it requires `--force`.
-    let out_dir = out.to_str().expect("the name is text");
+    let out_dir = out.to_str().expect("a UTF-8 path");
     let again = ["serve", "--port", "0", "--for", "1ms", "--out", out_dir];
     let mut stderr = Vec::new();
     let code = run_with(
@@ -500,14 +510,15 @@ fn clients_are_served_when_their_record_is_full() {
     assert!(stderr.contains("cannot be recreated"), "{stderr}");
 }
 
-/// `explain` describes the violation and does not suggest `shrink`, which rejects such a run.
+/// `explain` describes the violation and does not suggest `shrink`, which rejects runs with
+/// external clients.
 #[test]
 fn two_holders_are_explained() {
     let temp_dir = tempfile::tempdir().expect("a directory");
     let out = temp_dir.path().join("out");
     let (code, report) = run_serve(&[], &out, |ready, _| {
         for claim in ["claim office one", "claim office two"] {
-            let mut control = socket(address(&ready["control"]));
+            let mut control = connect(address(&ready["control"]));
             let length = claim.len();
             let request = format!(
                 "POST / HTTP/1.1\r\n\

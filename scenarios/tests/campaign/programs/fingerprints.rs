@@ -1,4 +1,5 @@
-//! Which failures count as the same, as known, and as new, and how their text is written to files.
+//! Tests how campaigns group failures by fingerprint, recognize known failures and escape untrusted
+//! text.
 
 use crate::TestDir;
 use std::collections::BTreeSet;
@@ -11,13 +12,14 @@ const RELEASED: &str = concat!(
 );
 
 impl TestDir {
-    /// Runs a campaign into `out`. Its scenario has the programs `app`, which run `script`.
+    /// Runs a campaign into `out`. Its scenario has one program, `app`, which runs `script`. `keys`
+    /// is TOML to append to the program's table.
     fn campaign_of(&self, script: &str, keys: &str, out: &str, options: &str) -> Output {
         let scenario = format!(
             "name = 'app'\nduration = '2s'\n[[program]]\nname = 'app'\n\
              run = ['sh', '-c', '''{script}''']\n{keys}"
         );
-        fs::write(self.path("app.toml"), scenario).expect("writes");
+        fs::write(self.path("app.toml"), scenario).expect("the file is writable");
         self.run(&format!(
             "campaign app.toml --seeds 1..3 --jobs 1 --no-shrink --out {out} {options}"
         ))
@@ -28,13 +30,13 @@ impl TestDir {
         fs::create_dir_all(self.path("old")).expect("the directory is created");
         for file in files {
             let from = format!("{RELEASED}/{campaign}/{file}");
-            fs::copy(from, self.path("old").join(file)).expect("copies");
+            fs::copy(from, self.path("old").join(file)).expect("the file is copied");
         }
     }
 
-    /// A link named `released` to the released data, which commands only read.
+    /// Creates a link named `released` to the released data, which commands only read.
     fn link_released(&self) {
-        std::os::unix::fs::symlink(RELEASED, self.path("released")).expect("links");
+        std::os::unix::fs::symlink(RELEASED, self.path("released")).expect("the link is created");
     }
 }
 
@@ -167,7 +169,7 @@ fn a_released_summary_alone_identifies_a_violated_invariant() {
 }
 
 #[test]
-fn text_from_scenarios_and_programs_stays_text_in_every_output() {
+fn text_from_scenarios_and_programs_is_escaped_in_every_output() {
     let test_dir = TestDir::new();
     let label = r#"name = "l\uFFFE"
         [[fault]]
@@ -175,7 +177,7 @@ fn text_from_scenarios_and_programs_stays_text_in_every_output() {
         at = "2s"
         do = { crash = "leader" }
         expect = "never""#;
-    fs::write(test_dir.path("label\u{fffe}\u{1b}.toml"), label).expect("writes");
+    fs::write(test_dir.path("label\u{fffe}\u{1b}.toml"), label).expect("the file is writable");
     let script = r#"printf "lead \357\277\277 \033[31m ##[error]\n"; sleep 2"#;
     let claims = "copies = 2\nclaims = { what = 'office', from = '^lead' }";
     let outputs = [
@@ -192,12 +194,13 @@ fn text_from_scenarios_and_programs_stays_text_in_every_output() {
         .into_iter()
         .flat_map(|output| [output.stdout, output.stderr]);
     let mut texts: Vec<String> = streams
-        .map(|bytes| String::from_utf8(bytes).expect("text"))
+        .map(|bytes| String::from_utf8(bytes).expect("a valid string"))
         .collect();
     for dir in ["program", "label", "merged"] {
         assert!(!test_dir.summary(dir).failures.is_empty(), "{dir}");
         for file in ["summary.txt", "summary.json", "junit.xml"] {
-            let text = fs::read_to_string(test_dir.path(dir).join(file)).expect("it was written");
+            let text =
+                fs::read_to_string(test_dir.path(dir).join(file)).expect("the output exists");
             assert!(
                 file == "summary.json" || !text.contains("cargo run"),
                 "{text}"

@@ -21,11 +21,11 @@ impl History {
             self.format.name(),
             self.model.title(),
             self.why,
-            count(calls.processes, "process", "processes"),
-            count(calls.calls.len(), "operation", "operations"),
+            pluralize(calls.processes, "process", "processes"),
+            pluralize(calls.calls.len(), "operation", "operations"),
         );
         if calls.notes > 0 {
-            let notes = count(
+            let notes = pluralize(
                 calls.notes as usize,
                 "non-client entry",
                 "non-client entries",
@@ -51,7 +51,7 @@ impl History {
     }
 
     /// Formats the verdict, without a final newline.
-    pub(super) fn verdict(&self, verdict: &Verdict) -> String {
+    pub(super) fn format_verdict(&self, verdict: &Verdict) -> String {
         match verdict {
             Verdict::Legal { parts: 0 | 1 } => {
                 "  linearizable: an order was found and replayed".to_owned()
@@ -75,15 +75,15 @@ impl History {
                 };
                 format!(
                     "  UNDECIDED{}: {ended}; an order was found for {reached} of {of} events",
-                    self.of_part(part)
+                    self.part_label(part)
                 )
             }
-            Verdict::Illegal(reason) => self.contradiction(reason),
+            Verdict::Illegal(reason) => self.format_counterexample(reason),
         }
     }
 
     /// Formats one note for each queue with elements that were never dequeued.
-    pub(super) fn never_dequeued(&self, left: &[Left]) -> String {
+    pub(super) fn format_never_dequeued(&self, left: &[Left]) -> String {
         const SHOWN: usize = 8;
         let mut text = String::new();
         for left in left {
@@ -96,7 +96,7 @@ impl History {
                 "  note{}: {count} acknowledged element{} never dequeued ({}{}), although [{}] \
                  was invoked after {} and completed. This is data loss if the drain emptied the \
                  queue{}",
-                self.of_part(&left.part),
+                self.part_label(&left.part),
                 if count == 1 { " was" } else { "s were" },
                 shown.join(", "),
                 if count > SHOWN { ", …" } else { "" },
@@ -115,7 +115,7 @@ impl History {
         text
     }
 
-    pub(super) fn left_as_json(&self, left: &Left) -> Value {
+    pub(super) fn never_dequeued_json(&self, left: &Left) -> Value {
         let drain = self.call(left.drain);
         json!({
             "part": left.part,
@@ -125,10 +125,10 @@ impl History {
         })
     }
 
-    fn contradiction(&self, reason: &Counterexample) -> String {
+    fn format_counterexample(&self, reason: &Counterexample) -> String {
         let mut text = format!(
             "  NOT LINEARIZABLE{}: {}\n",
-            self.of_part(&reason.part),
+            self.part_label(&reason.part),
             reason.reason
         );
         for step in &reason.steps {
@@ -155,8 +155,8 @@ impl History {
         if reason.is_plain && !reason.calls.contains(&next) && !reason.named.contains(&next) {
             return text;
         }
-        let _ = write!(text, " {}", self.prefix(&reason.prefix));
-        let order_end = end_of(&reason.prefix.order);
+        let _ = write!(text, " {}", self.describe_prefix(&reason.prefix));
+        let order_end = last_operations(&reason.prefix.order);
         if !order_end.is_empty() {
             text.push_str("\n  One linearization of that prefix ends with:");
             for at in order_end {
@@ -172,7 +172,7 @@ impl History {
     }
 
     /// Describes the longest linearizable prefix.
-    fn prefix(&self, prefix: &Prefix) -> String {
+    fn describe_prefix(&self, prefix: &Prefix) -> String {
         let operations = match prefix.returned {
             1 => "operation".to_owned(),
             count => format!("{count} operations"),
@@ -198,7 +198,8 @@ impl History {
         }
     }
 
-    pub(super) fn of_part(&self, part: &str) -> String {
+    /// Names the key or element that a verdict applies to, as in ` (key 2)`. Empty if `part` is.
+    pub(super) fn part_label(&self, part: &str) -> String {
         match part {
             "" => String::new(),
             part if self.object == Object::MultiRegister => {
@@ -265,7 +266,7 @@ impl History {
                     "is_longest": prefix.is_longest,
                     "prefix_ends_with": prefix.last.map(one),
                     "prefix_ends_before": one(prefix.next),
-                    "prefix_order_ends": all(end_of(&prefix.order)),
+                    "prefix_order_ends": all(last_operations(&prefix.order)),
                 })
             }
         };
@@ -276,12 +277,12 @@ impl History {
     }
 }
 
-fn count(many: usize, one: &str, more: &str) -> String {
-    format!("{many} {}", if many == 1 { one } else { more })
+fn pluralize(count: usize, singular: &str, plural: &str) -> String {
+    format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
 /// The last few operations of a linearization, for display.
-fn end_of(order: &[u32]) -> &[u32] {
+fn last_operations(order: &[u32]) -> &[u32] {
     const SHOWN: usize = 5;
     &order[order.len().saturating_sub(SHOWN)..]
 }
