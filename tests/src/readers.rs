@@ -121,6 +121,7 @@ fn run_that_wrote(bytes: &[u8]) -> Observed<'static> {
     run
 }
 
+/// Whether the check examined some input and could parse all of it.
 fn was_read(result: &Evaluation) -> bool {
     let mut codes = result
         .failures
@@ -129,12 +130,12 @@ fn was_read(result: &Evaluation) -> bool {
     result.examined > 0 && codes.all(|code| code != "unreadable")
 }
 
-/// The output of an assertion SDK, which is also checked.
+/// Parses and checks the output of an assertion SDK.
 pub fn assertions(bytes: &[u8]) -> bool {
     was_read(&zabsim_properties::assertions::check(&run_that_wrote(bytes)).0)
 }
 
-/// A history that a program wrote, which is also checked against several models.
+/// Parses a history that a program wrote, and checks it against several models.
 pub fn program_history(bytes: &[u8]) -> bool {
     let run = run_that_wrote(bytes);
     let results = ["cas", "set", "queue", "bank", "multi-register", "etcd"].map(|name| {

@@ -8,7 +8,7 @@ use zabsim_types::{
 use zabsim_wire::{ClientConnection, Event, Limits, ServerConnection};
 
 /// Grants session 1 with the password in the request.
-fn connected(request: ConnectRequest) -> ServerFrame {
+fn connect_reply(request: ConnectRequest) -> ServerFrame {
     ServerFrame::Connected(ConnectReply {
         timeout_ms: 4_000,
         session: SessionId(1),
@@ -30,7 +30,7 @@ pub fn requests(bytes: &[u8]) -> bool {
             Event::Word(_) => server.answer("imok"),
             Event::Closed(_) => return false,
             Event::Frame(ClientFrame::Connect(request)) => {
-                server.send(connected(request));
+                server.send(connect_reply(request));
             }
             Event::Frame(request) => {
                 requests += 1;
@@ -54,7 +54,7 @@ pub fn requests(bytes: &[u8]) -> bool {
 /// whether they were valid and contained a reply.
 pub fn replies(bytes: &[u8]) -> bool {
     let mut client = ClientConnection::new(ServerId(1));
-    for (op, number) in operations_of_each_form().into_iter().zip(1..) {
+    for (op, number) in one_request_per_reply_format().into_iter().zip(1..) {
         let xid = Xid(number);
         let request = ClientFrame::Request { xid, op };
         client.send(&request).expect("the frame can be encoded");
@@ -71,7 +71,7 @@ pub fn replies(bytes: &[u8]) -> bool {
     }
 }
 
-fn operations_of_each_form() -> Vec<Op> {
+fn one_request_per_reply_format() -> Vec<Op> {
     let path = || ZPath::from("/a");
     let (watch, version) = (false, -1);
     let create = |with_stat| Op::Create {
@@ -154,7 +154,7 @@ pub fn good_replies() -> Vec<u8> {
         let result = Ok(Reply::Data { data, stat });
         match event {
             Event::Frame(ClientFrame::Connect(request)) => {
-                server.send(connected(request));
+                server.send(connect_reply(request));
             }
             Event::Frame(ClientFrame::Ping) => {
                 let event = WatchEvent {

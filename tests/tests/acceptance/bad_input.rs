@@ -11,110 +11,112 @@ use zabsim_scenarios::library::LIBRARY;
 use zabsim_tests::{Ran, zabsim};
 use zabsim_types::run::RUN_SCHEMA;
 
-const HEAD: &str = "name = \"bad\"\nabout = \"Bad.\"\n";
+const SCENARIO_HEADER: &str = "name = \"bad\"\nabout = \"Bad.\"\n";
 
-fn temp() -> TempDir {
+fn temp_dir() -> TempDir {
     tempfile::tempdir().expect("a directory")
 }
 
-fn text(path: &Path) -> &str {
-    path.to_str().expect("a temporary directory's name is text")
+fn path_str(path: &Path) -> &str {
+    path.to_str().expect("a UTF-8 path")
 }
 
-/// Asserts exit code 2, empty stdout and an error that contains each of `printed`.
+/// Asserts exit code 2, empty stdout and an error that contains each of `expected`.
 #[track_caller]
-fn refused(ran: &Ran, printed: &[&str]) {
+fn assert_rejected(ran: &Ran, expected: &[&str]) {
     assert_eq!(ran.code, 2, "{ran:?}");
-    assert_eq!(ran.out, "", "a complaint is no output");
-    for part in printed {
+    assert_eq!(ran.out, "", "an error must not write to stdout");
+    for part in expected {
         assert!(ran.err.contains(part), "`{part}` is not in: {}", ran.err);
     }
     assert!(!ran.err.contains("panicked"), "{}", ran.err);
 }
 
-fn scenario(dir: &TempDir, bytes: impl AsRef<[u8]>) -> PathBuf {
+fn write_scenario(dir: &TempDir, bytes: impl AsRef<[u8]>) -> PathBuf {
     let path = dir.path().join("bad.toml");
-    fs::write(&path, bytes).expect("writes");
+    fs::write(&path, bytes).expect("the file is writable");
     path
 }
 
 /// Asserts that a scenario is rejected with its file name, and that nothing was written to `--out`.
 #[track_caller]
-fn scenario_refused(bytes: impl AsRef<[u8]>, printed: &[&str]) {
-    let dir = temp();
-    let path = scenario(&dir, bytes);
+fn assert_scenario_rejected(bytes: impl AsRef<[u8]>, expected: &[&str]) {
+    let dir = temp_dir();
+    let path = write_scenario(&dir, bytes);
     let out = dir.path().join("out");
-    let ran = zabsim(["run", text(&path), "--out", text(&out)]);
-    refused(&ran, printed);
+    let ran = zabsim(["run", path_str(&path), "--out", path_str(&out)]);
+    assert_rejected(&ran, expected);
     assert!(ran.err.contains("bad.toml"), "{}", ran.err);
     assert!(!out.exists(), "something was written");
 }
 
 #[test]
 fn files_that_are_not_scenarios_are_rejected() {
-    scenario_refused("", &["empty"]);
-    scenario_refused(" \n\n", &["empty"]);
-    scenario_refused("name = \"cut", &[":1", "invalid TOML"]);
-    scenario_refused("[[fault]\n", &[":1", "invalid TOML"]);
-    scenario_refused("= = =\n{{{", &["invalid TOML"]);
-    scenario_refused(
+    assert_scenario_rejected("", &["empty"]);
+    assert_scenario_rejected(" \n\n", &["empty"]);
+    assert_scenario_rejected("name = \"cut", &[":1", "invalid TOML"]);
+    assert_scenario_rejected("[[fault]\n", &[":1", "invalid TOML"]);
+    assert_scenario_rejected("= = =\n{{{", &["invalid TOML"]);
+    assert_scenario_rejected(
         [0xff, 0xfe, 0x00, 0x01, 0x80],
         &["cannot decode the text", "save the file as UTF-8"],
     );
-    scenario_refused([0u8; 4096], &["invalid TOML"]);
-    scenario_refused("about = \"No name.\"\n", &["name"]);
+    assert_scenario_rejected([0u8; 4096], &["invalid TOML"]);
+    assert_scenario_rejected("about = \"No name.\"\n", &["name"]);
     // Nested deeply enough to overflow the stack of a recursive parser.
-    scenario_refused(format!("a = {}", "[".repeat(1 << 20)), &["invalid TOML"]);
+    assert_scenario_rejected(format!("a = {}", "[".repeat(1 << 20)), &["invalid TOML"]);
 }
 
 #[test]
 fn a_scenario_of_100_mb_is_not_read() {
-    let dir = temp();
+    let dir = temp_dir();
     let path = dir.path().join("bad.toml");
-    let file = File::create(&path).expect("creates");
-    file.set_len(100 << 20).expect("a hole");
-    refused(
-        &zabsim(["run", text(&path)]),
+    let file = File::create(&path).expect("the path is created");
+    file.set_len(100 << 20)
+        .expect("the sparse file can be extended");
+    assert_rejected(
+        &zabsim(["run", path_str(&path)]),
         &["bad.toml", "larger than 4 MiB"],
     );
     let path = dir.path().join("run.json");
-    let file = File::create(&path).expect("creates");
-    file.set_len((256 << 20) + 1).expect("a hole");
-    refused(
-        &zabsim(["replay", text(&path)]),
+    let file = File::create(&path).expect("the path is created");
+    file.set_len((256 << 20) + 1)
+        .expect("the sparse file can be extended");
+    assert_rejected(
+        &zabsim(["replay", path_str(&path)]),
         &["run.json", "larger than 256 MiB, the limit for a saved run"],
     );
 }
 
 #[test]
 fn a_directory_and_a_missing_file_are_rejected() {
-    let dir = temp();
-    refused(&zabsim(["run", text(dir.path())]), &["cannot read"]);
+    let dir = temp_dir();
+    assert_rejected(&zabsim(["run", path_str(dir.path())]), &["cannot read"]);
     let missing = dir.path().join("missing.toml");
-    refused(
-        &zabsim(["run", text(&missing)]),
+    assert_rejected(
+        &zabsim(["run", path_str(&missing)]),
         &["missing.toml", "cannot read"],
     );
-    refused(
+    assert_rejected(
         &zabsim(["run", "leader-crsh"]),
         &["no such scenario", "did you mean leader-crash"],
     );
-    refused(
+    assert_rejected(
         &zabsim(["run", "Leader_Crash"]),
         &["did you mean leader-crash"],
     );
-    refused(&zabsim(["run", "4643"]), &["did you mean zookeeper-4643?"]);
-    refused(
+    assert_rejected(&zabsim(["run", "4643"]), &["did you mean zookeeper-4643?"]);
+    assert_rejected(
         &zabsim(["run", "xyzzy"]),
         &["no such scenario", "zabsim list"],
     );
-    refused(&zabsim(["run", ""]), &["name is empty", "zabsim list"]);
+    assert_rejected(&zabsim(["run", ""]), &["name is empty", "zabsim list"]);
 }
 
 /// Each unknown word is reported with its line and the allowed values.
 #[test]
-fn unknown_words() {
-    for (rest, printed) in [
+fn unknown_keys_and_values_are_rejected() {
+    for (rest, expected) in [
         ("severs = 3\n", &[":3", "`severs`", "servers"][..]),
         (
             "duration = \"5 parsecs\"\n",
@@ -163,7 +165,7 @@ fn unknown_words() {
             &[":7", "empty list"],
         ),
     ] {
-        scenario_refused(format!("{HEAD}{rest}"), printed);
+        assert_scenario_rejected(format!("{SCENARIO_HEADER}{rest}"), expected);
     }
     // Near misses of keys, actions, targets, checks and marks get a suggestion, regardless of case.
     for (rest, name) in [
@@ -185,13 +187,13 @@ fn unknown_words() {
         ),
     ] {
         let hint = format!("did you mean {name}");
-        scenario_refused(format!("{HEAD}{rest}"), &[&hint]);
+        assert_scenario_rejected(format!("{SCENARIO_HEADER}{rest}"), &[&hint]);
     }
 }
 
 #[test]
 fn invalid_ensembles_are_rejected() {
-    for (rest, printed) in [
+    for (rest, expected) in [
         ("servers = 0\n", &["0", "1 to 21"][..]),
         ("servers = 100\n", &["100", "1 to 21"]),
         ("servers = -3\n", &["-3", "1 to 21"]),
@@ -223,15 +225,18 @@ fn invalid_ensembles_are_rejected() {
             &["bad.toml:5:", "client 5"],
         ),
     ] {
-        scenario_refused(format!("{HEAD}{rest}"), printed);
+        assert_scenario_rejected(format!("{SCENARIO_HEADER}{rest}"), expected);
     }
 }
 
 #[test]
 fn an_even_number_of_servers_runs_with_a_remark() {
-    let dir = temp();
-    let path = scenario(&dir, format!("{HEAD}servers = 4\nduration = \"2s\"\n"));
-    let ran = zabsim(["run", text(&path), "--json"]);
+    let dir = temp_dir();
+    let path = write_scenario(
+        &dir,
+        format!("{SCENARIO_HEADER}servers = 4\nduration = \"2s\"\n"),
+    );
+    let ran = zabsim(["run", path_str(&path), "--json"]);
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(
         ran.err.contains("4 voters") && ran.err.contains("note: "),
@@ -253,113 +258,113 @@ fn invalid_seeds_are_rejected() {
         "0x",
     ] {
         let ran = zabsim(["run", "zookeeper-335", &format!("--seed={seed}")]);
-        refused(&ran, &[&format!("\"{seed}\""), "0x", "40 digits"]);
+        assert_rejected(&ran, &[&format!("\"{seed}\""), "0x", "40 digits"]);
     }
-    for (seeds, printed) in [
+    for (seeds, expected) in [
         ("5..1", "smaller seed first"),
         ("5", "1..50"),
         ("a..b", "40 digits"),
         ("1..", "40 digits"),
     ] {
-        refused(
+        assert_rejected(
             &zabsim(["run", "zookeeper-335", "--seeds", seeds]),
-            &[printed],
+            &[expected],
         );
     }
 }
 
 #[test]
 fn conflicting_arguments_are_rejected() {
-    refused(&zabsim(["run"]), &["<NAME>"]);
-    refused(&zabsim(["walk"]), &["walk", "--help"]);
-    refused(
+    assert_rejected(&zabsim(["run"]), &["<NAME>"]);
+    assert_rejected(&zabsim(["walk"]), &["walk", "--help"]);
+    assert_rejected(
         &zabsim(["run", "standard", "--sed", "1"]),
         &["--sed", "--seed"],
     );
-    refused(&zabsim(["run", "standard", "--trace"]), &["--out"]);
-    refused(&zabsim(["list", "moods"]), &["moods", "scenarios"]);
-    refused(&zabsim(["replay"]), &["<FILE>"]);
-    refused(&zabsim(["replay", "no-such-run"]), &["cannot read"]);
-    refused(
+    assert_rejected(&zabsim(["run", "standard", "--trace"]), &["--out"]);
+    assert_rejected(&zabsim(["list", "moods"]), &["moods", "scenarios"]);
+    assert_rejected(&zabsim(["replay"]), &["<FILE>"]);
+    assert_rejected(&zabsim(["replay", "no-such-run"]), &["cannot read"]);
+    assert_rejected(
         &zabsim(["run", "standard", "--seed", "1", "--seeds", "1..2"]),
         &["--seed", "--seeds"],
     );
-    refused(
+    assert_rejected(
         &zabsim(["run", "standard", "--seeds", "1..2", "--out", "x"]),
         &["--seeds", "--out"],
     );
 }
 
 fn saved_run(dir: &Path) -> PathBuf {
-    let ran = zabsim(["run", "zookeeper-335", "--out", text(dir)]);
+    let ran = zabsim(["run", "zookeeper-335", "--out", path_str(dir)]);
     assert_eq!(ran.code, 0, "{ran:?}");
     dir.join("run.json")
 }
 
 #[test]
 fn invalid_saved_runs_are_rejected() {
-    let dir = temp();
+    let dir = temp_dir();
     let file = saved_run(dir.path());
-    let good = fs::read_to_string(&file).expect("reads");
+    let good = fs::read_to_string(&file).expect("the file is readable");
     let replay = |content: &[u8]| {
-        fs::write(&file, content).expect("writes");
-        zabsim(["replay", text(&file)])
+        fs::write(&file, content).expect("the file is writable");
+        zabsim(["replay", path_str(&file)])
     };
-    refused(
+    assert_rejected(
         &replay(&good.as_bytes()[..good.len() / 2]),
         &["run.json", "truncated"],
     );
-    refused(&replay(b""), &["run.json", "truncated"]);
-    refused(
+    assert_rejected(&replay(b""), &["run.json", "truncated"]);
+    assert_rejected(
         &replay(b"name = \"toml\""),
         &["run.json", "not a saved run"],
     );
-    refused(&replay(b"{}"), &["run.json", "no `schema`"]);
-    refused(&replay(b"[1, 2]"), &["run.json", "no `schema`"]);
-    refused(
+    assert_rejected(&replay(b"{}"), &["run.json", "no `schema`"]);
+    assert_rejected(&replay(b"[1, 2]"), &["run.json", "no `schema`"]);
+    assert_rejected(
         &replay(&[0xff, 0x00]),
         &["run.json", "cannot decode the text"],
     );
     let schema = |number: u32| format!("\"schema\": {number}");
-    let ours = schema(RUN_SCHEMA);
-    refused(
-        &replay(format!("{{{ours}}}").as_bytes()),
+    let current = schema(RUN_SCHEMA);
+    assert_rejected(
+        &replay(format!("{{{current}}}").as_bytes()),
         &["run.json", "missing field"],
     );
 
-    let version = good.replace(&ours, &schema(RUN_SCHEMA + 1));
+    let version = good.replace(&current, &schema(RUN_SCHEMA + 1));
     assert_ne!(version, good);
-    let (theirs, reads) = (RUN_SCHEMA + 1, format!("reads schema {RUN_SCHEMA}"));
-    refused(
+    let (newer_schema, reads) = (RUN_SCHEMA + 1, format!("reads schema {RUN_SCHEMA}"));
+    assert_rejected(
         &replay(version.as_bytes()),
-        &[&format!("schema {theirs}"), &reads],
+        &[&format!("schema {newer_schema}"), &reads],
     );
 
     // For a scenario key from a later version, the error names the versions involved.
-    let ours = format!("\"version\": \"{}", env!("CARGO_PKG_VERSION"));
-    let version = good.replace(&ours, "\"version\": \"99.0.0");
+    let current = format!("\"version\": \"{}", env!("CARGO_PKG_VERSION"));
+    let version = good.replace(&current, "\"version\": \"99.0.0");
     assert_ne!(version, good);
     let newer = version.replace("servers = 3", "servers = 3\\nunheard_of = 1");
     assert_ne!(newer, version);
-    refused(
+    assert_rejected(
         &replay(newer.as_bytes()),
         &["run.json", "unheard_of", "saved by zabsim 99.0.0"],
     );
 
     let seed = good.replace("\"seed\": \"0x", "\"seed\": \"x");
     assert_ne!(seed, good);
-    refused(&replay(seed.as_bytes()), &["run.json", "invalid seed"]);
+    assert_rejected(&replay(seed.as_bytes()), &["run.json", "invalid seed"]);
 
     let scenario = good.replace("servers = 3", "servers = 0");
     assert_ne!(scenario, good);
-    refused(
+    assert_rejected(
         &replay(scenario.as_bytes()),
         &["run.json", "its scenario", "1 to 21"],
     );
 
-    let empty = temp();
-    refused(
-        &zabsim(["replay", text(empty.path())]),
+    let empty = temp_dir();
+    assert_rejected(
+        &zabsim(["replay", path_str(empty.path())]),
         &["run.json", "cannot read"],
     );
 }
@@ -375,29 +380,32 @@ fn entries(dir: &Path) -> Vec<String> {
     names
 }
 
-fn out_refused(out: &Path, printed: &[&str]) {
+fn assert_out_rejected(out: &Path, expected: &[&str]) {
     for json in [&[][..], &["--json"]] {
-        let mut arguments = vec!["run", "zookeeper-335", "--trace", "--out", text(out)];
+        let mut arguments = vec!["run", "zookeeper-335", "--trace", "--out", path_str(out)];
         arguments.extend(json);
-        refused(&zabsim(arguments), printed);
+        assert_rejected(&zabsim(arguments), expected);
     }
 }
 
 #[test]
-fn an_out_below_a_file() {
-    let dir = temp();
+fn an_output_directory_under_a_file_is_rejected() {
+    let dir = temp_dir();
     let file = dir.path().join("file");
-    fs::write(&file, "kept").expect("writes");
-    out_refused(&file, &["cannot write", "file"]);
-    out_refused(&file.join("below"), &["cannot write", "below"]);
+    fs::write(&file, "kept").expect("the file is writable");
+    assert_out_rejected(&file, &["cannot write", "file"]);
+    assert_out_rejected(&file.join("below"), &["cannot write", "below"]);
     assert_eq!(entries(dir.path()), ["file"]);
-    assert_eq!(fs::read_to_string(&file).expect("reads"), "kept");
+    assert_eq!(
+        fs::read_to_string(&file).expect("the file is readable"),
+        "kept"
+    );
 }
 
 /// If any of the four files cannot be written or renamed, none is left.
 #[test]
-fn an_out_that_fails_half_way_leaves_nothing_behind() {
-    for in_the_way in [
+fn a_partly_failed_save_leaves_no_files() {
+    for obstacle in [
         ".run.json.part",
         ".scenario.toml.part",
         ".trace.txt.part",
@@ -405,22 +413,22 @@ fn an_out_that_fails_half_way_leaves_nothing_behind() {
         "scenario.toml",
         "trace.txt",
     ] {
-        let dir = temp();
+        let dir = temp_dir();
         // A non-empty directory cannot be replaced by a file.
-        fs::create_dir_all(dir.path().join(in_the_way).join("x")).expect("creates");
-        out_refused(dir.path(), &["cannot write", "nothing was left behind"]);
-        assert_eq!(entries(dir.path()), [in_the_way]);
+        fs::create_dir_all(dir.path().join(obstacle).join("x")).expect("the path is created");
+        assert_out_rejected(dir.path(), &["cannot write", "nothing was left behind"]);
+        assert_eq!(entries(dir.path()), [obstacle]);
     }
 }
 
 /// A failed save leaves the earlier run intact.
 #[test]
-fn an_earlier_run_outlives_one_that_cannot_be_saved() {
-    let dir = temp();
+fn a_failed_save_keeps_the_earlier_run() {
+    let dir = temp_dir();
     let file = saved_run(dir.path());
-    let before = fs::read_to_string(&file).expect("reads");
-    fs::create_dir_all(dir.path().join("trace.txt/x")).expect("creates");
-    out_refused(dir.path(), &["cannot write"]);
+    let before = fs::read_to_string(&file).expect("the file is readable");
+    fs::create_dir_all(dir.path().join("trace.txt/x")).expect("the path is created");
+    assert_out_rejected(dir.path(), &["cannot write"]);
     assert_eq!(fs::read_to_string(&file).expect("still there"), before);
     let names = ["history.jsonl", "run.json", "scenario.toml", "trace.txt"];
     assert_eq!(entries(dir.path()), names);
@@ -429,8 +437,8 @@ fn an_earlier_run_outlives_one_that_cannot_be_saved() {
 /// A new run replaces all files of the earlier one, so that a stale trace is not attributed to it.
 #[test]
 fn a_later_run_replaces_an_earlier_one() {
-    let dir = temp();
-    let out = text(dir.path());
+    let dir = temp_dir();
+    let out = path_str(dir.path());
     let ran = zabsim(["run", "zookeeper-335", "--out", out, "--trace"]);
     assert_eq!(ran.code, 0, "{ran:?}");
     let ran = zabsim(["run", "zookeeper-335", "--out", out]);
@@ -440,47 +448,50 @@ fn a_later_run_replaces_an_earlier_one() {
     assert_eq!(zabsim(["replay", out]).code, 0);
 }
 
-/// Other files need `--force`, because another run may be the only record of a failure, and a
-/// `scenario.toml` may be the user's own work.
+/// Overwriting unrelated files needs `--force`, because another run may be the only record of a
+/// failure, and a `scenario.toml` may be the user's own work.
 #[test]
-fn an_out_that_holds_something_else_is_refused_unless_forced() {
-    let dir = temp();
-    let out = text(dir.path());
+fn overwriting_unrelated_files_requires_force() {
+    let dir = temp_dir();
+    let out = path_str(dir.path());
     let other = ["run", "zookeeper-335", "--out", out, "--seed", "2"];
     let saved = saved_run(dir.path());
-    let before = fs::read(&saved).expect("reads");
-    refused(&zabsim(other), &["zookeeper-335, seed 1", "--force"]);
-    refused(
+    let before = fs::read(&saved).expect("the file is readable");
+    assert_rejected(&zabsim(other), &["zookeeper-335, seed 1", "--force"]);
+    assert_rejected(
         &zabsim(["run", "zookeeper-962", "--out", out]),
         &["a different run", "--force"],
     );
-    assert_eq!(fs::read(&saved).expect("reads"), before);
+    assert_eq!(fs::read(&saved).expect("the file is readable"), before);
     let ran = zabsim(other.into_iter().chain(["--force"]));
     assert_eq!(ran.code, 0, "{ran:?}");
-    assert_ne!(fs::read(&saved).expect("reads"), before);
+    assert_ne!(fs::read(&saved).expect("the file is readable"), before);
 
     for name in ["run.json", "scenario.toml", "history.jsonl", "trace.txt"] {
-        let dir = temp();
+        let dir = temp_dir();
         let mine = dir.path().join(name);
-        fs::write(&mine, "{\"mine\": 1}").expect("writes");
-        out_refused(dir.path(), &[name, "not part of a saved run", "--force"]);
+        fs::write(&mine, "{\"mine\": 1}").expect("the file is writable");
+        assert_out_rejected(dir.path(), &[name, "not part of a saved run", "--force"]);
         assert_eq!(entries(dir.path()), [name]);
-        assert_eq!(fs::read_to_string(&mine).expect("reads"), "{\"mine\": 1}");
+        assert_eq!(
+            fs::read_to_string(&mine).expect("the file is readable"),
+            "{\"mine\": 1}"
+        );
     }
-    refused(&zabsim(["run", "zookeeper-335", "--force"]), &["--out"]);
+    assert_rejected(&zabsim(["run", "zookeeper-335", "--force"]), &["--out"]);
 }
 
 #[cfg(target_os = "linux")]
 #[test]
-fn an_out_that_cannot_be_made() {
-    out_refused(Path::new("/proc/zabsim"), &["cannot write", "/proc/zabsim"]);
+fn an_output_directory_that_cannot_be_created_is_rejected() {
+    assert_out_rejected(Path::new("/proc/zabsim"), &["cannot write", "/proc/zabsim"]);
 }
 
 /// A full disk on stdout is an error, but a closed pipe is not.
 #[test]
 fn a_full_stdout_is_an_error_and_a_closed_pipe_is_not() {
-    struct Takes(std::io::ErrorKind);
-    impl std::io::Write for Takes {
+    struct FailingWriter(std::io::ErrorKind);
+    impl std::io::Write for FailingWriter {
         fn write(&mut self, _: &[u8]) -> std::io::Result<usize> {
             Err(self.0.into())
         }
@@ -506,7 +517,7 @@ fn a_full_stdout_is_an_error_and_a_closed_pipe_is_not() {
             (std::io::ErrorKind::StorageFull, 2),
             (std::io::ErrorKind::BrokenPipe, 0),
         ] {
-            let (mut out, mut err) = (Takes(kind), Vec::new());
+            let (mut out, mut err) = (FailingWriter(kind), Vec::new());
             let arguments = arguments.iter().map(Into::into);
             let output = &mut Output::new(&mut out, &mut err);
             assert_eq!(run_with(arguments, output), code, "{kind}");
@@ -520,8 +531,8 @@ fn a_full_stdout_is_an_error_and_a_closed_pipe_is_not() {
 /// mounting one.
 #[cfg(unix)]
 #[test]
-fn an_out_without_room_leaves_nothing_behind() {
-    let dir = temp();
+fn a_save_to_a_full_disk_leaves_no_files() {
+    let dir = temp_dir();
     let this = std::env::current_exe().expect("this test");
     let limited = r#"trap "" XFSZ; ulimit -f 2048; exec "$0" "$@""#;
     let output = Command::new("sh")
@@ -529,11 +540,11 @@ fn an_out_without_room_leaves_nothing_behind() {
         .arg(this)
         .args([
             "--exact",
-            "bad_input::save_without_room",
+            "bad_input::save_to_a_full_disk",
             "--ignored",
             "--nocapture",
         ])
-        .env(ROOM, dir.path())
+        .env(OUT_DIR_VARIABLE, dir.path())
         .output()
         .expect("a shell");
     let out = String::from_utf8_lossy(&output.stdout);
@@ -545,26 +556,27 @@ fn an_out_without_room_leaves_nothing_behind() {
     assert!(entries(dir.path()).is_empty(), "{:?}", entries(dir.path()));
 }
 
-const ROOM: &str = "ZABSIM_TEST_ROOM";
+/// The environment variable that passes the output directory to the child process.
+const OUT_DIR_VARIABLE: &str = "ZABSIM_TEST_ROOM";
 
 #[test]
-#[ignore = "the other process of `an_out_without_room_leaves_nothing_behind`"]
-fn save_without_room() {
-    let Some(dir) = std::env::var_os(ROOM) else {
+#[ignore = "the child process of `a_save_to_a_full_disk_leaves_no_files`"]
+fn save_to_a_full_disk() {
+    let Some(dir) = std::env::var_os(OUT_DIR_VARIABLE) else {
         return;
     };
     let out = Path::new(&dir).join("new/deep");
-    let ran = zabsim(["run", "leader-crash", "--out", text(&out)]);
+    let ran = zabsim(["run", "leader-crash", "--out", path_str(&out)]);
     println!("\nexit code {}: {}", ran.code, ran.err);
 }
 
 /// A failed save removes the directories that it created.
 #[test]
 fn a_failed_save_removes_the_directories_it_created() {
-    let dir = temp();
+    let dir = temp_dir();
     // The last component is too long to create, but its parent is not.
     let out = dir.path().join("made").join("x".repeat(300));
-    out_refused(&out, &["cannot write"]);
+    assert_out_rejected(&out, &["cannot write"]);
     assert!(entries(dir.path()).is_empty(), "{:?}", entries(dir.path()));
 }
 
@@ -608,8 +620,9 @@ fn mangled_scenarios_are_read_or_refused_but_never_panic() {
         match Scenario::parse("mangled.toml", &text.join("\n")) {
             Ok(scenario) => {
                 read += 1;
-                let drawn = scenario.draw(1);
-                zabsim::validate(&drawn.plan).expect("what was read and drawn can be run");
+                let generated = scenario.draw(1);
+                zabsim::validate(&generated.plan)
+                    .expect("a parsed scenario generates a valid plan");
             }
             Err(error) => {
                 refused += 1;
@@ -625,17 +638,17 @@ fn mangled_scenarios_are_read_or_refused_but_never_panic() {
 
 /// A corrupt journal line is skipped and reported, and the other runs are still read.
 #[test]
-fn a_damaged_line_of_a_journal_is_left_out() {
+fn a_corrupt_journal_line_is_skipped() {
     let released = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/data/released/night/campaign.jsonl"
     );
     let whole = fs::read_to_string(released).expect("a journal");
-    let dir = temp();
+    let dir = temp_dir();
     let journal = dir.path().join("campaign.jsonl");
     let merged = |lines: &str| {
-        fs::write(&journal, lines).expect("writes");
-        let ran = zabsim(["merge", text(&journal), "--json"]);
+        fs::write(&journal, lines).expect("the file is writable");
+        let ran = zabsim(["merge", path_str(&journal), "--json"]);
         let summary: serde_json::Value = serde_json::from_str(&ran.out).expect("a summary");
         (summary["runs"].as_u64().expect("a number"), ran.err)
     };
@@ -652,17 +665,17 @@ fn a_damaged_line_of_a_journal_is_left_out() {
     );
 
     // A campaign without runs cannot be exported.
-    fs::write(&journal, format!("{}\n", lines[0])).expect("writes");
+    fs::write(&journal, format!("{}\n", lines[0])).expect("the file is writable");
     let out = dir.path().join("tables.sqlite");
     let report = [
         "report",
-        text(&journal),
+        path_str(&journal),
         "--format",
         "sqlite",
         "--out",
-        text(&out),
+        path_str(&out),
     ];
-    refused(&zabsim(report), &["contains no runs to report"]);
+    assert_rejected(&zabsim(report), &["contains no runs to report"]);
     assert!(!out.exists(), "something was written");
 }
 
@@ -674,12 +687,12 @@ fn a_journal_without_a_valid_run_reports_each_line() {
         "/data/released/night/campaign.jsonl"
     );
     let whole = fs::read_to_string(released).expect("a journal");
-    let dir = temp();
+    let dir = temp_dir();
     let journal = dir.path().join("campaign.jsonl");
     let out = dir.path().join("made");
-    let (journal, out) = (text(&journal), text(&out));
-    let each = |lines: &[String], code: i32| {
-        fs::write(journal, lines.join("\n") + "\n").expect("writes");
+    let (journal, out) = (path_str(&journal), path_str(&out));
+    let assert_commands = |lines: &[String], code: i32| {
+        fs::write(journal, lines.join("\n") + "\n").expect("the file is writable");
         for command in [
             vec!["merge", journal],
             vec!["report", journal, "--out", out],
@@ -700,17 +713,17 @@ fn a_journal_without_a_valid_run_reports_each_line() {
     let mut lines: Vec<String> = whole.lines().take(4).map(Into::into).collect();
     let half = lines[2].len() / 2;
     lines[2].truncate(half);
-    each(&lines, 0);
+    assert_commands(&lines, 0);
     for line in &mut lines[1..] {
         line.truncate(line.len() - 1);
     }
-    each(&lines, 1);
+    assert_commands(&lines, 1);
 }
 
 /// Windows encodings and line endings do not change a scenario, and neither does its file name.
 #[cfg(target_os = "linux")]
 #[test]
-fn a_scenario_is_read_as_editors_save_it() {
+fn a_scenario_may_have_a_windows_encoding() {
     use std::ffi::OsString;
     use std::os::unix::ffi::OsStringExt;
     let small = concat!(env!("CARGO_MANIFEST_DIR"), "/data/released/small.toml");
@@ -719,12 +732,12 @@ fn a_scenario_is_read_as_editors_save_it() {
     let marked = format!("\u{feff}{windows}");
     let utf16 = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let saved = [marked.clone().into_bytes(), utf16];
-    let dir = temp();
+    let dir = temp_dir();
     let file = dir
         .path()
         .join(OsString::from_vec(b"sm\xffall.toml".to_vec()));
     for bytes in saved {
-        fs::write(&file, bytes).expect("writes");
+        fs::write(&file, bytes).expect("the file is writable");
         let arguments = [OsString::from("zabsim"), "run".into(), file.clone().into()];
         let (mut out, mut err) = (Vec::new(), Vec::new());
         let code = run_with(arguments, &mut Output::new(&mut out, &mut err));
@@ -735,12 +748,12 @@ fn a_scenario_is_read_as_editors_save_it() {
 /// User-supplied text cannot inject terminal escapes or CI workflow commands.
 #[test]
 fn user_text_cannot_inject_terminal_or_ci_commands() {
-    let dir = temp();
-    let file = scenario(
+    let dir = temp_dir();
+    let file = write_scenario(
         &dir,
         "name = \"a\\u001b[31m\\n::error::b\"\nabout = \"Bad.\"\nnope = 1\n",
     );
-    let ran = zabsim(["run", text(&file)]);
+    let ran = zabsim(["run", path_str(&file)]);
     assert_eq!(ran.code, 2);
     let name = "\u{1b}[31m\n::error::x";
     let unknown = zabsim(["run", name]);
@@ -755,14 +768,14 @@ fn user_text_cannot_inject_terminal_or_ci_commands() {
 
 #[test]
 fn user_text_is_escaped_in_a_saved_trace() {
-    let dir = temp();
-    let file = scenario(
+    let dir = temp_dir();
+    let file = write_scenario(
         &dir,
         "name = 'x'\nduration = '2s'\n[[fault]]\nlabel = \"a\\u001b[31m\\n::error::b\"\n\
          at = '1s'\ndo = { crash = 'leader' }\n",
     );
     let saved = dir.path().join("saved");
-    let ran = zabsim(["run", text(&file), "--trace", "--out", text(&saved)]);
+    let ran = zabsim(["run", path_str(&file), "--trace", "--out", path_str(&saved)]);
     assert_eq!(ran.code, 0, "{ran:?}");
     let trace = std::fs::read_to_string(saved.join("trace.txt")).expect("a trace");
     assert!(trace.contains("error::b"));

@@ -13,9 +13,9 @@ use zabsim_types::run::RunReport;
 #[test]
 fn every_bug_has_an_injection_point() {
     let mut sources = String::new();
-    for folder in ["sim/zab", "sim/server", "sim/client", "scenarios/workloads"] {
+    for crate_dir in ["sim/zab", "sim/server", "sim/client", "scenarios/workloads"] {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-        read_all(&Path::new(root).join(folder).join("src"), &mut sources);
+        append_sources(&Path::new(root).join(crate_dir).join("src"), &mut sources);
     }
     let lines = sources.lines().map(str::trim);
     let declared: Vec<&str> = lines.filter(|line| line.contains(" unless ")).collect();
@@ -23,29 +23,29 @@ fn every_bug_has_an_injection_point() {
         let end = format!(" unless {bug:?};");
         let rules = declared.iter().filter_map(|line| line.strip_suffix(&end));
         let rules: Vec<&str> = rules.collect();
-        let is_asked = |rule: &&str| {
+        let is_queried = |rule: &&str| {
             sources.contains(&format!(".{rule}()")) || sources.contains(&format!("Bugs::{rule}"))
         };
         assert!(
-            rules.iter().any(is_asked),
+            rules.iter().any(is_queried),
             "{bug}: no code queries {rules:?}"
         );
     }
 }
 
-fn read_all(dir: &Path, out: &mut String) {
+fn append_sources(dir: &Path, out: &mut String) {
     for entry in fs::read_dir(dir).expect("a directory of sources") {
-        let path = entry.expect("it can be read").path();
+        let path = entry.expect("the directory is readable").path();
         if path.is_dir() {
-            read_all(&path, out);
+            append_sources(&path, out);
         } else {
-            *out += &fs::read_to_string(path).expect("text");
+            *out += &fs::read_to_string(path).expect("a valid string");
         }
     }
 }
 
 /// One bug per component, with the check that detects it.
-const CAUGHT: &[(&str, &str)] = &[
+const SAMPLE_BUGS: &[(&str, &str)] = &[
     ("ZOOKEEPER-4643", "durability-before-ack"),
     ("zab#commit-order", "no-illegal-event"),
     ("applies-proposals", "integrity"),
@@ -56,7 +56,7 @@ const CAUGHT: &[(&str, &str)] = &[
 
 #[test]
 fn injected_bugs_are_detected_and_reported() {
-    for (bug, check) in CAUGHT {
+    for (bug, check) in SAMPLE_BUGS {
         let ran = zabsim(["run", "standard", "--seeds", "1..2", "--bug", bug]);
         assert_eq!(ran.code, 1, "{bug}: {ran:?}");
         let caught = ran.out.matches(&format!("fail  {check}: ")).count();
@@ -78,18 +78,18 @@ fn injected_bugs_are_detected_and_reported() {
 /// it injects them again.
 #[test]
 fn a_saved_run_records_and_replays_its_injected_bugs() {
-    let home = tempfile::tempdir().expect("a directory");
-    let saved = home.path().join("saved");
+    let dir = tempfile::tempdir().expect("a directory");
+    let saved = dir.path().join("saved");
     let saved = saved.to_str().expect("UTF-8");
     let out = ["--seed", "1", "--out", saved];
     // This scenario creates no containers, so the first bug's injection point is never reached.
-    let planted = [
+    let bug_flags = [
         "--bug",
         "container-swept-early",
         "--bug",
         "applies-proposals",
     ];
-    let ran = zabsim(["run", "leader-crash"].iter().chain(&out).chain(&planted));
+    let ran = zabsim(["run", "leader-crash"].iter().chain(&out).chain(&bug_flags));
     assert_eq!(ran.code, 1, "{ran:?}");
     let read = || -> RunReport {
         let text = fs::read_to_string(format!("{saved}/run.json")).expect("a saved run");
@@ -122,7 +122,7 @@ fn an_unknown_bug_is_rejected() {
 
 /// The manual's table matches the stored results.
 #[test]
-fn the_page_of_bugs_has_the_table_of_the_results() {
+fn the_manuals_bug_table_is_current() {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/bugs.md");
     let results = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/results/bugs.json");
     let page = fs::read_to_string(page).expect("the page");
@@ -162,7 +162,7 @@ fn failing_report(bug: Bug) -> RunReport {
     script.plan.bugs = InjectedBugs::of(&[bug]);
     let mut reports = (1..=20).map(|seed| run_scenario(&script, &name, seed, false).report);
     let report = reports.find(|report| Fingerprint::of(report).is_some());
-    report.expect("a script shows its bug")
+    report.expect("the script exposes its bug")
 }
 
 /// The same report with other words in every message, check detail and timeline entry.
@@ -178,13 +178,13 @@ fn reworded(report: &RunReport) -> RunReport {
 }
 
 /// Stored journals and `--after` identify failures by these fingerprints. Rewording a message must
-/// not change this snapshot, and failures that commit 4983420 told apart must stay distinct.
+/// not change this snapshot, and failures that commit 4983420 distinguished must stay distinct.
 #[test]
 fn the_failures_of_the_scripts_keep_their_fingerprints() {
     let released = include_str!("../../data/released-4983420/bug-fingerprints.txt");
     let found = spread(Bug::ALL, 2, |bug| {
         let report = failing_report(*bug);
-        let found = Fingerprint::of(&report).expect("it fails");
+        let found = Fingerprint::of(&report).expect("the run fails");
         assert!(report.cause().is_some(), "{bug}: {found}");
         assert_eq!(
             Fingerprint::of(&reworded(&report)),

@@ -10,32 +10,32 @@ use zabsim_tests::{spread, zabsim};
 use zabsim_types::run::Verdict;
 
 /// Runs a scenario and returns the path of its saved history.
-fn saved(scenario: &str, seed: u64) -> (TempDir, PathBuf) {
+fn save_history(scenario: &str, seed: u64) -> (TempDir, PathBuf) {
     let dir = tempfile::tempdir().expect("a directory");
     let out = dir.path().join("run");
-    let (seed, path) = (seed.to_string(), out.to_str().expect("the name is text"));
+    let (seed, path) = (seed.to_string(), out.to_str().expect("a UTF-8 path"));
     let ran = zabsim(["run", scenario, "--seed", &seed, "--out", path]);
     assert_eq!(ran.code, 0, "{scenario} {seed}: {ran:?}");
     let history = out.join("history.jsonl");
     (dir, history)
 }
 
-fn recording(scenario: &str, seed: u64) -> Recording {
-    let (_dir, history) = saved(scenario, seed);
-    let file = fs::File::open(history).expect("it was saved");
+fn record_history(scenario: &str, seed: u64) -> Recording {
+    let (_dir, history) = save_history(scenario, seed);
+    let file = fs::File::open(history).expect("the run was saved");
     read(file, &mut |_| {}).expect("a history")
 }
 
-fn checked(recording: &Recording) -> Judged {
+fn check_without_log(recording: &Recording) -> Judged {
     let settings = Settings {
         without_log: true,
         ..Settings::default()
     };
-    judge(recording, &settings).expect("completions fit")
+    judge(recording, &settings).expect("every completion matches an invocation")
 }
 
-/// With seed 70 of `standard`, a session's last entry is a notification, so its end must be placed
-/// after that.
+/// With seed 70 of `standard`, a session's last entry is a notification, so the reconstructed log
+/// must close the session after that notification.
 #[test]
 fn no_legal_history_is_refused() {
     let mut runs: Vec<(&str, u64)> = vec![("standard", 70), ("reconnect-storm", 117)];
@@ -43,7 +43,7 @@ fn no_legal_history_is_refused() {
         runs.extend([("standard", seed), ("reconnect-storm", seed)]);
     }
     spread(&runs, 2, |(scenario, seed)| {
-        let checked = checked(&recording(scenario, *seed));
+        let checked = check_without_log(&record_history(scenario, *seed));
         let (verdict, why) = (checked.verdict(), (&checked.conflict, &checked.doubt));
         assert_eq!(verdict, Verdict::Pass, "{scenario} {seed}: {why:?}");
     });
@@ -51,7 +51,7 @@ fn no_legal_history_is_refused() {
 
 /// Whether `what` concerns state that only the client has. No server state records a client's
 /// watches.
-fn is_of_the_client(what: &str) -> bool {
+fn is_client_only_state(what: &str) -> bool {
     what.contains("RemoveWatches") || what.contains("CheckWatches")
 }
 
@@ -60,19 +60,19 @@ fn is_of_the_client(what: &str) -> bool {
 fn corrupted_histories_are_refused_without_their_log() {
     let runs = [("standard", 1), ("standard", 4), ("reconnect-storm", 2)];
     let counts = spread(&runs, 2, |(scenario, seed)| {
-        let recording = recording(scenario, *seed);
+        let recording = record_history(scenario, *seed);
         let mutator = Mutator::new(&recording.events).expect("a history");
         let mut counts = [0; 3];
         for kind in Corruption::ALL {
             let Some(corrupted) = mutator.corrupt(kind, *seed) else {
                 continue;
             };
-            if corrupted.may_be_legal.is_some() || is_of_the_client(&corrupted.what) {
+            if corrupted.may_be_legal.is_some() || is_client_only_state(&corrupted.what) {
                 continue;
             }
-            let mut spoilt = recording.clone();
-            spoilt.events = corrupted.events;
-            match checked(&spoilt).verdict() {
+            let mut modified = recording.clone();
+            modified.events = corrupted.events;
+            match check_without_log(&modified).verdict() {
                 Verdict::Fail => counts[0] += 1,
                 Verdict::Undecided => counts[1] += 1,
                 _ => panic!("{scenario} {seed}, {kind:?}: {}", corrupted.what),
@@ -93,7 +93,7 @@ fn corrupted_histories_are_refused_without_their_log() {
 /// Each contradiction lists only the necessary operations, with their lines and in scenario syntax.
 #[test]
 fn contradictions_are_readable() {
-    let recording = recording("standard", 1);
+    let recording = record_history("standard", 1);
     let mutator = Mutator::new(&recording.events).expect("a history");
     for (kind, check, words) in [
         (Corruption::WrongVersion, "", "version"),
@@ -104,35 +104,35 @@ fn contradictions_are_readable() {
         (Corruption::WatchTwice, "watches", "received Node"),
         (Corruption::ResurrectedEphemeral, "", ""),
     ] {
-        for draw in 0..4 {
-            let Some(corrupted) = mutator.corrupt(kind, draw) else {
+        for seed in 0..4 {
+            let Some(corrupted) = mutator.corrupt(kind, seed) else {
                 continue;
             };
             if corrupted.may_be_legal.is_some() {
                 continue;
             }
-            let mut spoilt = recording.clone();
-            spoilt.events = corrupted.events;
-            let checked = checked(&spoilt);
+            let mut modified = recording.clone();
+            modified.events = corrupted.events;
+            let checked = check_without_log(&modified);
             let Some(conflict) = checked.conflict else {
-                assert_eq!(checked.verdict(), Verdict::Undecided, "{kind:?} {draw}");
+                assert_eq!(checked.verdict(), Verdict::Undecided, "{kind:?} {seed}");
                 continue;
             };
             let parts = conflict.parts.iter().map(ToString::to_string);
             let mut text = conflict.sentence.clone();
             parts.for_each(|part| text.push_str(&part));
-            for (what, given, due) in &conflict.differences {
-                text.push_str(&format!("{what}: {given}; {due}"));
+            for (what, actual, expected) in &conflict.differences {
+                text.push_str(&format!("{what}: {actual}; {expected}"));
             }
             assert!(
                 conflict.check.contains(check),
-                "{kind:?} {draw}: {conflict:?}"
+                "{kind:?} {seed}: {conflict:?}"
             );
-            assert!(text.contains(words), "{kind:?} {draw}: {conflict:?}");
+            assert!(text.contains(words), "{kind:?} {seed}: {conflict:?}");
             let count = conflict.parts.len();
-            assert!((1..=5).contains(&count), "{kind:?} {draw}: {conflict:?}");
+            assert!((1..=5).contains(&count), "{kind:?} {seed}: {conflict:?}");
             for dump in ["Stat {", "Some(", "Ok(", "ZPath", "Zxid("] {
-                assert!(!text.contains(dump), "{kind:?} {draw}: {text}");
+                assert!(!text.contains(dump), "{kind:?} {seed}: {text}");
             }
             assert!(conflict.parts.iter().all(|part| part.line > 0));
         }

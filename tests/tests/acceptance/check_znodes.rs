@@ -9,6 +9,7 @@ use zabsim_scenarios::library::{self, Entry, LIBRARY};
 use zabsim_tests::{Ran, zabsim};
 use zabsim_types::run::Verdict;
 
+/// The histories that were recorded from real ZooKeeper servers.
 const RECORDED: [&str; 9] = [
     "r01-seq-1c-1n",
     "r02-calm-5c-1n",
@@ -21,21 +22,21 @@ const RECORDED: [&str; 9] = [
     "r13-v380-killleader-10c-3n",
 ];
 
-fn recorded(name: &str) -> PathBuf {
+fn recorded_path(name: &str) -> PathBuf {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("../model/tests/data/histories");
     data.join(format!("{name}.jsonl.gz"))
 }
 
-fn check(file: &Path, more: &[&str]) -> Ran {
-    let file = file.to_str().expect("the name is text");
-    zabsim([&["check", file], more].concat())
+fn check(file: &Path, options: &[&str]) -> Ran {
+    let file = file.to_str().expect("a UTF-8 path");
+    zabsim([&["check", file], options].concat())
 }
 
 /// Saves a run of `scenario` in the subdirectory `run` of a temporary directory.
-fn run_of(scenario: &str) -> tempfile::TempDir {
+fn save_run(scenario: &str) -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("a directory");
     let out = dir.path().join("run");
-    let out = out.to_str().expect("the name is text");
+    let out = out.to_str().expect("a UTF-8 path");
     let ran = zabsim(["run", scenario, "--seed", "1", "--out", out]);
     assert_eq!(ran.code, 0, "{scenario}: {ran:?}");
     dir
@@ -46,14 +47,14 @@ fn history_of(dir: &tempfile::TempDir) -> PathBuf {
 }
 
 #[test]
-fn histories_of_real_servers_are_understood_and_legal() {
+fn histories_of_real_servers_are_legal() {
     for name in RECORDED {
-        let ran = check(&recorded(name), &[]);
+        let ran = check(&recorded_path(name), &[]);
         assert_eq!(ran.code, 0, "{name}: {ran:?}");
         assert!(ran.out.contains("znodes, recorded from "), "{name}");
         assert!(ran.out.contains("  legal: all "), "{name}: {}", ran.out);
     }
-    let ran = check(&recorded("r05-killleader-10c-3n"), &[]);
+    let ran = check(&recorded_path("r05-killleader-10c-3n"), &[]);
     for part in [
         "znodes, recorded from 3 servers of version 3.9.5\n",
         "8041 operations of 13 clients in 13 sessions over 53.",
@@ -69,10 +70,10 @@ fn histories_of_real_servers_are_understood_and_legal() {
 /// The history of every library scenario is legal with and without its log, except for scenarios
 /// that expect a violation.
 #[test]
-fn the_histories_of_our_own_runs_are_legal() {
+fn histories_of_simulated_runs_are_legal() {
     let mut legal = 0;
     for (Entry { name, .. }, run) in LIBRARY.iter().zip(first_runs()) {
-        let scenario = library::find(name).expect("it is in the library");
+        let scenario = library::find(name).expect("a library scenario");
         if scenario.expect.verdict == Verdict::Fail {
             continue;
         }
@@ -85,8 +86,8 @@ fn the_histories_of_our_own_runs_are_legal() {
             assert_eq!(file["model"], "znode");
             assert_eq!(file["format"], "a run of zabsim");
             assert_eq!(file["log"]["saved"], saved, "{name}");
-            let of_checks = file["checks"].as_array().expect("a list");
-            assert!(of_checks.iter().all(|check| check["verdict"] == "pass"));
+            let checks = file["checks"].as_array().expect("a list");
+            assert!(checks.iter().all(|check| check["verdict"] == "pass"));
             assert_eq!(file["longest_prefix"], file["operations"]["answered"]);
         }
         legal += 1;
@@ -102,18 +103,21 @@ fn is_txn(line: &str) -> bool {
 /// history.
 #[test]
 fn a_saved_log_is_verified() {
-    let dir = run_of("leader-crash");
+    let dir = save_run("leader-crash");
     let file = history_of(&dir);
     let ran = check(&file, &[]);
     assert_eq!(ran.code, 0, "{ran:?}");
     let printed = " follow from the saved log of ";
     assert!(ran.out.contains(printed), "{}", ran.out);
-    let text = fs::read_to_string(&file).expect("it was saved");
-    let of_session = |line: &&str| is_txn(line) && line.contains("\"timeout_ms\":");
-    let line = text.lines().find(of_session).expect("a session was made");
+    let text = fs::read_to_string(&file).expect("the run was saved");
+    let is_create_session = |line: &&str| is_txn(line) && line.contains("\"timeout_ms\":");
+    let line = text
+        .lines()
+        .find(is_create_session)
+        .expect("the log creates a session");
     let mut txn: Value = serde_json::from_str(line).expect("JSON");
     txn["committed"]["what"]["timeout_ms"] = Value::from(7);
-    fs::write(&file, text.replace(line, &txn.to_string())).expect("it can be written");
+    fs::write(&file, text.replace(line, &txn.to_string())).expect("the file is writable");
     let ran = check(&file, &[]);
     assert_eq!(ran.code, 1, "{ran:?}");
     let printed = "NOT LEGAL (sessions): session 0x";
@@ -124,9 +128,10 @@ fn a_saved_log_is_verified() {
     assert!(ran.out.contains(" follow from one log of "), "{}", ran.out);
 }
 
-/// Copies the history and corrupts its first read of version 3.
-fn spoilt(history: &Path) -> (tempfile::TempDir, PathBuf, usize) {
-    let text = fs::read_to_string(history).expect("it was saved");
+/// Copies the history and corrupts its first read of version 3. Returns the copy's directory, its
+/// path and the number of the corrupted line.
+fn corrupt_a_read(history: &Path) -> (tempfile::TempDir, PathBuf, usize) {
+    let text = fs::read_to_string(history).expect("the run was saved");
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let reads = |line: &String| {
         line.contains("\"type\":\"ok\"")
@@ -140,14 +145,14 @@ fn spoilt(history: &Path) -> (tempfile::TempDir, PathBuf, usize) {
     lines[at] = lines[at].replace("\"version\":3,", "\"version\":2,");
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("spoilt.jsonl");
-    fs::write(&path, lines.join("\n") + "\n").expect("writes");
+    fs::write(&path, lines.join("\n") + "\n").expect("the file is writable");
     (dir, path, at + 1)
 }
 
 #[test]
 fn a_wrong_response_is_shown_with_the_expected_one() {
-    let dir = run_of("standard");
-    let (_dir, path, line) = spoilt(&history_of(&dir));
+    let dir = save_run("standard");
+    let (_dir, path, line) = corrupt_a_read(&history_of(&dir));
     let ran = check(&path, &[]);
     assert_eq!(ran.code, 1, "{ran:?}");
     for part in [
@@ -165,13 +170,13 @@ fn a_wrong_response_is_shown_with_the_expected_one() {
     let file = &value["files"][0];
     assert_eq!(file["verdict"], "fail");
     assert_eq!(file["check"], "snapshot-reads");
-    let of_checks = file["checks"].as_array().expect("a list");
-    for check in of_checks {
-        let due = match check["name"].as_str().expect("text") {
+    let checks = file["checks"].as_array().expect("a list");
+    for check in checks {
+        let expected = match check["name"].as_str().expect("a valid string") {
             "write-order" | "snapshot-reads" => "fail",
             _ => "undecided",
         };
-        assert_eq!(check["verdict"], due, "no log explains all: {check}");
+        assert_eq!(check["verdict"], expected, "no log explains all: {check}");
     }
     assert_eq!(file["operation"]["answer_line"], line);
     assert!(file["operation"]["line"].as_u64() < Some(line as u64));
@@ -181,11 +186,11 @@ fn a_wrong_response_is_shown_with_the_expected_one() {
         (&"version".into(), &"2".into(), &"3".into())
     );
     let parts = file["contradiction"].as_array().expect("a list");
-    assert_eq!(parts.len(), 2, "the read, and who set what it read");
+    assert_eq!(parts.len(), 2, "the read and the write that it observed");
     assert!(
         parts[0]["asked"]
             .as_str()
-            .expect("text")
+            .expect("a valid string")
             .starts_with("{ set = ")
     );
     let prefix = file["longest_prefix"].as_u64().expect("a number");
@@ -195,7 +200,7 @@ fn a_wrong_response_is_shown_with_the_expected_one() {
 
 #[test]
 fn an_exhausted_search_reports_its_progress() {
-    let dir = run_of("session-expiry-storm");
+    let dir = save_run("session-expiry-storm");
     let ran = check(&history_of(&dir), &["--effort", "0", "--without-log"]);
     assert_eq!(ran.code, 6, "{ran:?}");
     assert!(
@@ -218,10 +223,11 @@ fn an_exhausted_search_reports_its_progress() {
 }
 
 #[test]
-fn other_models_are_not_taken_for_znodes_nor_the_other_way_round() {
+fn a_model_that_does_not_match_the_history_is_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("register.edn");
-    fs::write(&path, "{:process 0, :type :invoke, :f :read, :value nil}\n").expect("writes");
+    fs::write(&path, "{:process 0, :type :invoke, :f :read, :value nil}\n")
+        .expect("the file is writable");
     let ran = check(&path, &["--model", "znode"]);
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(
@@ -229,24 +235,24 @@ fn other_models_are_not_taken_for_znodes_nor_the_other_way_round() {
         "{}",
         ran.err
     );
-    let ran = check(&recorded(RECORDED[0]), &["--model", "register"]);
+    let ran = check(&recorded_path(RECORDED[0]), &["--model", "register"]);
     assert_eq!(ran.code, 2, "{ran:?}");
 }
 
 /// A saved history has an end marker with counts, so truncation and missing lines are detected.
 #[test]
-fn a_run_that_was_cut_off_is_refused() {
-    let dir = run_of("leader-crash");
+fn a_truncated_saved_history_is_rejected() {
+    let dir = save_run("leader-crash");
     let file = history_of(&dir);
     let ran = check(&file, &[]);
     assert_eq!(ran.code, 0, "{ran:?}");
     let printed = "see run.json for the faults";
     assert!(ran.out.contains(printed), "{}", ran.out);
-    let text = fs::read_to_string(&file).expect("it was saved");
+    let text = fs::read_to_string(&file).expect("the run was saved");
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let count = lines.len();
     for kept in [1, count / 2, count - 1] {
-        fs::write(&file, lines[..kept].concat()).expect("it can be written");
+        fs::write(&file, lines[..kept].concat()).expect("the file is writable");
         let ran = check(&file, &[]);
         assert_eq!(ran.code, 2, "{ran:?}");
         let printed = format!(
@@ -256,10 +262,12 @@ fn a_run_that_was_cut_off_is_refused() {
         assert!(ran.err.contains(&printed), "{}", ran.err);
     }
     // Remove a line that no other line refers to.
-    let is_free = |line: &&str| line.contains("\"type\":\"session\"");
-    let free = lines.iter().position(is_free).expect("sessions");
-    let without = [&lines[..free], &lines[free + 1..]].concat().concat();
-    fs::write(&file, without).expect("it can be written");
+    let is_unreferenced = |line: &&str| line.contains("\"type\":\"session\"");
+    let unreferenced = lines.iter().position(is_unreferenced).expect("sessions");
+    let without = [&lines[..unreferenced], &lines[unreferenced + 1..]]
+        .concat()
+        .concat();
+    fs::write(&file, without).expect("the file is writable");
     let ran = check(&file, &[]);
     assert_eq!(ran.code, 2, "{ran:?}");
     // The header, the last line and the log's lines are not events.
@@ -272,7 +280,7 @@ fn a_run_that_was_cut_off_is_refused() {
     assert!(ran.err.contains(&printed), "{}", ran.err);
     let first = lines.iter().position(|line| is_txn(line)).expect("a log");
     let without = [&lines[..first], &lines[first + 1..]].concat().concat();
-    fs::write(&file, without).expect("it can be written");
+    fs::write(&file, without).expect("the file is writable");
     let ran = check(&file, &["--without-log"]);
     assert_eq!(ran.code, 2, "{ran:?}");
     let printed = format!(
@@ -284,11 +292,11 @@ fn a_run_that_was_cut_off_is_refused() {
 
 /// A truncated gzip file is reported with the line.
 #[test]
-fn a_history_that_is_cut_off_is_refused() {
-    let whole = fs::read(recorded(RECORDED[0])).expect("it is part of the sources");
+fn a_truncated_gzip_history_is_rejected() {
+    let whole = fs::read(recorded_path(RECORDED[0])).expect("the fixture exists");
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("half.jsonl.gz");
-    fs::write(&path, &whole[..whole.len() / 2]).expect("writes");
+    fs::write(&path, &whole[..whole.len() / 2]).expect("the file is writable");
     let ran = check(&path, &[]);
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.err.contains("half.jsonl.gz:"), "{}", ran.err);
@@ -303,16 +311,17 @@ fn a_history_that_is_cut_off_is_refused() {
 /// A pipe, which cannot be read twice, gives the same result as a file.
 #[cfg(unix)]
 #[test]
-fn a_pipe_is_read_as_a_file_is() {
+fn a_pipe_gives_the_same_result_as_a_file() {
     let dir = tempfile::tempdir().expect("a directory");
     let pipe = dir.path().join("pipe");
     let made = std::process::Command::new("mkfifo").arg(&pipe).status();
     assert!(made.expect("mkfifo").success());
-    let of_file = check(&recorded(RECORDED[0]), &["--json"]);
-    let of_pipe = std::thread::scope(|scope| {
-        let writer = scope.spawn(|| fs::copy(recorded(RECORDED[0]), &pipe).expect("it is read"));
+    let from_file = check(&recorded_path(RECORDED[0]), &["--json"]);
+    let from_pipe = std::thread::scope(|scope| {
+        let writer = scope
+            .spawn(|| fs::copy(recorded_path(RECORDED[0]), &pipe).expect("the pipe has a reader"));
         let ran = check(&pipe, &["--json"]);
-        writer.join().expect("it writes");
+        writer.join().expect("the writer does not panic");
         ran
     });
     let plain = |ran: &Ran| {
@@ -322,14 +331,14 @@ fn a_pipe_is_read_as_a_file_is() {
         assert!(file.remove("file").is_some() && file.remove("wall_ms").is_some());
         value
     };
-    assert_eq!(plain(&of_file), plain(&of_pipe));
+    assert_eq!(plain(&from_file), plain(&from_pipe));
 }
 
 /// Runs `check -` in a child process with the history as its stdin.
 #[test]
 fn the_standard_input_is_read() {
     let this = std::env::current_exe().expect("this test");
-    let history = fs::File::open(recorded(RECORDED[0])).expect("it is part of the sources");
+    let history = fs::File::open(recorded_path(RECORDED[0])).expect("the fixture exists");
     let output = std::process::Command::new(this)
         .args([
             "--exact",
@@ -358,15 +367,15 @@ fn check_standard_input() {
 /// Virtual time never goes backward, so a simulated history with decreasing times is invalid input.
 #[test]
 fn decreasing_times_in_a_simulated_history_are_invalid() {
-    let dir = run_of("leader-crash");
+    let dir = save_run("leader-crash");
     let file = history_of(&dir);
-    let text = fs::read_to_string(&file).expect("it was saved");
+    let text = fs::read_to_string(&file).expect("the run was saved");
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let last = lines.iter().position(|line| is_txn(line)).expect("a log") - 1;
     let mut event: Value = serde_json::from_str(&lines[last]).expect("JSON");
     event["time_us"] = Value::from(5);
     lines[last] = event.to_string();
-    fs::write(&file, lines.join("\n")).expect("it can be written");
+    fs::write(&file, lines.join("\n")).expect("the file is writable");
     let ran = check(&file, &[]);
     assert_eq!(ran.code, 2, "{ran:?}");
     let line = format!("history.jsonl:{}: the clock goes back by ", last + 1);
@@ -378,22 +387,24 @@ fn decreasing_times_in_a_simulated_history_are_invalid() {
     );
 }
 
-const FORMAT: &str = include_str!("../../../docs/reference/history-format.md");
+const FORMAT_REFERENCE: &str = include_str!("../../../docs/reference/history-format.md");
 
-fn checked(lines: &[&str]) -> Ran {
+fn check_lines(lines: &[&str]) -> Ran {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("history.jsonl");
-    fs::write(&file, lines.join("\n")).expect("writes");
+    fs::write(&file, lines.join("\n")).expect("the file is writable");
     check(&file, &[])
 }
 
 /// The manual's example is a legal history, and becomes illegal when it is corrupted.
 #[test]
 fn the_documented_example_is_a_history() {
-    let (_, rest) = FORMAT.split_once("```jsonl\n").expect("an example");
-    let (example, _) = rest.split_once("```").expect("which ends");
+    let (_, rest) = FORMAT_REFERENCE
+        .split_once("```jsonl\n")
+        .expect("an example");
+    let (example, _) = rest.split_once("```").expect("the code block is closed");
     let lines: Vec<&str> = example.lines().collect();
-    let ran = checked(&lines);
+    let ran = check_lines(&lines);
     assert_eq!(ran.code, 0, "{ran:?}");
     for part in [
         "znodes, recorded from one server of version 3.9.5",
@@ -405,20 +416,23 @@ fn the_documented_example_is_a_history() {
     }
     let stale = example.replace("\"data\":\"x\",\"stat\"", "\"data\":\"y\",\"stat\"");
     let stale: Vec<&str> = stale.lines().collect();
-    let ran = checked(&stale);
+    let ran = check_lines(&stale);
     assert_eq!(ran.code, 1, "{ran:?}");
     assert!(ran.out.contains("NOT LEGAL (snapshot-reads)"), "{ran:?}");
-    let without_end = checked(&lines[..lines.len() - 1]);
+    let without_end = check_lines(&lines[..lines.len() - 1]);
     assert_eq!(without_end.code, 2, "{without_end:?}");
 }
 
 /// The manual documents every operation and line type that a recording may contain.
 #[test]
-fn the_document_of_the_format_is_complete() {
+fn the_format_reference_is_complete() {
     let known = |line: &str, what: &str| {
-        let ran = checked(&[r#"{"type":"meta","time_ns":1}"#, line]);
+        let ran = check_lines(&[r#"{"type":"meta","time_ns":1}"#, line]);
         assert_eq!(ran.code, 2, "{ran:?}");
-        let (_, words) = ran.err.split_once(what).expect("what is known is said");
+        let (_, words) = ran
+            .err
+            .split_once(what)
+            .expect("the error lists the valid names");
         let words: Vec<String> = (words.lines().take(1).flat_map(|line| line.split(", ")))
             .map(str::to_owned)
             .collect();
@@ -433,7 +447,8 @@ fn the_document_of_the_format_is_complete() {
         r#"{"type":"flutter","process":0,"time_ns":2}"#,
         "unknown line type `flutter`; expected one of ",
     );
-    let (_, table) = (FORMAT.split_once("## Operations")).expect("a section of operations");
+    let (_, table) =
+        (FORMAT_REFERENCE.split_once("## Operations")).expect("a section of operations");
     let first_cells: String = (table.lines())
         .filter_map(|line| line.strip_prefix("| ")?.split(" | ").next())
         .collect();
@@ -443,8 +458,11 @@ fn the_document_of_the_format_is_complete() {
             "{operation} is in no row of: {first_cells}"
         );
     }
-    for of_line in types {
-        assert!(FORMAT.contains(&format!("`{of_line}`")), "{of_line}");
+    for line_type in types {
+        assert!(
+            FORMAT_REFERENCE.contains(&format!("`{line_type}`")),
+            "{line_type}"
+        );
     }
     let help = zabsim(["check", "--help"]);
     assert!(

@@ -11,7 +11,7 @@ use zabsim_tests::{Ran, spread, zabsim};
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/conformance/cases.jsonl");
 const CASES: &str = include_str!("../../data/conformance/cases.jsonl");
 /// Random cases, and small cases that cover gaps in the others.
-const MORE: [&str; 2] = [
+const EXTRA_CASES: [&str; 2] = [
     include_str!("../../data/conformance/random.jsonl"),
     include_str!("../../data/conformance/gaps.jsonl"),
 ];
@@ -28,18 +28,18 @@ fn the_model_agrees_on_every_case() {
 
 /// Covers several client placements and seeds, whereas the command replays each case once.
 #[test]
-fn an_ensemble_agrees_on_every_case_that_it_can_play() {
-    agrees_on_every_case(run_on_ensemble);
+fn an_ensemble_agrees_on_every_supported_case() {
+    assert_agrees_on_every_case(run_on_ensemble);
 }
 
 /// Uses the wire protocol over TCP, as clients of `zabsim serve` do.
 #[test]
 fn an_ensemble_agrees_on_the_same_cases_over_tcp() {
-    agrees_on_every_case(run_over_tcp);
+    assert_agrees_on_every_case(run_over_tcp);
 }
 
-fn agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
-    let files = MORE.iter().chain([&CASES]);
+fn assert_agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
+    let files = EXTRA_CASES.iter().chain([&CASES]);
     let cases: Vec<Case> = files
         .flat_map(|file| parse(file).expect("the recorded cases"))
         .collect();
@@ -55,7 +55,10 @@ fn agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
             OnEnsemble::Played(_) => {
                 for outcome in [&together, &apart] {
                     let OnEnsemble::Played(outcome) = outcome else {
-                        panic!("{}: played at one place and not at the other", case.id);
+                        panic!(
+                            "{}: replayed with only one of the client placements",
+                            case.id
+                        );
                     };
                     let differences = outcome.differences.iter();
                     wrong
@@ -69,25 +72,26 @@ fn agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
 }
 
 /// Writes the case `id` to its own file with `from` replaced by `to`.
-fn changed(id: &str, from: &str, to: &str) -> (TempDir, String) {
+fn write_modified_case(id: &str, from: &str, to: &str) -> (TempDir, String) {
     let name = format!("\"id\":\"{id}\"");
     let line = CASES.lines().find(|line| line.contains(&name)).expect(id);
     let changed = line.replacen(from, to, 1);
     assert_ne!(changed, line, "{id} has no {from}");
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("changed.jsonl");
-    fs::write(&file, changed).expect("it is written");
-    let file = file.to_str().expect("a temporary name is text").to_owned();
+    fs::write(&file, changed).expect("the file is written");
+    let file = file.to_str().expect("a UTF-8 path").to_owned();
     (dir, file)
 }
 
+/// Asserts that the output reports a difference in `field` of the case `id`.
 #[track_caller]
-fn differs(ran: &Ran, id: &str, place: &str) {
+fn assert_differs(ran: &Ran, id: &str, field: &str) {
     assert_eq!(ran.code, 1, "{id}: {ran:?}");
     assert!(ran.out.starts_with(&format!("{id}: ")), "{}", ran.out);
     let reported =
-        ran.out.contains(place) && ran.out.contains("expected") && ran.out.contains("got");
-    assert!(reported, "{place} is not in: {}", ran.out);
+        ran.out.contains(field) && ran.out.contains("expected") && ran.out.contains("got");
+    assert!(reported, "{field} is not in: {}", ran.out);
     assert!(ran.out.contains(": 0 agree, 1 differ"), "{}", ran.out);
 }
 
@@ -95,7 +99,7 @@ fn differs(ran: &Ran, id: &str, place: &str) {
 /// location.
 #[test]
 fn a_changed_response_is_detected() {
-    for (id, from, to, place) in [
+    for (id, from, to, field) in [
         (
             "seq-basic",
             "\"cversion\":4",
@@ -133,9 +137,9 @@ fn a_changed_response_is_detected() {
             "path",
         ),
     ] {
-        let (_dir, file) = changed(id, from, to);
-        differs(&zabsim(["conform", &file]), id, place);
-        differs(&zabsim(["conform", "--on", "ensemble", &file]), id, place);
+        let (_dir, file) = write_modified_case(id, from, to);
+        assert_differs(&zabsim(["conform", &file]), id, field);
+        assert_differs(&zabsim(["conform", "--on", "ensemble", &file]), id, field);
     }
 }
 
@@ -150,8 +154,8 @@ fn a_changed_response_is_detected_over_tcp() {
             "\"kind\":\"closed\"",
         ),
     ] {
-        let (_dir, file) = changed(id, from, to);
-        let text = fs::read_to_string(file).expect("it was written");
+        let (_dir, file) = write_modified_case(id, from, to);
+        let text = fs::read_to_string(file).expect("the output exists");
         for case in parse(&text).expect(id) {
             match run_over_tcp(&case, Placement::Apart, 1) {
                 OnEnsemble::Played(outcome) => assert_ne!(outcome.differences, [], "{id}"),
@@ -161,11 +165,11 @@ fn a_changed_response_is_detected_over_tcp() {
     }
 }
 
-/// The ensemble is tested too, except for standalone-only cases and for zxids without a rank, which
-/// only the model compares.
+/// Every change is tested on the model. The ensemble skips the cases that need a standalone server,
+/// and those whose changed zxid only the model compares.
 #[test]
 fn a_changed_response_of_the_newer_operations_is_detected() {
-    for (id, from, to, place) in [
+    for (id, from, to, field) in [
         ("acl-roundtrip", "\"me:x\"", "\"me:y\"", "acl"),
         ("acl-perm-bits", "\"err\":-102", "\"err\":0", "err"),
         (
@@ -217,37 +221,37 @@ fn a_changed_response_of_the_newer_operations_is_detected() {
         ("check-standalone", "\"zxid\":-1", "\"zxid\":2", "zxid"),
         ("pipe-ping", "\"xid\":-2", "\"xid\":3", "xid"),
     ] {
-        let (_dir, file) = changed(id, from, to);
-        differs(&zabsim(["conform", &file]), id, place);
-        let of_model = [
+        let (_dir, file) = write_modified_case(id, from, to);
+        assert_differs(&zabsim(["conform", &file]), id, field);
+        let model_only = [
             "watch-container-ttl",
             "sess-connect",
             "sys-reconfig",
             "check-standalone",
         ];
-        if !of_model.contains(&id) {
-            differs(&zabsim(["conform", "--on", "ensemble", &file]), id, place);
+        if !model_only.contains(&id) {
+            assert_differs(&zabsim(["conform", "--on", "ensemble", &file]), id, field);
         }
     }
 }
 
-/// A race may have only the outcomes that its title lists.
+/// A case with a race accepts only the outcomes that its title lists.
 #[test]
-fn a_race_may_end_either_way() {
+fn a_race_rejects_an_unlisted_outcome() {
     let id = "pipe-setacl-stale-parent";
-    let (_dir, file) = changed(
+    let (_dir, file) = write_modified_case(
         id,
         "\"err\":0,\"name\":\"OK\",\"zxid\":6",
         "\"err\":0,\"name\":\"OK\",\"zxid\":7",
     );
-    differs(&zabsim(["conform", &file]), id, "zxid");
+    assert_differs(&zabsim(["conform", &file]), id, "zxid");
 }
 
 #[test]
 fn bad_input_is_refused() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("bad.jsonl");
-    let name = file.to_str().expect("a temporary name is text");
+    let name = file.to_str().expect("a UTF-8 path");
     for (text, printed) in [
         ("", "the file contains no cases"),
         (
@@ -263,7 +267,7 @@ fn bad_input_is_refused() {
             "operation `fly`",
         ),
     ] {
-        fs::write(&file, text).expect("it is written");
+        fs::write(&file, text).expect("the file is written");
         let ran = zabsim(["conform", name]);
         assert_eq!((ran.code, &*ran.out), (2, ""), "{ran:?}");
         assert!(
@@ -279,13 +283,13 @@ fn bad_input_is_refused() {
 
 /// An invalid case does not prevent the others from being replayed.
 #[test]
-fn the_other_cases_of_a_file_are_played() {
+fn valid_cases_are_replayed_despite_an_invalid_one() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("mixed.jsonl");
     let first = CASES.lines().next().expect("there are cases");
     let bad = "{\"id\":\"x\",\"title\":\"t\",\"steps\":[{\"op\":\"fly\"}]}";
-    fs::write(&file, format!("{bad}\n{first}\n")).expect("it is written");
-    let ran = zabsim(["conform", file.to_str().expect("the name is text")]);
+    fs::write(&file, format!("{bad}\n{first}\n")).expect("the file is written");
+    let ran = zabsim(["conform", file.to_str().expect("a UTF-8 path")]);
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.out.contains(": 1 agree, 0 differ"), "{}", ran.out);
     let printed = ["mixed.jsonl:1: case x, step 1", "skipped a case"];
@@ -301,10 +305,16 @@ fn the_other_cases_of_a_file_are_played() {
 fn gzipped_cases_are_read() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("cases.jsonl.gz");
-    let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    packer.write_all(CASES.as_bytes()).expect("memory");
-    fs::write(&path, packer.finish().expect("memory")).expect("writes");
-    let packed = zabsim(["conform", path.to_str().expect("the name is text")]);
-    assert_eq!(packed, zabsim(["conform", FILE]));
-    assert_eq!(packed.code, 0);
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder
+        .write_all(CASES.as_bytes())
+        .expect("writing to a Vec cannot fail");
+    fs::write(
+        &path,
+        encoder.finish().expect("writing to a Vec cannot fail"),
+    )
+    .expect("the file is writable");
+    let from_gzip = zabsim(["conform", path.to_str().expect("a UTF-8 path")]);
+    assert_eq!(from_gzip, zabsim(["conform", FILE]));
+    assert_eq!(from_gzip.code, 0);
 }

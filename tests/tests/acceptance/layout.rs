@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const IN_ORDER: [&str; 26] = [
+const ACYCLIC_CRATES: [&str; 26] = [
     "model",
     "model/properties",
     "model/collections",
@@ -38,7 +38,7 @@ const IN_ORDER: [&str; 26] = [
 
 #[test]
 fn files_that_import_each_other_are_found() {
-    let in_order = [
+    let acyclic = [
         (
             "",
             "mod disk; mod plan; mod streams; mod world; pub use plan::Plan;",
@@ -58,7 +58,7 @@ fn files_that_import_each_other_are_found() {
             "pub fn now() { crate::disk::read(crate::Plan) }",
         ),
     ];
-    let files = in_order.map(|(module, text)| (module.to_string(), File::read(text)));
+    let files = acyclic.map(|(module, text)| (module.to_string(), File::read(text)));
     let mut imports = Imports {
         files: files.into(),
     };
@@ -80,11 +80,11 @@ fn files_that_import_each_other_are_found() {
 
 #[test]
 fn no_files_import_each_other() {
-    for folder in IN_ORDER {
-        let found = Imports::of(folder).cycles();
+    for directory in ACYCLIC_CRATES {
+        let found = Imports::of(directory).cycles();
         assert!(
             found.is_empty(),
-            "files or folders of {folder}/src import each other; move what they share into one of them, or below both:\n{}",
+            "files or directories of {directory}/src import each other; move what they share into one of them, or below both:\n{}",
             found.join("\n")
         );
     }
@@ -95,56 +95,62 @@ fn no_files_import_each_other() {
 #[test]
 fn directories_use_only_lower_layers() {
     for name in ["scenarios", "sim/server", "sim/simulator"] {
-        let text = std::fs::read_to_string(sources(name).join("lib.rs")).expect("a crate");
+        let text = std::fs::read_to_string(source_dir(name).join("lib.rs")).expect("a crate");
         let rows = text.lines().filter_map(|line| line.strip_prefix("//! | "));
         let rows: Vec<&str> = rows.filter_map(|row| row.split('|').next()).collect();
         let row = |module: &str| {
-            let names = [".rs", ""].map(|ending| format!("`{}{ending}`", folder(module)));
+            let names = [".rs", ""].map(|ending| format!("`{}{ending}`", top_level_module(module)));
             let found = rows
                 .iter()
                 .position(|row| names.iter().any(|name| row.contains(name)));
-            found.unwrap_or_else(|| panic!("{name}: the map in lib.rs lacks `{}`", folder(module)))
+            found.unwrap_or_else(|| {
+                panic!(
+                    "{name}: the table in lib.rs lacks `{}`",
+                    top_level_module(module)
+                )
+            })
         };
         let imports = Imports::of(name);
         for module in imports.files.keys().filter(|module| !module.is_empty()) {
-            for used in imports.used_by(module) {
+            for used in imports.dependencies_of(module) {
                 assert!(
                     row(module) <= row(used),
-                    "{name}: {module} uses {used}, which stands above it in the map of lib.rs"
+                    "{name}: {module} uses {used}, which is above it in the table in lib.rs"
                 );
             }
         }
     }
 }
 
-/// The code under test queries rules and never names a specific bug.
+/// Only `bugs.rs` and the crate root may name an injectable bug. Other code queries the rules that
+/// `bugs.rs` defines.
 #[test]
 fn only_one_file_of_a_crate_names_bugs() {
     for name in ["sim/client", "sim/server", "sim/zab"] {
         for (module, file) in Imports::of(name).files {
             let names_bug = file.paths.iter().flatten().any(|part| part == "Bug");
-            let may = ["", "bugs"].contains(&module.as_str());
+            let is_allowed = ["", "bugs"].contains(&module.as_str());
             assert!(
-                may || !names_bug,
+                is_allowed || !names_bug,
                 "{name}: {module} names a bug; add a rule to bugs.rs"
             );
         }
     }
 }
 
-fn sources(folder: &str) -> PathBuf {
+fn source_dir(directory: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    root.join(folder).join("src")
+    root.join(directory).join("src")
 }
 
 /// Reads the file of `module` and, recursively, of its submodules. The crate root is the module
 /// `""`.
-fn read(folder: &Path, module: &str, files: &mut BTreeMap<String, File>) {
+fn read(directory: &Path, module: &str, files: &mut BTreeMap<String, File>) {
     let places = match module {
-        "" => [folder.join("lib.rs"), PathBuf::new()],
+        "" => [directory.join("lib.rs"), PathBuf::new()],
         _ => [
-            folder.join(format!("{module}.rs")),
-            folder.join(module).join("mod.rs"),
+            directory.join(format!("{module}.rs")),
+            directory.join(module).join("mod.rs"),
         ],
     };
     // Skip a module with a `#[path]` attribute, whose file is elsewhere.
@@ -152,12 +158,12 @@ fn read(folder: &Path, module: &str, files: &mut BTreeMap<String, File>) {
         .iter()
         .find_map(|file| std::fs::read_to_string(file).ok())
     else {
-        assert!(!module.is_empty(), "no crate in {}", folder.display());
+        assert!(!module.is_empty(), "no crate in {}", directory.display());
         return;
     };
     let file = File::read(&text);
     for child in &file.children {
-        read(folder, &join(module, child), files);
+        read(directory, &join(module, child), files);
     }
     files.insert(module.to_string(), file);
 }
@@ -170,7 +176,7 @@ fn join(module: &str, child: &str) -> String {
 }
 
 /// Returns the top-level module that contains `module`.
-fn folder(module: &str) -> &str {
+fn top_level_module(module: &str) -> &str {
     module.split('/').next().unwrap_or_default()
 }
 
@@ -220,10 +226,10 @@ struct Imports {
 }
 
 impl Imports {
-    /// Reads the crate in `folder`.
-    fn of(folder: &str) -> Imports {
+    /// Reads the crate in `directory`.
+    fn of(directory: &str) -> Imports {
         let mut files = BTreeMap::new();
-        read(&sources(folder), "", &mut files);
+        read(&source_dir(directory), "", &mut files);
         Imports { files }
     }
 
@@ -231,7 +237,7 @@ impl Imports {
     fn cycles(&self) -> Vec<String> {
         let files = self.files.keys().filter(|module| !module.is_empty());
         let used: Uses<'_> = files
-            .map(|module| (module.as_str(), self.used_by(module)))
+            .map(|module| (module.as_str(), self.dependencies_of(module)))
             .collect();
         let found = cycles(&used);
         if !found.is_empty() {
@@ -239,20 +245,20 @@ impl Imports {
         }
         let mut directories = Uses::new();
         for (module, others) in used {
-            let folder = folder(module);
+            let directory = top_level_module(module);
             let others = others
                 .into_iter()
-                .map(self::folder)
-                .filter(|other| *other != folder);
-            directories.entry(folder).or_default().extend(others);
+                .map(top_level_module)
+                .filter(|other| *other != directory);
+            directories.entry(directory).or_default().extend(others);
         }
         cycles(&directories)
     }
 
     /// Returns the files whose items `module` names, excluding its ancestors.
-    fn used_by(&self, module: &str) -> BTreeSet<&str> {
+    fn dependencies_of(&self, module: &str) -> BTreeSet<&str> {
         let paths = self.files[module].paths.iter();
-        let files = paths.filter_map(|path| Some(self.find(module, path, 0)?.0));
+        let files = paths.filter_map(|path| Some(self.resolve_path(module, path, 0)?.0));
         files
             .filter(|file| {
                 *file != module && !format!("{module}/").starts_with(&format!("{file}/"))
@@ -261,9 +267,9 @@ impl Imports {
             .collect()
     }
 
-    /// Resolves a path to its defining module, and whether the path names that module itself.
-    /// Returns `None` for another crate's item.
-    fn find(&self, from: &str, path: &[String], depth: usize) -> Option<(&str, bool)> {
+    /// Returns the module that defines `path`, and whether `path` names that module itself. `depth`
+    /// counts the re-exports followed so far. Returns `None` for another crate's item.
+    fn resolve_path(&self, from: &str, path: &[String], depth: usize) -> Option<(&str, bool)> {
         let first = path.first()?.as_str();
         let (mut at, rest) = match first {
             "crate" => ("", &path[1..]),
@@ -276,7 +282,7 @@ impl Imports {
             match name.as_str() {
                 "super" => at = parent(at),
                 "self" | "*" => {}
-                _ => match self.item(at, name, depth)? {
+                _ => match self.resolve_name(at, name, depth)? {
                     (module, true) => at = module,
                     item => return Some(item),
                 },
@@ -285,8 +291,8 @@ impl Imports {
         Some((self.files.get_key_value(at)?.0, true))
     }
 
-    /// Resolves `name` in `module`, following re-exports.
-    fn item(&self, module: &str, name: &str, depth: usize) -> Option<(&str, bool)> {
+    /// Resolves `name` in `module`, following re-exports. The result is as for `resolve_path`.
+    fn resolve_name(&self, module: &str, name: &str, depth: usize) -> Option<(&str, bool)> {
         let (module, file) = self.files.get_key_value(module)?;
         if let Some((child, _)) = self.files.get_key_value(&join(module, name)) {
             return Some((child, true));
@@ -296,22 +302,21 @@ impl Imports {
             return here;
         }
         if let Some(path) = file.imported.get(name) {
-            return self.find(module, path, depth + 1).or(here);
+            return self.resolve_path(module, path, depth + 1).or(here);
         }
-        let sources =
-            file.globs
-                .iter()
-                .filter_map(|path| match self.find(module, path, depth + 1)? {
-                    (source, true) if source != module => self.item(source, name, depth + 1),
-                    _ => None,
-                });
+        let sources = file.globs.iter().filter_map(|path| {
+            match self.resolve_path(module, path, depth + 1)? {
+                (source, true) if source != module => self.resolve_name(source, name, depth + 1),
+                _ => None,
+            }
+        });
         sources
             .into_iter()
-            .find(|(found, _)| self.has(found, name))
+            .find(|(found, _)| self.defines(found, name))
             .or(here)
     }
 
-    fn has(&self, module: &str, name: &str) -> bool {
+    fn defines(&self, module: &str, name: &str) -> bool {
         self.files[module].items.contains(name) || module.ends_with(name)
     }
 }
@@ -333,12 +338,12 @@ struct File {
 
 impl File {
     fn read(text: &str) -> File {
-        let words = without_tests(&words(text));
+        let tokens = without_tests(&tokenize(text));
         let mut file = File::default();
         let mut at = 0;
-        while at < words.len() {
-            let follows = |offset: usize| words.get(at + offset).copied().unwrap_or_default();
-            match words[at] {
+        while at < tokens.len() {
+            let follows = |offset: usize| tokens.get(at + offset).copied().unwrap_or_default();
+            match tokens[at] {
                 "mod" if follows(2) == ";" => drop(file.children.insert(follows(1).to_string())),
                 "struct" | "enum" | "union" | "trait" | "type" | "fn" | "const" | "static"
                 | "macro_rules" | "mod" => {
@@ -351,11 +356,12 @@ impl File {
                 }
                 _ => {}
             }
-            let begins = at == 0 || words[at - 1] != "::";
-            let import = words[at] == "use";
+            let begins = at == 0 || tokens[at - 1] != "::";
+            let import = tokens[at] == "use";
             if import || (begins && follows(1) == "::") {
                 let mut leaves = Vec::new();
-                at = tree(&words, at + usize::from(import), &[], &mut leaves).max(at + 1);
+                at =
+                    parse_use_tree(&tokens, at + usize::from(import), &[], &mut leaves).max(at + 1);
                 for (name, path) in leaves {
                     if import && name == "*" {
                         file.globs.push(path.clone());
@@ -374,19 +380,19 @@ impl File {
 
 /// Parses a path or `use` tree at `at`, and adds each name with its path to `leaves`. Returns the
 /// position after it.
-fn tree(
-    words: &[&str],
+fn parse_use_tree(
+    tokens: &[&str],
     mut at: usize,
     before: &[String],
     leaves: &mut Vec<(String, Vec<String>)>,
 ) -> usize {
     let mut path = before.to_vec();
-    let word = |at: usize| words.get(at).copied().unwrap_or_default();
+    let word = |at: usize| tokens.get(at).copied().unwrap_or_default();
     loop {
         if word(at) == "{" {
             at += 1;
-            while at < words.len() && word(at) != "}" {
-                at = tree(words, at, &path, leaves).max(at + 1);
+            while at < tokens.len() && word(at) != "}" {
+                at = parse_use_tree(tokens, at, &path, leaves).max(at + 1);
                 at += usize::from(word(at) == ",");
             }
             return at + 1;
@@ -415,18 +421,18 @@ fn tree(
 }
 
 /// Removes each item that has `#[cfg(test)]`.
-fn without_tests<'a>(words: &[&'a str]) -> Vec<&'a str> {
+fn without_tests<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
     const MARK: [&str; 7] = ["#", "[", "cfg", "(", "test", ")", "]"];
     let mut kept = Vec::new();
     let mut at = 0;
-    while at < words.len() {
-        if !words[at..].starts_with(&MARK) {
-            kept.push(words[at]);
+    while at < tokens.len() {
+        if !tokens[at..].starts_with(&MARK) {
+            kept.push(tokens[at]);
             at += 1;
             continue;
         }
         let mut depth = 0;
-        for word in &words[at..] {
+        for word in &tokens[at..] {
             at += 1;
             match *word {
                 "{" => depth += 1,
@@ -442,15 +448,15 @@ fn without_tests<'a>(words: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// Splits source text into tokens, omitting comments and string and character literals.
-fn words(text: &str) -> Vec<&str> {
-    let mut words = Vec::new();
+fn tokenize(text: &str) -> Vec<&str> {
+    let mut tokens = Vec::new();
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
         let length = if rest.starts_with("//") {
             rest.find('\n').unwrap_or(rest.len())
         } else if rest.starts_with("/*") {
             rest.find("*/").map_or(rest.len(), |end| end + 2)
-        } else if let Some(raw) = raw_string(rest) {
+        } else if let Some(raw) = raw_string_length(rest) {
             raw
         } else if first == '"' {
             let mut escaped = false;
@@ -478,17 +484,17 @@ fn words(text: &str) -> Vec<&str> {
                 _ => first.len_utf8(),
             };
             if !first.is_whitespace() {
-                words.push(&rest[..length]);
+                tokens.push(&rest[..length]);
             }
             length
         };
         rest = &rest[length..];
     }
-    words
+    tokens
 }
 
 /// Returns the length of the raw string literal at the start of `text`, if there is one.
-fn raw_string(text: &str) -> Option<usize> {
+fn raw_string_length(text: &str) -> Option<usize> {
     let hashes = text.strip_prefix('r')?;
     let marks = hashes.len() - hashes.trim_start_matches('#').len();
     let inside = hashes[marks..].strip_prefix('"')?;

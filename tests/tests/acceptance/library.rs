@@ -14,9 +14,9 @@ use zabsim_types::run::RunReport;
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=4;
 const THREADS: usize = 2;
 
-/// Describes the problems in the runs of a scenario.
-fn complaints(entry: &Entry, first: &RunReport) -> Vec<String> {
-    let mut wrong = Vec::new();
+/// Describes the problems in the runs of a scenario. `first` is the report of seed 1.
+fn find_problems(entry: &Entry, first: &RunReport) -> Vec<String> {
+    let mut problems = Vec::new();
     let mut never_fired: Option<BTreeSet<String>> = None;
     for seed in SEEDS {
         let report = if seed == 1 {
@@ -26,45 +26,46 @@ fn complaints(entry: &Entry, first: &RunReport) -> Vec<String> {
         };
         for what in &report.unmet {
             let violation = report.violation.as_ref().map(|v| v.message.as_str());
-            wrong.push(format!("{what} ({})", violation.unwrap_or("no violation")));
+            problems.push(format!("{what} ({})", violation.unwrap_or("no violation")));
         }
-        if !wrong.is_empty() {
-            wrong.push(report.reproduce);
-            return wrong;
+        if !problems.is_empty() {
+            problems.push(report.reproduce);
+            return problems;
         }
-        let quiet: BTreeSet<String> = report.untriggered.into_iter().collect();
+        let untriggered: BTreeSet<String> = report.untriggered.into_iter().collect();
         never_fired = Some(match never_fired {
-            None => quiet,
-            Some(before) => before.intersection(&quiet).cloned().collect(),
+            None => untriggered,
+            Some(before) => before.intersection(&untriggered).cloned().collect(),
         });
         if seed > 1 && never_fired.as_ref().is_some_and(BTreeSet::is_empty) {
             break;
         }
     }
     let never_fired = never_fired.into_iter().flatten();
-    wrong.extend(never_fired.map(|label| format!("`{label}` never fired")));
-    wrong
+    problems.extend(never_fired.map(|label| format!("`{label}` never fired")));
+    problems
 }
 
 #[test]
 fn every_scenario_ends_as_its_file_expects() {
     let runs: Vec<_> = LIBRARY.iter().zip(first_runs()).collect();
     let found = spread(&runs, THREADS, |(entry, first)| {
-        complaints(entry, &first.report)
+        find_problems(entry, &first.report)
     });
-    let wrong: Vec<String> = LIBRARY
+    let problems: Vec<String> = LIBRARY
         .iter()
         .zip(found)
-        .filter(|(_, wrong)| !wrong.is_empty())
-        .map(|(entry, wrong)| format!("{}: {}", entry.name, wrong.join("\n  ")))
+        .filter(|(_, problems)| !problems.is_empty())
+        .map(|(entry, problems)| format!("{}: {}", entry.name, problems.join("\n  ")))
         .collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Within a few seeds, each situation fires all of its faults and reaches all of its marks.
+/// Within a few seeds, each scenario in `scenarios/situations` fires all of its faults and reaches
+/// all of its marks.
 #[test]
 fn every_situation_reaches_its_marks() {
-    let wrong = spread(situations::all(), THREADS, |situation| {
+    let problems = spread(situations::all(), THREADS, |situation| {
         let name = &situation.plan.name;
         let marks = situation.expect.reach.iter().cloned();
         let labels = situation
@@ -89,14 +90,14 @@ fn every_situation_reaches_its_marks() {
                 return None;
             }
         }
-        Some(format!("{name}: in no run {missing:?}"))
+        Some(format!("{name}: no run reached {missing:?}"))
     });
-    let wrong: Vec<String> = wrong.into_iter().flatten().collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let problems: Vec<String> = problems.into_iter().flatten().collect();
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// The library has a script for each of these real ZooKeeper bugs, without random faults and with
-/// the checks that it exercises.
+/// The library has a script for each of these real ZooKeeper bugs. A script has no random faults,
+/// and lists the checks that it exercises.
 #[test]
 fn the_schedules_of_real_bugs_are_scripts_and_name_their_checks() {
     for id in [
@@ -105,7 +106,7 @@ fn the_schedules_of_real_bugs_are_scripts_and_name_their_checks() {
         let name = format!("zookeeper-{id}");
         let entry = LIBRARY.iter().find(|entry| entry.name == name);
         let scenario = entry.expect(&name).scenario().expect(&name);
-        assert!(scenario.random.is_none(), "{name} draws random faults");
+        assert!(scenario.random.is_none(), "{name} has random faults");
         assert!(!scenario.expect.examine.is_empty(), "{name}");
         assert!(!scenario.plan.faults.is_empty(), "{name}");
         // Issuing the operations does not prove that the schedule occurred, so each needs an
@@ -139,7 +140,7 @@ fn the_scenario_of_the_manual_runs() {
 
 /// The manual's page on locks shows exactly the code in `lease.rs`.
 #[test]
-fn the_lease_of_the_manual_is_the_one_that_is_tested() {
+fn the_manuals_lease_example_matches_the_tested_code() {
     let page = include_str!("../../../docs/guides/custom-locks.md");
     let shown = page
         .split("```rust\n")
@@ -157,20 +158,20 @@ fn the_lease_of_the_manual_is_the_one_that_is_tested() {
 fn every_regression_passes() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/regressions");
     let mut files: Vec<_> = std::fs::read_dir(directory)
-        .expect("it is part of the source")
+        .expect("the directory exists")
         .map(|entry| entry.expect("readable").path())
         .collect();
     files.sort();
     assert!(!files.is_empty());
-    let wrong = spread(&files, THREADS, |file| {
+    let problems = spread(&files, THREADS, |file| {
         let name = file.display().to_string();
         let text = std::fs::read_to_string(file).expect("readable");
         let scenario = Scenario::parse(&name, &text).unwrap_or_else(|error| panic!("{error}"));
         let seed = scenario.seed.expect("a regression names its seed");
         let report = run_scenario(&scenario, &name, seed, false).report;
-        let wrong = &report.unmet;
-        (!wrong.is_empty()).then(|| format!("{name}: {}", wrong.join("; ")))
+        let problems = &report.unmet;
+        (!problems.is_empty()).then(|| format!("{name}: {}", problems.join("; ")))
     });
-    let wrong: Vec<_> = wrong.into_iter().flatten().collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let problems: Vec<_> = problems.into_iter().flatten().collect();
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }

@@ -4,7 +4,7 @@ use zabsim_scenarios::format::Scenario;
 use zabsim_scenarios::runner::run_scenario;
 
 /// Asserts that the scenario meets its expectations with several seeds.
-fn comes_out(text: &str) {
+fn assert_meets_expectations(text: &str) {
     let scenario = Scenario::parse("limits", text).unwrap_or_else(|error| panic!("{error}"));
     for seed in 1..=5 {
         let report = run_scenario(&scenario, "limits", seed, false).report;
@@ -14,9 +14,9 @@ fn comes_out(text: &str) {
 
 /// Each name fits into a frame, but the list of both does not.
 #[test]
-fn a_reply_beyond_the_clients_limit_costs_its_connection_and_not_its_session() {
+fn an_oversized_reply_closes_the_connection_but_keeps_the_session() {
     let (a, b) = ("a".repeat(600), "b".repeat(600));
-    comes_out(&format!(
+    assert_meets_expectations(&format!(
         r#"
 name = "reply-too-long"
 clients = 1
@@ -37,7 +37,7 @@ op = [
 /// 6 s.
 #[test]
 fn a_sweep_after_a_reconfiguration_waits_for_the_joining_server() {
-    comes_out(
+    assert_meets_expectations(
         r#"
 name = "sweep-behind-a-reconfiguration"
 servers = 2

@@ -8,7 +8,8 @@ use zabsim_tests::spread;
 use zabsim_types::run::Verdict;
 use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpKind, Reply};
 
-/// Enough seeds for rare requests. An unknown authentication scheme occurs once in a thousand.
+/// Enough seeds for rare requests. An unknown authentication scheme occurs with a probability of
+/// one in a thousand.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=16;
 
 /// The outcomes of one kind of request.
@@ -21,7 +22,7 @@ struct Count {
 type Counts = BTreeMap<String, Count>;
 
 /// Returns the kind of a request, including the mode of a create.
-fn name(op: &Op) -> String {
+fn request_kind(op: &Op) -> String {
     match op {
         Op::Create { mode, .. } => {
             let mode = match mode {
@@ -34,39 +35,39 @@ fn name(op: &Op) -> String {
     }
 }
 
-fn count(history: &[HistoryEvent], counts: &mut Counts) {
-    let mut asked: BTreeMap<CallId, &Op> = BTreeMap::new();
+fn count_history(history: &[HistoryEvent], counts: &mut Counts) {
+    let mut requests: BTreeMap<CallId, &Op> = BTreeMap::new();
     for event in history {
-        let (id, answer) = match &event.kind {
+        let (id, response) = match &event.kind {
             HistoryKind::Invoke { id, request } => {
-                asked.insert(*id, request);
+                requests.insert(*id, request);
                 continue;
             }
             HistoryKind::Ok { id, result, .. } => (id, Ok(result)),
             HistoryKind::Fail { id, error, .. } => (id, Err(*error)),
             _ => continue,
         };
-        note(asked[id], answer, counts);
+        count_response(requests[id], response, counts);
     }
 }
 
-/// Counts a response. The parts of a multi or multiRead are counted individually too.
-fn note(op: &Op, answer: Result<&Reply, ErrorCode>, counts: &mut Counts) {
-    let count = counts.entry(name(op)).or_default();
-    match (op, answer) {
+/// Counts a response. The parts of a multi are also counted individually.
+fn count_response(op: &Op, response: Result<&Reply, ErrorCode>, counts: &mut Counts) {
+    let count = counts.entry(request_kind(op)).or_default();
+    match (op, response) {
         (Op::Multi { ops }, Ok(Reply::MultiFailed { errors })) => {
             count.failed += 1;
             for (part, error) in ops.iter().zip(errors) {
                 match error {
                     ErrorCode::Ok | ErrorCode::RuntimeInconsistency => {}
-                    error => note(part, Err(*error), counts),
+                    error => count_response(part, Err(*error), counts),
                 }
             }
         }
         (Op::Multi { ops }, Ok(Reply::Multi { results })) => {
             count.succeeded += 1;
             for (part, result) in ops.iter().zip(results) {
-                note(part, Ok(result), counts);
+                count_response(part, Ok(result), counts);
             }
         }
         (Op::MultiRead { .. }, Ok(Reply::MultiRead { results })) => {
@@ -82,7 +83,7 @@ fn note(op: &Op, answer: Result<&Reply, ErrorCode>, counts: &mut Counts) {
 
 #[test]
 fn the_benchmark_workload_has_successes_and_errors_of_every_operation() {
-    let scenario = library::find("standard").expect("the library has it");
+    let scenario = library::find("standard").expect("a library scenario");
     let seeds: Vec<u64> = SEEDS.collect();
     let runs = spread(&seeds, 2, |seed| {
         let finished = run_scenario(&scenario, "standard", *seed, false);
@@ -90,7 +91,7 @@ fn the_benchmark_workload_has_successes_and_errors_of_every_operation() {
         assert_eq!(report.verdict, Verdict::Pass, "{}", report.reproduce);
         assert!(report.client_ops.ok >= 2_000, "{}", report.client_ops.ok);
         let mut counts = Counts::new();
-        count(&finished.history, &mut counts);
+        count_history(&finished.history, &mut counts);
         counts
     });
     let mut counts = Counts::new();

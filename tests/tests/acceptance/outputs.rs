@@ -12,31 +12,31 @@ use zabsim_tests::zabsim;
 /// A transcript of commands and their output. The word `saved` stands for a temporary directory.
 struct Session {
     saved: TempDir,
-    read: String,
+    transcript: String,
 }
 
 impl Session {
     fn new() -> Session {
         Session {
             saved: tempfile::tempdir().expect("a directory"),
-            read: String::new(),
+            transcript: String::new(),
         }
     }
 
-    fn types(mut self, line: &str) -> Session {
+    fn run_command(mut self, line: &str) -> Session {
         let saved = self.saved.path().join("run");
-        let saved = saved.to_str().expect("Unicode");
+        let saved = saved.to_str().expect("a UTF-8 path");
         let words = line.split(' ').skip(1);
         let ran = zabsim(words.map(|word| if word == "saved" { saved } else { word }));
-        let read = format!("{}{}", ran.err, ran.out).replace(saved, "saved");
-        let read: String = read.lines().map(without_checks).collect();
-        self.read += &format!("$ {line}\n{read}[exit code {}]\n\n", ran.code);
+        let transcript = format!("{}{}", ran.err, ran.out).replace(saved, "saved");
+        let transcript: String = transcript.lines().map(mask_check_count).collect();
+        self.transcript += &format!("$ {line}\n{transcript}[exit code {}]\n\n", ran.code);
         self
     }
 }
 
 /// Masks the number of checks, so that adding a check does not change the snapshots.
-fn without_checks(line: &str) -> String {
+fn mask_check_count(line: &str) -> String {
     let counted = line
         .split_once(", by ")
         .filter(|_| line.starts_with("Checked "));
@@ -49,26 +49,27 @@ fn without_checks(line: &str) -> String {
 
 #[test]
 fn the_tour() {
-    insta::assert_snapshot!(Session::new().types("zabsim").read);
+    insta::assert_snapshot!(Session::new().run_command("zabsim").transcript);
 }
 
 #[test]
 fn a_run_that_passes() {
-    let session = Session::new().types("zabsim run leader-crash --out saved");
-    insta::assert_snapshot!(session.types("zabsim explain saved").read);
+    let session = Session::new().run_command("zabsim run leader-crash --out saved");
+    insta::assert_snapshot!(session.run_command("zabsim explain saved").transcript);
 }
 
 /// The failure comes from an injected bug.
 #[test]
 fn a_run_that_fails() {
-    let session = Session::new().types("zabsim run standard --seed 2 --bug fear#34 --out saved");
-    insta::assert_snapshot!(session.types("zabsim explain saved").read);
+    let session =
+        Session::new().run_command("zabsim run standard --seed 2 --bug fear#34 --out saved");
+    insta::assert_snapshot!(session.run_command("zabsim explain saved").transcript);
 }
 
 #[test]
 fn a_run_that_is_stuck() {
-    let session = Session::new().types("zabsim run article-lock-holder-dies --out saved");
-    insta::assert_snapshot!(session.types("zabsim explain saved").read);
+    let session = Session::new().run_command("zabsim run article-lock-holder-dies --out saved");
+    insta::assert_snapshot!(session.run_command("zabsim explain saved").transcript);
 }
 
 /// Tests a broken lock from published articles, written as a user would write it.
@@ -104,23 +105,23 @@ fn a_failed_cargo_test() {
         .spawn(a_lock_from_an_article)
         .expect("a thread")
         .join()
-        .expect_err("two hold the lock");
+        .expect_err("two clients hold the lock");
     let reported = reported.downcast_ref::<String>().expect("a message");
-    let place = reported
+    let saved_dir = reported
         .split_whitespace()
         .find(|word| word.contains("zabsim/a_lock"));
-    let place = place.expect("it is saved").to_string();
-    let explained = zabsim(["explain", &place]);
+    let saved_dir = saved_dir.expect("the run was saved").to_string();
+    let explained = zabsim(["explain", &saved_dir]);
     let reported = format!("{reported}\n\n$ zabsim explain …\n{}", explained.out);
-    insta::assert_snapshot!(reported.replace(&place, "target/zabsim/a_lock_from_an_article-1"));
+    insta::assert_snapshot!(reported.replace(&saved_dir, "target/zabsim/a_lock_from_an_article-1"));
 }
 
 /// Shows a line per unexpected run and the totals. The speeds are masked because they vary.
 #[test]
 fn several_seeds() {
-    let session = Session::new().types("zabsim run standard --seeds 1..3 --bug fear#34");
+    let session = Session::new().run_command("zabsim run standard --seeds 1..3 --bug fear#34");
     let lines = session
-        .read
+        .transcript
         .lines()
         .map(|line| match line.split_once(" events/s") {
             Some((counts, _)) => counts.trim_end_matches(|c: char| !c.is_alphabetic()),

@@ -10,31 +10,31 @@ fn the_diagrams_in_the_manual_are_current() {
     let scenario = pictures.join("leader-change.toml");
     let dir = tempfile::tempdir().expect("a directory");
     let saved = dir.path().join("change");
-    let [scenario, saved] = [&scenario, &saved].map(|path| path.to_str().expect("Unicode"));
+    let [scenario, saved] = [&scenario, &saved].map(|path| path.to_str().expect("a UTF-8 path"));
     let ran = zabsim(["run", scenario, "--out", saved]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    for part in [
+    for phase in [
         "write",
         "election",
         "discovery",
         "synchronization",
         "return",
     ] {
-        let drawn = dir.path().join(part);
-        let out = drawn.to_str().expect("Unicode");
+        let rendered = dir.path().join(phase);
+        let out = rendered.to_str().expect("a UTF-8 path");
         let ran = zabsim([
-            "report", saved, "--format", "svg", "--part", part, "--out", out,
+            "report", saved, "--format", "svg", "--part", phase, "--out", out,
         ]);
         assert_eq!(ran.code, 0, "{ran:?}");
-        let drawn = fs::read_to_string(drawn).expect("it is written");
-        let file = pictures.join(part).with_extension("svg");
+        let rendered = fs::read_to_string(rendered).expect("the file is written");
+        let file = pictures.join(phase).with_extension("svg");
         // `INSTA_UPDATE=always` rewrites the diagrams like snapshots.
         if std::env::var_os("INSTA_UPDATE").is_some_and(|how| how == "always") {
-            fs::write(&file, &drawn).expect("writes");
+            fs::write(&file, &rendered).expect("the file is writable");
         }
-        let shown = fs::read_to_string(&file).unwrap_or_default();
+        let stored = fs::read_to_string(&file).unwrap_or_default();
         assert!(
-            shown == drawn,
+            stored == rendered,
             "{} is outdated; regenerate it with INSTA_UPDATE=always",
             file.display()
         );

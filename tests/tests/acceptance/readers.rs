@@ -1,5 +1,5 @@
-//! Property tests that every parser returns for random bytes and for corrupted valid input. The
-//! fuzzer (`tests/.fuzz`) drives the same functions for longer.
+//! Property tests that every parser terminates without panicking on random bytes and on corrupted
+//! valid input. The fuzzer (`tests/.fuzz`) drives the same functions for longer.
 
 use proptest::prelude::*;
 use std::fs;
@@ -11,16 +11,16 @@ use zabsim_tests::{wire, zabsim};
 use zabsim_types::{SessionId, Xid};
 
 /// Returns one valid input per parser.
-fn good() -> Vec<Vec<u8>> {
+fn valid_inputs() -> Vec<Vec<u8>> {
     let dir = tempfile::tempdir().expect("a directory");
     let out = dir.path().join("out");
-    let out = out.to_str().expect("the name is text");
+    let out = out.to_str().expect("a UTF-8 path");
     let ran = zabsim(["run", "zookeeper-2845", "--seed", "1", "--out", out]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    let saved = |name: &str| fs::read(Path::new(out).join(name)).expect("it was saved");
+    let saved = |name: &str| fs::read(Path::new(out).join(name)).expect("the run was saved");
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
-    let kept = |name: &str| fs::read_to_string(data.join(name)).expect("it is part of the sources");
-    let cases = kept("conformance/cases.jsonl");
+    let fixture = |name: &str| fs::read_to_string(data.join(name)).expect("the fixture exists");
+    let cases = fixture("conformance/cases.jsonl");
     let some: Vec<&str> = cases.lines().step_by(40).collect();
     let scenario = LIBRARY.iter().find(|entry| entry.name == "leader-crash");
     let txn = Txn {
@@ -34,13 +34,13 @@ fn good() -> Vec<Vec<u8>> {
         counts: Vec::new(),
     };
     vec![
-        scenario.expect("it is in the library").text.into(),
+        scenario.expect("a library scenario").text.into(),
         saved("run.json"),
         saved("history.jsonl"),
         EDN.into(),
         some.join("\n").into(),
         txn.encode().to_vec(),
-        kept("campaigns/two-runs.jsonl").into(),
+        fixture("campaigns/two-runs.jsonl").into(),
         wire::good_requests(),
         wire::good_replies(),
         ASSERTION.into(),
@@ -64,19 +64,19 @@ const EDN: &str = "\
 
 #[test]
 fn each_parser_accepts_only_its_own_format() {
-    let good = good();
+    let valid = valid_inputs();
     for (at, (name, read)) in ALL.iter().enumerate() {
-        for (other, bytes) in good.iter().enumerate() {
-            assert_eq!(read(bytes), *bytes == good[at], "{name}, {}", ALL[other].0);
+        for (other, bytes) in valid.iter().enumerate() {
+            assert_eq!(read(bytes), *bytes == valid[at], "{name}, {}", ALL[other].0);
         }
     }
 }
 
 /// A corruption: its position in 65,536ths of the input, its kind and its bytes.
-type Change = (u16, u8, Vec<u8>);
+type Corruption = (u16, u8, Vec<u8>);
 
-fn spoil(good: &[u8], changes: &[Change]) -> Vec<u8> {
-    let mut bytes = good.to_vec();
+fn corrupt(valid: &[u8], changes: &[Corruption]) -> Vec<u8> {
+    let mut bytes = valid.to_vec();
     for (place, what, with) in changes {
         let at = bytes.len() * usize::from(*place) / 65_536;
         let end = (at + with.len()).min(bytes.len());
@@ -104,7 +104,7 @@ proptest! {
 
 #[test]
 fn corrupted_files_are_parsed_or_rejected() {
-    let good = good();
+    let valid = valid_inputs();
     let change = (
         any::<u16>(),
         any::<u8>(),
@@ -112,12 +112,14 @@ fn corrupted_files_are_parsed_or_rejected() {
     );
     let changes = prop::collection::vec(change, 1..5);
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    for ((_, read), good) in ALL.iter().zip(&good) {
-        let read_spoilt = |changes: Vec<Change>| {
-            read(&spoil(good, &changes));
+    for ((_, read), valid) in ALL.iter().zip(&valid) {
+        let read_corrupted = |changes: Vec<Corruption>| {
+            read(&corrupt(valid, &changes));
             Ok(())
         };
-        runner.run(&changes, read_spoilt).expect("nothing panics");
+        runner
+            .run(&changes, read_corrupted)
+            .expect("nothing panics");
     }
 }
 

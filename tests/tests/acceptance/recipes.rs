@@ -12,14 +12,14 @@ const THREADS: usize = 2;
 /// The number of seeds, starting at 1, within which a bug must be detected.
 const SEEDS: u64 = 20;
 
-/// A configuration is a view of one node, so the view's bugs affect it too.
+/// `NodeCache` is a `TreeCache` of one node, so the tree cache's bugs affect it too.
 #[test]
-fn view_bugs_are_detected_in_configurations() {
-    let slips = [
+fn tree_cache_bugs_are_detected_through_the_node_cache() {
+    let cases = [
         (Bug::NotReadAgain, "settings-global-sessions"),
         (Bug::ViewBeginsAnywhere, "settings"),
     ];
-    for (bug, name) in slips {
+    for (bug, name) in cases {
         let mut scenario = find(name).expect("in the library");
         scenario.plan.bugs = InjectedBugs::of(&[bug]);
         let caught = (1..=SEEDS).any(|seed| {
@@ -35,7 +35,7 @@ fn view_bugs_are_detected_in_configurations() {
 /// In nearly every run, two clients with live sessions hold the lock concurrently, or a persistent
 /// lock is never released.
 #[test]
-fn the_locks_of_articles_do_not_work() {
+fn broken_locks_from_articles_are_detected() {
     let articles = [
         ("shared-node", Verdict::Fail, "k-exclusion"),
         ("deleted-by-path", Verdict::Fail, "k-exclusion"),
@@ -43,7 +43,7 @@ fn the_locks_of_articles_do_not_work() {
         ("persistent-node", Verdict::Fail, "k-exclusion"),
         ("holder-dies", Verdict::Stuck, "liveness"),
     ];
-    let wrong = spread(&articles, THREADS, |(name, verdict, check)| {
+    let problems = spread(&articles, THREADS, |(name, verdict, check)| {
         let name = format!("article-lock-{name}");
         let scenario = find(&name).expect("in the library");
         let shown = (1..=10).filter(|seed| {
@@ -53,6 +53,6 @@ fn the_locks_of_articles_do_not_work() {
         let shown = shown.count();
         (shown < 7).then(|| format!("{name}: only {shown} of 10 seeds show it"))
     });
-    let wrong: Vec<String> = wrong.into_iter().flatten().collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let problems: Vec<String> = problems.into_iter().flatten().collect();
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }

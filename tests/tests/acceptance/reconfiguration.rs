@@ -9,10 +9,13 @@ use zabsim_model::{Model, Rights, Settings, Stamp};
 use zabsim_server::Change;
 use zabsim_types::{Data, ErrorCode, Id, Op, Reply, SessionId, Zxid};
 
+/// The zxid of the reconfiguration, which becomes the version of the new configuration.
 const VERSION: Zxid = Zxid::new(1, 2);
 
+/// The arguments of a `reconfig` request, and the configuration that it applies to.
 #[derive(Clone, Debug)]
-struct Asked {
+struct ReconfigRequest {
+    /// The current content of `/zookeeper/config`.
     node: String,
     joining: Option<String>,
     leaving: Option<String>,
@@ -21,33 +24,41 @@ struct Asked {
 }
 
 /// Whether the client is authorized to reconfigure.
-type Right = Result<(), ErrorCode>;
-const MAY: Right = Ok(());
-const MAY_NOT: Right = Err(ErrorCode::NoAuth);
+type Authorization = Result<(), ErrorCode>;
+const AUTHORIZED: Authorization = Ok(());
+const UNAUTHORIZED: Authorization = Err(ErrorCode::NoAuth);
 
-fn by_server(asked: &Asked, right: Right) -> Result<String, ErrorCode> {
+/// Returns the new configuration that the server computes.
+fn apply_on_server(
+    request: &ReconfigRequest,
+    authorization: Authorization,
+) -> Result<String, ErrorCode> {
     let change = Change {
-        joining: asked.joining.as_deref(),
-        leaving: asked.leaving.as_deref(),
-        new_members: asked.new_members.as_deref(),
-        from_config: asked.from_config,
+        joining: request.joining.as_deref(),
+        leaving: request.leaving.as_deref(),
+        new_members: request.new_members.as_deref(),
+        from_config: request.from_config,
     };
-    let (text, quorum) = change.make(&asked.node, VERSION, right)?;
-    quorum.validate().expect("an ensemble");
-    right.map(|()| text)
+    let (text, quorum) = change.make(&request.node, VERSION, authorization)?;
+    quorum.validate().expect("the new quorum is valid");
+    authorization.map(|()| text)
 }
 
-fn by_model(asked: &Asked, right: Right) -> Result<String, ErrorCode> {
+/// Returns the new configuration that the reference model computes.
+fn apply_on_model(
+    request: &ReconfigRequest,
+    authorization: Authorization,
+) -> Result<String, ErrorCode> {
     let mut model = Model::with(Settings {
         reconfig_enabled: true,
-        first_configuration: Some(asked.node.as_str().into()),
+        first_configuration: Some(request.node.as_str().into()),
         ..Settings::default()
     });
     let op = Op::Reconfig {
-        joining: asked.joining.as_deref().map(Into::into),
-        leaving: asked.leaving.as_deref().map(Into::into),
-        new_members: asked.new_members.as_deref().map(Into::into),
-        from_config: asked.from_config,
+        joining: request.joining.as_deref().map(Into::into),
+        leaving: request.leaving.as_deref().map(Into::into),
+        new_members: request.new_members.as_deref().map(Into::into),
+        from_config: request.from_config,
     };
     let stamp = Stamp {
         session: SessionId::NONE,
@@ -55,7 +66,7 @@ fn by_model(asked: &Asked, right: Right) -> Result<String, ErrorCode> {
         time_ms: 0,
     };
     let rights = Rights {
-        ids: match right {
+        ids: match authorization {
             Ok(()) => &[Id::new("super", "")],
             Err(_) => &[],
         },
@@ -71,7 +82,7 @@ fn by_model(asked: &Asked, right: Right) -> Result<String, ErrorCode> {
 }
 
 fn text(data: &Data) -> String {
-    String::from_utf8(data.as_deref().expect("it holds something").to_vec()).expect("it is text")
+    String::from_utf8(data.as_deref().expect("the node has data").to_vec()).expect("valid UTF-8")
 }
 
 /// Samples from `usual`, and one time in twenty from `odd`.
@@ -81,7 +92,7 @@ fn one_of(usual: &'static [&'static str], odd: &'static [&'static str]) -> Boxed
         .boxed()
 }
 
-fn number() -> BoxedStrategy<String> {
+fn any_id() -> BoxedStrategy<String> {
     one_of(
         &["1", "2", "3", "4", "5", "6", "7"],
         &[
@@ -100,14 +111,14 @@ fn number() -> BoxedStrategy<String> {
     )
 }
 
-fn port() -> BoxedStrategy<String> {
+fn any_port() -> BoxedStrategy<String> {
     one_of(
         &["1", "2", "3", "2888", "65535"],
         &["0", "+7", "-1", "65536", "2147483648", "", "x", " 1"],
     )
 }
 
-fn host() -> BoxedStrategy<String> {
+fn any_host() -> BoxedStrategy<String> {
     one_of(
         &[
             "a",
@@ -128,17 +139,17 @@ fn host() -> BoxedStrategy<String> {
     )
 }
 
-fn client() -> BoxedStrategy<String> {
+fn any_client_address() -> BoxedStrategy<String> {
     prop_oneof![
-        6 => port().prop_map(|port| format!(";{port}")),
-        3 => (host(), port()).prop_map(|(host, port)| format!(";{host}:{port}")),
+        6 => any_port().prop_map(|port| format!(";{port}")),
+        3 => (any_host(), any_port()).prop_map(|(host, port)| format!(";{host}:{port}")),
         2 => Just(String::new()),
         1 => one_of(&[";"], &[";;", ";1;2", ";:", ";a:1:2", ";[2181]", ";[a]:", "; 1"]),
     ]
     .boxed()
 }
 
-fn address() -> BoxedStrategy<String> {
+fn any_server_address() -> BoxedStrategy<String> {
     let role = one_of(
         &["", "", ":participant", ":observer"],
         &[
@@ -150,7 +161,13 @@ fn address() -> BoxedStrategy<String> {
             "|b:8:9",
         ],
     );
-    let usual = (host(), port(), port(), role, client());
+    let usual = (
+        any_host(),
+        any_port(),
+        any_port(),
+        role,
+        any_client_address(),
+    );
     let usual = usual
         .prop_map(|(host, one, two, role, client)| format!("{host}:{one}:{two}{role}{client}"));
     prop_oneof![
@@ -160,14 +177,14 @@ fn address() -> BoxedStrategy<String> {
     .boxed()
 }
 
-fn line() -> BoxedStrategy<String> {
+fn any_config_line() -> BoxedStrategy<String> {
     let equals = || one_of(&["="], &[" = ", ":", " ", "==", ""]);
-    let member = (number(), equals(), address());
+    let member = (any_id(), equals(), any_server_address());
     let member = member.prop_map(|(id, equals, address)| format!("server.{id}{equals}{address}"));
-    let group = (number(), equals(), prop::collection::vec(number(), 0..4));
+    let group = (any_id(), equals(), prop::collection::vec(any_id(), 0..4));
     let group = group.prop_map(|(id, equals, ids)| format!("group.{id}{equals}{}", ids.join(":")));
     let weight = one_of(&["0", "1", "2", "5"], &["-1", "4294967296", "", "x"]);
-    let weight = (number(), equals(), weight);
+    let weight = (any_id(), equals(), weight);
     let weight = weight.prop_map(|(id, equals, weight)| format!("weight.{id}{equals}{weight}"));
     let odd = select(
         &[
@@ -196,14 +213,19 @@ fn line() -> BoxedStrategy<String> {
 }
 
 /// Generates five members in valid groups, sometimes with an extra line.
-fn grouped() -> BoxedStrategy<String> {
+fn any_grouped_config() -> BoxedStrategy<String> {
     let roles = prop::collection::vec(prop::bool::weighted(0.15), 5);
     let places = prop::collection::vec(1..4_u8, 5);
     let weights = prop_oneof![
         4 => prop::collection::vec(prop::option::of(0..3_u8), 5),
         1 => Just(vec![Some(0); 5]),
     ];
-    (roles, places, weights, prop::option::weighted(0.3, line()))
+    (
+        roles,
+        places,
+        weights,
+        prop::option::weighted(0.3, any_config_line()),
+    )
         .prop_map(|(roles, places, weights, more)| {
             let mut lines = Vec::new();
             let mut groups: BTreeMap<u8, Vec<String>> = BTreeMap::new();
@@ -227,9 +249,9 @@ fn grouped() -> BoxedStrategy<String> {
         .boxed()
 }
 
-fn list(of: BoxedStrategy<String>, most: usize) -> BoxedStrategy<String> {
+fn any_list(of: BoxedStrategy<String>, max_len: usize) -> BoxedStrategy<String> {
     let between = one_of(&[",", ", "], &["\n", "\r\n", ",,", " "]);
-    prop::collection::vec((of, between), 0..=most)
+    prop::collection::vec((of, between), 0..=max_len)
         .prop_map(|parts| {
             parts
                 .into_iter()
@@ -239,7 +261,7 @@ fn list(of: BoxedStrategy<String>, most: usize) -> BoxedStrategy<String> {
         .boxed()
 }
 
-fn asked() -> impl Strategy<Value = Asked> {
+fn any_request() -> impl Strategy<Value = ReconfigRequest> {
     let nodes = [
         "server.1=a:1:2:participant\nserver.2=b:1:2:participant\nserver.3=c:1:2:observer;0.0.0.0:3\nversion=1f",
         "server.1=s1:2888:3888:participant\nserver.2=s2:2888:3888:participant\nversion=0",
@@ -249,13 +271,13 @@ fn asked() -> impl Strategy<Value = Asked> {
     ];
     let node = prop_oneof![
         4 => select(nodes.to_vec()).prop_map(str::to_owned),
-        1 => list(line(), 4).prop_map(|text| text.replace(',', "\n")),
+        1 => any_list(any_config_line(), 4).prop_map(|text| text.replace(',', "\n")),
     ];
-    let whole = prop_oneof![3 => list(line(), 6), 1 => grouped()];
+    let whole = prop_oneof![3 => any_list(any_config_line(), 6), 1 => any_grouped_config()];
     (
         node,
-        prop::option::weighted(0.8, list(line(), 3)),
-        prop::option::weighted(0.5, list(number(), 3)),
+        prop::option::weighted(0.8, any_list(any_config_line(), 3)),
+        prop::option::weighted(0.5, any_list(any_id(), 3)),
         prop::option::weighted(0.4, whole),
         prop_oneof![8 => Just(-1), 1 => Just(0x1f), 1 => Just(0), 1 => Just(-2)],
         // Sometimes insert a stray character.
@@ -267,30 +289,34 @@ fn asked() -> impl Strategy<Value = Asked> {
             ),
         ),
     )
-        .prop_map(|(node, joining, leaving, new_members, from_config, slip)| {
-            let mut asked = Asked {
-                node,
-                joining,
-                leaving,
-                new_members,
-                from_config,
-            };
-            let texts = [
-                &mut asked.new_members,
-                &mut asked.joining,
-                &mut asked.leaving,
-            ];
-            if let (Some((at, letter)), Some(text)) = (slip, texts.into_iter().flatten().next()) {
-                let places: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
-                let at = if places.is_empty() {
-                    0
-                } else {
-                    places[at.index(places.len())]
+        .prop_map(
+            |(node, joining, leaving, new_members, from_config, stray)| {
+                let mut request = ReconfigRequest {
+                    node,
+                    joining,
+                    leaving,
+                    new_members,
+                    from_config,
                 };
-                text.insert(at, letter);
-            }
-            asked
-        })
+                let texts = [
+                    &mut request.new_members,
+                    &mut request.joining,
+                    &mut request.leaving,
+                ];
+                if let (Some((at, letter)), Some(text)) =
+                    (stray, texts.into_iter().flatten().next())
+                {
+                    let places: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
+                    let at = if places.is_empty() {
+                        0
+                    } else {
+                        places[at.index(places.len())]
+                    };
+                    text.insert(at, letter);
+                }
+                request
+            },
+        )
 }
 
 #[test]
@@ -301,21 +327,27 @@ fn the_model_and_the_server_agree() {
         failure_persistence: None,
         ..Config::default()
     });
-    let answers = std::cell::RefCell::new(BTreeMap::<String, u32>::new());
+    let outcomes = std::cell::RefCell::new(BTreeMap::<String, u32>::new());
     runner
-        .run(&asked(), |asked| {
-            let (server, model) = (by_server(&asked, MAY), by_model(&asked, MAY));
-            let answer = match &model {
+        .run(&any_request(), |request| {
+            let (server, model) = (
+                apply_on_server(&request, AUTHORIZED),
+                apply_on_model(&request, AUTHORIZED),
+            );
+            let outcome = match &model {
                 Ok(text) if text.contains("group") => "groups".to_owned(),
                 Ok(_) => "members".to_owned(),
                 Err(code) => format!("{code:?}"),
             };
-            *answers.borrow_mut().entry(answer).or_default() += 1;
+            *outcomes.borrow_mut().entry(outcome).or_default() += 1;
             prop_assert_eq!(&server, &model);
-            prop_assert_eq!(by_server(&asked, MAY_NOT), by_model(&asked, MAY_NOT));
+            prop_assert_eq!(
+                apply_on_server(&request, UNAUTHORIZED),
+                apply_on_model(&request, UNAUTHORIZED)
+            );
             // The resulting configuration survives a round trip.
             if let Ok(text) = server {
-                let again = Asked {
+                let again = ReconfigRequest {
                     joining: None,
                     leaving: None,
                     new_members: None,
@@ -326,14 +358,14 @@ fn the_model_and_the_server_agree() {
                     true => Err(ErrorCode::BadArguments),
                     false => Ok(text),
                 };
-                prop_assert_eq!(by_server(&again, MAY), expected.clone());
-                prop_assert_eq!(by_model(&again, MAY), expected);
+                prop_assert_eq!(apply_on_server(&again, AUTHORIZED), expected.clone());
+                prop_assert_eq!(apply_on_model(&again, AUTHORIZED), expected);
             }
             Ok(())
         })
         .unwrap_or_else(|failed| panic!("{failed}"));
-    let answers = answers.into_inner();
-    for answer in [
+    let outcomes = outcomes.into_inner();
+    for outcome in [
         "members",
         "groups",
         "BadArguments",
@@ -342,8 +374,8 @@ fn the_model_and_the_server_agree() {
         "NewConfigNoQuorum",
     ] {
         assert!(
-            answers.get(answer).is_some_and(|seen| *seen >= 20),
-            "{answer}: {answers:?}"
+            outcomes.get(outcome).is_some_and(|seen| *seen >= 20),
+            "{outcome}: {outcomes:?}"
         );
     }
 }
@@ -352,15 +384,15 @@ fn the_model_and_the_server_agree() {
 /// client must get `NoAuth` rather than zabsim's own error.
 #[test]
 fn authorization_is_checked_before_the_server_id_limit() {
-    let asked = Asked {
+    let request = ReconfigRequest {
         node: "server.1=a:1:2:participant\nserver.2=b:1:2:participant\nversion=0".into(),
         joining: Some("server.999=0.0.0.0:1234:2345:observer;3456".into()),
         leaving: None,
         new_members: None,
         from_config: -1,
     };
-    for by in [by_server, by_model] {
-        assert_eq!(by(&asked, MAY), Err(ErrorCode::BadArguments));
-        assert_eq!(by(&asked, MAY_NOT), Err(ErrorCode::NoAuth));
+    for apply in [apply_on_server, apply_on_model] {
+        assert_eq!(apply(&request, AUTHORIZED), Err(ErrorCode::BadArguments));
+        assert_eq!(apply(&request, UNAUTHORIZED), Err(ErrorCode::NoAuth));
     }
 }

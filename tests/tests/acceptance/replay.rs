@@ -9,12 +9,12 @@ use zabsim_types::CreateMode;
 /// A short scenario with random faults and locks.
 const SCENARIO: &str = "bit-rot";
 
-fn text(path: &Path) -> &str {
-    path.to_str().expect("a temporary directory's name is text")
+fn path_str(path: &Path) -> &str {
+    path.to_str().expect("a UTF-8 path")
 }
 
-fn saved(dir: &Path, with_trace: bool) -> Ran {
-    let mut arguments = vec!["run", SCENARIO, "--seed", "7", "--out", text(dir)];
+fn save_run(dir: &Path, with_trace: bool) -> Ran {
+    let mut arguments = vec!["run", SCENARIO, "--seed", "7", "--out", path_str(dir)];
     if with_trace {
         arguments.push("--trace");
     }
@@ -23,11 +23,11 @@ fn saved(dir: &Path, with_trace: bool) -> Ran {
     ran
 }
 
-fn names(dir: &Path) -> Vec<String> {
+fn file_names(dir: &Path) -> Vec<String> {
     let entries = fs::read_dir(dir).expect("a directory");
     let name = |entry: std::io::Result<fs::DirEntry>| entry.expect("an entry").file_name();
     let mut names: Vec<String> = entries
-        .map(|entry| name(entry).into_string().expect("text"))
+        .map(|entry| name(entry).into_string().expect("a valid string"))
         .collect();
     names.sort();
     names
@@ -37,25 +37,25 @@ fn names(dir: &Path) -> Vec<String> {
 fn a_saved_run_reproduces_exactly() {
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().join("deep/er");
-    saved(&dir, true);
+    save_run(&dir, true);
     assert_eq!(
-        names(&dir),
+        file_names(&dir),
         ["history.jsonl", "run.json", "scenario.toml", "trace.txt"]
     );
     // The directory and its `run.json` are interchangeable.
     for path in [dir.clone(), dir.join("run.json")] {
-        let ran = zabsim(["replay", text(&path)]);
+        let ran = zabsim(["replay", path_str(&path)]);
         assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
         assert!(ran.out.starts_with("same: "), "{}", ran.out);
     }
 }
 
 #[test]
-fn a_person_can_read_what_was_saved() {
+fn saved_files_are_human_readable() {
     let temp = tempfile::tempdir().expect("a directory");
-    saved(temp.path(), false);
+    save_run(temp.path(), false);
     assert_eq!(
-        names(temp.path()),
+        file_names(temp.path()),
         ["history.jsonl", "run.json", "scenario.toml"]
     );
     let run = fs::read_to_string(temp.path().join("run.json")).expect("run.json");
@@ -65,9 +65,12 @@ fn a_person_can_read_what_was_saved() {
         let event: serde_json::Value = serde_json::from_str(line).expect("JSON");
         assert!(event["time_us"].is_u64() && event["type"].is_string());
     }
-    let drawn = fs::read_to_string(temp.path().join("scenario.toml")).expect("scenario");
-    assert!(drawn.contains("[[fault]]"), "{drawn}");
-    assert!(!drawn.contains("[random]"), "drawn faults are a script");
+    let generated = fs::read_to_string(temp.path().join("scenario.toml")).expect("scenario");
+    assert!(generated.contains("[[fault]]"), "{generated}");
+    assert!(
+        !generated.contains("[random]"),
+        "random faults are saved as explicit ones"
+    );
 }
 
 #[test]
@@ -75,10 +78,10 @@ fn the_generated_scenario_gives_the_same_run() {
     let temp = tempfile::tempdir().expect("a directory");
     for scenario in ["bit-rot", "standard"] {
         let dir = temp.path().join(scenario);
-        let out = text(&dir);
+        let out = path_str(&dir);
         let first = zabsim(["run", scenario, "--seed", "9", "--out", out, "--json"]);
-        let drawn = dir.join("scenario.toml");
-        let second = zabsim(["run", text(&drawn), "--seed", "9", "--json"]);
+        let generated = dir.join("scenario.toml");
+        let second = zabsim(["run", path_str(&generated), "--seed", "9", "--json"]);
         let part = |ran: &Ran, key: &str| {
             let value: serde_json::Value = serde_json::from_str(&ran.out).expect("JSON");
             value[key].clone()
@@ -96,14 +99,14 @@ fn tamper(dir: &Path) {
     let run = fs::read_to_string(&file).expect("run.json");
     let mut value: serde_json::Value = serde_json::from_str(&run).expect("JSON");
     value["trace_hash"] = "00000000deadbeef".into();
-    fs::write(&file, value.to_string()).expect("writes");
+    fs::write(&file, value.to_string()).expect("the file is writable");
 }
 
 /// The `run.json` of a long run exceeds the size limit for scenarios.
 #[test]
-fn the_run_of_many_megabytes_is_read_too() {
+fn a_large_saved_run_is_replayed() {
     let temp = tempfile::tempdir().expect("a directory");
-    saved(temp.path(), false);
+    save_run(temp.path(), false);
     let file = temp.path().join("run.json");
     let run = fs::read_to_string(&file).expect("run.json");
     let mut value: serde_json::Value = serde_json::from_str(&run).expect("JSON");
@@ -112,19 +115,19 @@ fn the_run_of_many_megabytes_is_read_too() {
     while timeline.len() < 60_000 {
         timeline.extend_from_slice(&some);
     }
-    let text_of_it = value.to_string();
-    assert!(text_of_it.len() > 4 << 20, "{} bytes", text_of_it.len());
-    fs::write(&file, text_of_it).expect("writes");
-    let ran = zabsim(["replay", text(temp.path())]);
+    let large_json = value.to_string();
+    assert!(large_json.len() > 4 << 20, "{} bytes", large_json.len());
+    fs::write(&file, large_json).expect("the file is writable");
+    let ran = zabsim(["replay", path_str(temp.path())]);
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
 }
 
 #[test]
-fn another_hash_is_exit_code_4() {
+fn a_different_trace_hash_exits_with_4() {
     let temp = tempfile::tempdir().expect("a directory");
-    saved(temp.path(), false);
+    save_run(temp.path(), false);
     tamper(temp.path());
-    let ran = zabsim(["replay", text(temp.path())]);
+    let ran = zabsim(["replay", path_str(temp.path())]);
     assert_eq!(ran.code, 4, "{ran:?}");
     assert!(ran.out.contains("DIVERGED"), "{}", ran.out);
     assert!(ran.out.contains("00000000deadbeef"), "{}", ran.out);
@@ -134,19 +137,22 @@ fn another_hash_is_exit_code_4() {
 #[test]
 fn a_saved_trace_locates_the_first_divergence() {
     let temp = tempfile::tempdir().expect("a directory");
-    saved(temp.path(), true);
+    save_run(temp.path(), true);
     tamper(temp.path());
     let file = temp.path().join("trace.txt");
     let trace = fs::read_to_string(&file).expect("a trace");
     let mut lines: Vec<&str> = trace.lines().collect();
-    let (at, ours) = (1_000, "   0.000000 s1  something else");
-    let theirs = lines[at];
-    lines[at] = ours;
-    fs::write(&file, lines.join("\n")).expect("writes");
+    let (at, tampered) = (1_000, "   0.000000 s1  something else");
+    let original = lines[at];
+    lines[at] = tampered;
+    fs::write(&file, lines.join("\n")).expect("the file is writable");
 
-    let ran = zabsim(["replay", text(temp.path())]);
+    let ran = zabsim(["replay", path_str(temp.path())]);
     assert_eq!(ran.code, 4, "{ran:?}");
-    let reported = format!("event {}:\n  saved  {ours}\n  now    {theirs}\n", at + 1);
+    let reported = format!(
+        "event {}:\n  saved  {tampered}\n  now    {original}\n",
+        at + 1
+    );
     assert!(ran.out.contains(&reported), "{}", ran.out);
 }
 
@@ -156,20 +162,20 @@ pub(crate) fn run_of_a_failed_test() -> String {
         zabsim::check([1], |sim| async move {
             let (one, two) = (sim.connect().await, sim.connect().await);
             let made = one.create("/a", "", CreateMode::Persistent).await;
-            made.expect("creates");
+            made.expect("the node is created");
             let _held = (one.claim("office"), two.claim("office"));
             sim.sleep(Duration::from_secs(1)).await;
         });
     });
-    let reported = failed.expect_err("two hold it");
+    let reported = failed.expect_err("two clients hold the claim");
     let reported = reported.downcast_ref::<String>().expect("a message");
     let mut saved = reported
         .lines()
         .filter_map(|line| line.strip_prefix("explain with: zabsim explain "));
-    saved.next().expect("it is saved").to_string()
+    saved.next().expect("the run was saved").to_string()
 }
 
-/// Such a run can be explained, but only its test can reproduce it.
+/// A run that a test saved can be explained, but only that test can reproduce it.
 #[test]
 fn a_run_of_a_test_is_shown_from_its_files() {
     let saved = run_of_a_failed_test();

@@ -7,7 +7,7 @@ use zabsim_scenarios::runner::run_scenario;
 use zabsim_tests::zabsim;
 use zabsim_types::run::Verdict;
 
-fn json(arguments: &[&str]) -> Value {
+fn run_for_json(arguments: &[&str]) -> Value {
     let ran = zabsim(arguments.iter().copied());
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
     assert!(ran.out.ends_with("}\n"), "{}", ran.out);
@@ -16,9 +16,9 @@ fn json(arguments: &[&str]) -> Value {
 }
 
 #[test]
-fn json_is_one_object_with_every_key_of_the_contract() {
-    let run = json(&["run", "bit-rot", "--seed", "0x2a", "--json"]);
-    let is = |key: &str, kind: fn(&Value) -> bool| {
+fn json_is_one_object_with_every_documented_key() {
+    let run = run_for_json(&["run", "bit-rot", "--seed", "0x2a", "--json"]);
+    let assert_field = |key: &str, kind: fn(&Value) -> bool| {
         assert!(kind(&run[key]), "{key}: {}", run[key]);
     };
     assert_eq!(run["scenario"], "bit-rot");
@@ -27,11 +27,11 @@ fn json_is_one_object_with_every_key_of_the_contract() {
     assert_eq!(run["violation"], Value::Null);
     let hash = run["trace_hash"].as_str().expect("a string");
     assert!(hash.len() == 16 && hash.bytes().all(|b| b.is_ascii_hexdigit()));
-    is("events", |v| v.as_u64() > Some(1_000));
-    is("virtual_ms", |v| v.as_u64() > Some(1_000));
-    is("wall_ms", Value::is_f64);
-    is("elections", |v| v.as_u64() > Some(0));
-    is("untriggered", Value::is_array);
+    assert_field("events", |v| v.as_u64() > Some(1_000));
+    assert_field("virtual_ms", |v| v.as_u64() > Some(1_000));
+    assert_field("wall_ms", Value::is_f64);
+    assert_field("elections", |v| v.as_u64() > Some(0));
+    assert_field("untriggered", Value::is_array);
     for key in ["ok", "failed", "unknown"] {
         assert!(run["client_ops"][key].is_u64(), "client_ops.{key}");
     }
@@ -55,16 +55,16 @@ fn json_is_one_object_with_every_key_of_the_contract() {
 /// The `reproduce` command gives the same trace hash.
 #[test]
 fn the_printed_command_reproduces_the_run() {
-    let first = json(&["run", "zookeeper-335", "--json"]);
+    let first = run_for_json(&["run", "zookeeper-335", "--json"]);
     let line = first["reproduce"].as_str().expect("a line");
     let arguments = line.strip_prefix("cargo run --release -- ").expect(line);
     let mut again: Vec<&str> = arguments.split(' ').collect();
     again.push("--json");
-    assert_eq!(json(&again)["trace_hash"], first["trace_hash"]);
+    assert_eq!(run_for_json(&again)["trace_hash"], first["trace_hash"]);
 }
 
 #[test]
-fn several_seeds_are_one_object_a_line() {
+fn several_seeds_print_one_object_per_line() {
     let ran = zabsim(["run", "zookeeper-335", "--seeds", "1..3", "--json"]);
     assert_eq!(ran.code, 0, "{ran:?}");
     let seeds = ran.out.lines().map(|line| {
@@ -93,15 +93,16 @@ fn verbose_output_has_each_check_and_the_trace_hash() {
 #[test]
 fn a_decimal_a_hexadecimal_and_a_commit_can_be_the_same_seed() {
     let commit = "000000000000002a0123456789abcdef01234567";
-    let hash =
-        |seed| json(&["run", "zookeeper-335", "--json", "--seed", seed])["trace_hash"].clone();
+    let hash = |seed| {
+        run_for_json(&["run", "zookeeper-335", "--json", "--seed", seed])["trace_hash"].clone()
+    };
     assert_eq!(hash("42"), hash("0x2a"));
     assert_eq!(hash("42"), hash(commit));
     assert_ne!(hash("42"), hash("43"));
 }
 
 #[test]
-fn the_list_has_a_sentence_for_everything() {
+fn every_list_entry_has_a_description() {
     let ran = zabsim(["list"]);
     assert_eq!((ran.code, ran.err.as_str()), (0, ""));
     for title in [
@@ -132,7 +133,7 @@ fn the_list_has_a_sentence_for_everything() {
 fn the_format_is_listed_as_a_scenario_that_runs() {
     let ran = zabsim(["list", "format"]);
     assert_eq!((ran.code, ran.err.as_str()), (0, ""));
-    let scenario = Scenario::parse("format.toml", &ran.out).expect("it is right");
+    let scenario = Scenario::parse("format.toml", &ran.out).expect("the scenario is valid");
     let report = run_scenario(&scenario, "format.toml", 1, false).report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.violation);
 }
@@ -184,8 +185,8 @@ do = { mark = true }
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("my scenario.toml");
     let run = |text: String| {
-        std::fs::write(&path, text).expect("writes");
-        zabsim(["run", path.to_str().expect("text")])
+        std::fs::write(&path, text).expect("the file is writable");
+        zabsim(["run", path.to_str().expect("a valid string")])
     };
     let ran = run(text.into());
     assert_eq!(ran.code, 1, "{ran:?}");
@@ -240,7 +241,7 @@ client = 1
 when = { send = "SNAP", nth = 99 }
 do = { delete = "/on-event" }
 "#;
-    let scenario = Scenario::parse("on-events.toml", text).expect("it is right");
+    let scenario = Scenario::parse("on-events.toml", text).expect("the scenario is valid");
     let finished = run_scenario(&scenario, "on-events", 1, false);
     assert_eq!(finished.report.verdict, Verdict::Pass);
     assert_eq!(finished.report.client_ops.ok, 1);
@@ -253,9 +254,9 @@ fn a_single_seed_and_a_range_of_one_have_the_same_exit_code() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("quiet.toml");
     let text = "name = \"quiet\"\nduration = \"2s\"\n[[fault]]\nlabel = \"never\"\nwhen = { send = \"SNAP\" }\ndo = { mark = true }\n";
-    std::fs::write(&path, text).expect("writes");
+    std::fs::write(&path, text).expect("the file is writable");
     let code = |flag, seeds| {
-        let path = path.to_str().expect("Unicode");
+        let path = path.to_str().expect("a UTF-8 path");
         zabsim(["run", path, flag, seeds]).code
     };
     assert_eq!(code("--seed", "1"), code("--seeds", "1..1"));

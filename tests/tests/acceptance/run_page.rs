@@ -20,9 +20,9 @@ pub(super) struct Page {
 /// Runs a scenario, optionally with an injected bug, and generates its report.
 pub(super) fn page_of(scenario: &str, bug: Option<&str>) -> Page {
     let dir = tempfile::tempdir().expect("a directory");
-    let path = dir.path().to_str().expect("a name in Unicode");
-    let planted = bug.map_or(vec![], |bug| vec!["--bug", bug]);
-    zabsim([vec!["run", scenario, "--out", path], planted].concat());
+    let path = dir.path().to_str().expect("a UTF-8 path");
+    let injected = bug.map_or(vec![], |bug| vec!["--bug", bug]);
+    zabsim([vec!["run", scenario, "--out", path], injected].concat());
     let made = zabsim(["report", path]);
     assert_eq!(made.code, 0, "{}", made.err);
     let report = std::fs::read(dir.path().join("run.json")).expect("run.json");
@@ -37,7 +37,7 @@ pub(super) fn page_of(scenario: &str, bug: Option<&str>) -> Page {
 fn page_of_bug(bug: &str) -> Page {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/bugs");
     let script = scripts.join(format!("{}.toml", bug.replace('#', "-")));
-    page_of(script.to_str().expect("a name in Unicode"), Some(bug))
+    page_of(script.to_str().expect("a UTF-8 path"), Some(bug))
 }
 
 pub(super) const READY: &str = "document.documentElement.dataset.ready === 'yes'";
@@ -54,7 +54,8 @@ fn assert_no_errors(browser: &mut Browser, what: &str) {
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 #[test]
 fn a_report_without_servers_shows_no_zookeeper_state() {
-    let Some(mut browser) = Browser::start("a_report_without_servers") else {
+    let Some(mut browser) = Browser::start("a_report_without_servers_shows_no_zookeeper_state")
+    else {
         return;
     };
     let dir = tempfile::tempdir().expect("a directory");
@@ -63,7 +64,7 @@ fn a_report_without_servers_shows_no_zookeeper_state() {
 program = [{ name = 'node', run = ['sh', '-c', 'sleep 2; false'] }]
 fault = [{ at = '1s', do = { disk_full = 'node' }, for = '5s' }]";
     std::fs::write(&file, scenario).expect("the directory is writable");
-    let page = page_of(file.to_str().expect("a name in Unicode"), None);
+    let page = page_of(file.to_str().expect("a UTF-8 path"), None);
     open(&mut browser, &page);
     let shown = browser
         .value("document.body.innerText")
@@ -79,10 +80,10 @@ fault = [{ at = '1s', do = { disk_full = 'node' }, for = '5s' }]";
     assert_no_errors(&mut browser, "no servers");
 }
 
-/// A test's report comes from its saved files alone, and its clients are not in any plan.
+/// A run that a test saved has no scenario, so its report must find the clients in the saved files.
 #[test]
 fn a_cargo_test_has_an_html_report() {
-    let Some(mut browser) = Browser::start("the_run_of_a_test_has_a_page") else {
+    let Some(mut browser) = Browser::start("a_cargo_test_has_an_html_report") else {
         return;
     };
     let saved = run_of_a_failed_test();
@@ -101,12 +102,8 @@ fn a_cargo_test_has_an_html_report() {
         browser.text("#what")
     );
     // The clients' claims are shown although no recipe made them.
-    let believes = browser.text("#clients");
-    assert_eq!(
-        believes.matches("holds \"office\"").count(),
-        2,
-        "{believes}"
-    );
+    let clients = browser.text("#clients");
+    assert_eq!(clients.matches("holds \"office\"").count(), 2, "{clients}");
     assert_no_errors(&mut browser, "a test");
 }
 
@@ -115,8 +112,8 @@ fn a_cargo_test_has_an_html_report() {
 fn zxids_of_high_epochs_keep_their_precision() {
     let situations = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/situations");
     let scenario = situations.join("numbers-run-over.toml");
-    let page = page_of(scenario.to_str().expect("a name in Unicode"), None);
-    let Some(mut browser) = Browser::start("the_zxids_of_high_epochs_are_shown_as_they_are") else {
+    let page = page_of(scenario.to_str().expect("a UTF-8 path"), None);
+    let Some(mut browser) = Browser::start("zxids_of_high_epochs_keep_their_precision") else {
         return;
     };
     open(&mut browser, &page);
@@ -128,7 +125,7 @@ fn zxids_of_high_epochs_keep_their_precision() {
 
 #[test]
 fn the_report_opens_at_each_kind_of_violation() {
-    let Some(mut browser) = Browser::start("a_failure_of_each_class_opens_where_it_shows") else {
+    let Some(mut browser) = Browser::start("the_report_opens_at_each_kind_of_violation") else {
         return;
     };
     for (class, bug) in [
@@ -150,7 +147,7 @@ fn the_report_opens_at_each_kind_of_violation() {
             facts.starts_with(&format!("seed {seed} ")),
             "{class}: {facts}"
         );
-        let violation = report.violation.as_ref().expect("it failed");
+        let violation = report.violation.as_ref().expect("the run has a violation");
         let checks = browser.value("[...document.querySelectorAll('#checks .behind + td')].map((cell) => cell.textContent)");
         let broken: Vec<&str> = report
             .checks
@@ -160,7 +157,7 @@ fn the_report_opens_at_each_kind_of_violation() {
             .collect();
         assert_eq!(checks, serde_json::json!(broken), "{class}");
         // The report opens at the violation, with the window around it.
-        let clock = seconds(&browser.text("#clock"));
+        let clock = parse_seconds(&browser.text("#clock"));
         assert!(
             clock <= violation.at_ms as f64 / 1e3 + 0.002,
             "{class}: {clock}"
@@ -168,20 +165,20 @@ fn the_report_opens_at_each_kind_of_violation() {
         let window = browser.text("#window");
         let (from, to) = window.split_once(" to ").expect("from and to");
         assert!(
-            seconds(from) <= clock && clock <= seconds(to) + 0.001,
+            parse_seconds(from) <= clock && clock <= parse_seconds(to) + 0.001,
             "{class}: {window}"
         );
         let reported = browser.text("#what");
         assert!(reported.contains("Guarantee: "), "{class}: {reported}");
-        let planted = browser.text("#planted");
-        let says_so = planted.starts_with(&format!("Injected bugs: {bug}, "));
-        assert!(says_so, "{class}: {planted}");
+        let injected = browser.text("#planted");
+        let names_the_bug = injected.starts_with(&format!("Injected bugs: {bug}, "));
+        assert!(names_the_bug, "{class}: {injected}");
         assert_no_errors(&mut browser, class);
     }
 }
 
 /// Parses the number at the start of `text`.
-fn seconds(text: &str) -> f64 {
+fn parse_seconds(text: &str) -> f64 {
     let number = text.split(' ').next().unwrap_or_default();
     number
         .parse()
@@ -190,9 +187,7 @@ fn seconds(text: &str) -> f64 {
 
 #[test]
 fn the_controls_show_the_data_of_the_run() {
-    let Some(mut browser) =
-        Browser::start("what_is_clicked_searched_and_moved_shows_what_the_run_says")
-    else {
+    let Some(mut browser) = Browser::start("the_controls_show_the_data_of_the_run") else {
         return;
     };
     let page = page_of("leader-crash", None);
@@ -223,7 +218,7 @@ fn the_controls_show_the_data_of_the_run() {
     let window = |browser: &mut Browser| {
         let legend = browser.text("#window");
         let (from, to) = legend.split_once(" to ").expect("from and to");
-        seconds(to) - seconds(from)
+        parse_seconds(to) - parse_seconds(from)
     };
     browser.click("#whole");
     browser.wait_for("document.getElementById('window').textContent.startsWith('0.000 s')");
@@ -301,8 +296,7 @@ fn the_controls_show_the_data_of_the_run() {
 /// A passing run opens at its first failover, and the URL fragment selects any other time.
 #[test]
 fn the_report_opens_at_a_failover_or_its_url_fragment() {
-    let Some(mut browser) =
-        Browser::start("a_page_opens_at_what_is_worth_seeing_or_where_its_address_says")
+    let Some(mut browser) = Browser::start("the_report_opens_at_a_failover_or_its_url_fragment")
     else {
         return;
     };
@@ -320,8 +314,8 @@ fn the_report_opens_at_a_failover_or_its_url_fragment() {
         reported.ends_with(&format!("the failover from s3 to {}.", second.who)),
         "{reported}"
     );
-    let signs = browser.value("document.querySelectorAll('#legend .sample').length");
-    assert!(signs.as_u64() > Some(5), "{signs}");
+    let legend_entries = browser.value("document.querySelectorAll('#legend .sample').length");
+    assert!(legend_entries.as_u64() > Some(5), "{legend_entries}");
 
     // Five names fit on one line.
     let wrapped = "[...document.querySelectorAll('#timeline .who')].filter((who) => who.offsetHeight > 30).length";
@@ -338,7 +332,9 @@ fn the_report_opens_at_a_failover_or_its_url_fragment() {
 /// not flood the timeline.
 #[test]
 fn the_initial_view_includes_the_effects_of_the_first_fault() {
-    let Some(mut browser) = Browser::start("a_page_opens_with_what_the_first_fault_did") else {
+    let Some(mut browser) =
+        Browser::start("the_initial_view_includes_the_effects_of_the_first_fault")
+    else {
         return;
     };
     let page = page_of("session-expiry-storm", None);
@@ -349,18 +345,18 @@ fn the_initial_view_includes_the_effects_of_the_first_fault() {
     let window = browser.text("#window");
     let (from, to) = window.split_once(" to ").expect("from and to");
     assert!(
-        seconds(from) < 6.0 && seconds(to) > expiry + 0.5,
+        parse_seconds(from) < 6.0 && parse_seconds(to) > expiry + 0.5,
         "{window}"
     );
-    let story = browser.text("#timeline");
-    assert_eq!(story.matches("open new sessions\n").count(), 2);
-    assert!(story.lines().count() < 100, "{story}");
+    let timeline_text = browser.text("#timeline");
+    assert_eq!(timeline_text.matches("open new sessions\n").count(), 2);
+    assert!(timeline_text.lines().count() < 100, "{timeline_text}");
 }
 
 /// The run's data has markup, bidirectional overrides, control characters and a very long path.
 #[test]
 fn run_data_is_escaped() {
-    let Some(mut browser) = Browser::start("what_a_run_says_is_shown_and_never_obeyed") else {
+    let Some(mut browser) = Browser::start("run_data_is_escaped") else {
         return;
     };
     let dir = tempfile::tempdir().expect("a directory");
@@ -384,8 +380,8 @@ at = "2s"
 do = {{ create = "/{long}", data = "\u202Egnihton\u0007\u0000" }}
 "#
     );
-    std::fs::write(&scenario, text).expect("written");
-    let page = page_of(scenario.to_str().expect("Unicode"), None);
+    std::fs::write(&scenario, text).expect("the file is writable");
+    let page = page_of(scenario.to_str().expect("a UTF-8 path"), None);
     assert_eq!(page.report.client_ops.ok, 2, "{:?}", page.report.violation);
     open(&mut browser, &page);
     browser.click("#search");
@@ -406,8 +402,9 @@ do = {{ create = "/{long}", data = "\u202Egnihton\u0007\u0000" }}
         2
     );
     // No control or bidirectional character is rendered as is, and nothing overflows the window.
-    let tricks = r"/[\u0000-\u0008\u202a-\u202e\u2066-\u2069]/.test(document.body.innerText)";
-    assert_eq!(browser.value(tricks), false);
+    let has_control_characters =
+        r"/[\u0000-\u0008\u202a-\u202e\u2066-\u2069]/.test(document.body.innerText)";
+    assert_eq!(browser.value(has_control_characters), false);
     assert_eq!(
         browser.value("document.documentElement.scrollWidth <= innerWidth"),
         true
@@ -419,15 +416,15 @@ do = {{ create = "/{long}", data = "\u202Egnihton\u0007\u0000" }}
 /// events. `cargo bench --profile night -p zabsim-tests` measures the rendering time.
 #[test]
 fn a_large_run_renders_with_few_strokes() {
-    let Some(mut browser) = Browser::start("a_large_run_is_drawn_in_few_strokes") else {
+    let Some(mut browser) = Browser::start("a_large_run_renders_with_few_strokes") else {
         return;
     };
     let dir = tempfile::tempdir().expect("a directory");
-    let mut scenario = library::find("standard").expect("it is in the library");
+    let mut scenario = library::find("standard").expect("a library scenario");
     scenario.plan.safety_us = 110_000_000;
     let long = dir.path().join("long.toml");
-    std::fs::write(&long, scenario.to_toml()).expect("writes");
-    let page = page_of(long.to_str().expect("Unicode"), None);
+    std::fs::write(&long, scenario.to_toml()).expect("the file is writable");
+    let page = page_of(long.to_str().expect("a UTF-8 path"), None);
     assert!(page.report.events > 200_000, "{}", page.report.events);
     let bytes = std::fs::metadata(&page.file).expect("the page").len();
     assert!(bytes < 5 << 20, "{bytes} bytes");
@@ -448,9 +445,7 @@ fn a_large_run_renders_with_few_strokes() {
 /// Both the text and the client's row in the diagram state what the last client is waiting for.
 #[test]
 fn a_stuck_run_shows_what_each_client_waits_for() {
-    let Some(mut browser) =
-        Browser::start("the_page_of_a_stuck_run_says_what_each_client_waits_for")
-    else {
+    let Some(mut browser) = Browser::start("a_stuck_run_shows_what_each_client_waits_for") else {
         return;
     };
     let page = page_of("article-lock-holder-dies", None);
@@ -465,10 +460,10 @@ fn a_stuck_run_shows_what_each_client_waits_for() {
     assert!(about.starts_with(&page.report.about), "{about}");
     assert!(about.ends_with("is expected to get stuck."), "{about}");
     // Both the short and the full timeline name the last holder.
-    let dies = "holds /articles/lock-0 until it crashes";
-    assert!(browser.text("#timeline").contains(dies));
+    let last_holder = "holds /articles/lock-0 until it crashes";
+    assert!(browser.text("#timeline").contains(last_holder));
     browser.click("#more");
-    assert!(browser.text("#timeline").contains(dies));
+    assert!(browser.text("#timeline").contains(last_holder));
     let lines = browser.value("document.querySelectorAll('#timeline li').length");
     assert_eq!(lines, page.report.timeline.len());
 }
@@ -476,7 +471,7 @@ fn a_stuck_run_shows_what_each_client_waits_for() {
 /// The explanation is not duplicated, and a waiting client's row names only its request.
 #[test]
 fn a_split_brain_is_explained_once() {
-    let Some(mut browser) = Browser::start("the_page_of_a_double_lock_says_each_thing_once") else {
+    let Some(mut browser) = Browser::start("a_split_brain_is_explained_once") else {
         return;
     };
     let page = page_of("article-lock-deleted-by-path", None);
@@ -495,7 +490,7 @@ fn a_split_brain_is_explained_once() {
 /// Each concurrent fault has a row above the servers, but only while it is in the visible window.
 #[test]
 fn only_visible_faults_get_a_row() {
-    let Some(mut browser) = Browser::start("faults_take_the_room_that_the_window_needs") else {
+    let Some(mut browser) = Browser::start("only_visible_faults_get_a_row") else {
         return;
     };
     let dir = tempfile::tempdir().expect("a directory");
@@ -506,8 +501,8 @@ fn only_visible_faults_get_a_row() {
             "[[fault]]\nat = \"{client}s\"\ndo = {{ client_pause = [{client}] }}\nfor = \"4s\"\n"
         );
     }
-    std::fs::write(&scenario, text).expect("written");
-    let page = page_of(scenario.to_str().expect("Unicode"), None);
+    std::fs::write(&scenario, text).expect("the file is writable");
+    let page = page_of(scenario.to_str().expect("a UTF-8 path"), None);
     let mut first_lane = |place: &str| {
         browser.open_at(&page.file, place, READY);
         browser.wait_for("document.querySelector('.of-server').offsetTop > 0");

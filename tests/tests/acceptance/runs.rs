@@ -9,6 +9,7 @@ use zabsim_scenarios::runner::run_scenario;
 use zabsim_tests::{Ran, spread, zabsim};
 use zabsim_types::run::RunReport;
 
+/// The results of a library scenario with seed 1.
 pub(crate) struct FirstRun {
     /// The result of `zabsim run`.
     pub(crate) ran: Ran,
@@ -26,7 +27,7 @@ pub(crate) fn first_runs() -> &'static [FirstRun] {
 fn first_run(entry: &Entry) -> FirstRun {
     let dir = tempfile::tempdir().expect("a directory");
     let out = dir.path().join("run");
-    let text = |path: &Path| path.to_str().expect("the name is text").to_string();
+    let text = |path: &Path| path.to_str().expect("a UTF-8 path").to_string();
     let ran = zabsim(["run", entry.name, "--seed", "1", "--out", &text(&out)]);
     let report = fs::read_to_string(out.join("run.json"));
     let report = report.unwrap_or_else(|error| panic!("{}: {error}: {ran:?}", entry.name));
@@ -42,6 +43,6 @@ fn first_run(entry: &Entry) -> FirstRun {
 }
 
 pub(crate) fn run(entry: &Entry, seed: u64) -> RunReport {
-    let scenario = entry.scenario().expect("the library is right");
+    let scenario = entry.scenario().expect("library scenarios are valid");
     run_scenario(&scenario, entry.name, seed, false).report
 }

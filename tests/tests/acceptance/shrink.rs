@@ -42,19 +42,20 @@ do = { wipe = ["s1", "s2", "s3", "s4"] }
 data_loss = true
 "#;
 
-fn text(path: &Path) -> &str {
-    path.to_str().expect("a temporary directory's name is text")
+fn path_str(path: &Path) -> &str {
+    path.to_str().expect("a UTF-8 path")
 }
 
-struct Place {
+/// A temporary directory that contains [`LOSS`] as `loss.toml`.
+struct TestDir {
     temp: tempfile::TempDir,
 }
 
-impl Place {
-    fn new() -> Place {
+impl TestDir {
+    fn new() -> TestDir {
         let temp = tempfile::tempdir().expect("a directory");
         fs::write(temp.path().join("loss.toml"), LOSS).expect("writable");
-        Place { temp }
+        TestDir { temp }
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -63,11 +64,11 @@ impl Place {
 
     fn call(&self, words: &str) -> Ran {
         // An argument with a dot or a slash is a path in the test's directory.
-        let place = |word: &str| match word.contains('.') || word.contains('/') {
-            true => text(&self.file(word)).to_string(),
+        let resolve = |word: &str| match word.contains('.') || word.contains('/') {
+            true => path_str(&self.file(word)).to_string(),
             false => word.to_string(),
         };
-        zabsim(words.split(' ').map(place))
+        zabsim(words.split(' ').map(resolve))
     }
 
     fn read(&self, name: &str) -> String {
@@ -75,7 +76,7 @@ impl Place {
     }
 }
 
-fn shrunk(scenario: &Scenario, budget: u64, threads: usize) -> Shrunk {
+fn shrink_scenario(scenario: &Scenario, budget: u64, threads: usize) -> Shrunk {
     let request = Request {
         scenario,
         named: "loss",
@@ -83,13 +84,13 @@ fn shrunk(scenario: &Scenario, budget: u64, threads: usize) -> Shrunk {
         budget,
         hands: &Threads(threads),
     };
-    shrink::shrink(&request, &mut |_| true).expect("it fails")
+    shrink::shrink(&request, &mut |_| true).expect("the run fails")
 }
 
 /// Returns the fully shrunk scenario, computed once with two threads.
 fn minimal() -> &'static Shrunk {
     static MINIMAL: OnceLock<Shrunk> = OnceLock::new();
-    MINIMAL.get_or_init(|| shrunk(&loss(), shrink::BUDGET, 2))
+    MINIMAL.get_or_init(|| shrink_scenario(&loss(), shrink::BUDGET, 2))
 }
 
 fn loss() -> Scenario {
@@ -125,13 +126,13 @@ fn the_shrunk_scenario_has_only_what_the_failure_needs() {
 }
 
 #[test]
-fn the_result_depends_on_the_runs_allowed_and_not_on_the_threads() {
+fn the_result_depends_on_the_budget_and_not_on_the_threads() {
     let loss = loss();
     for budget in [1, 30, shrink::BUDGET] {
-        let one = shrunk(&loss, budget, 1);
+        let one = shrink_scenario(&loss, budget, 1);
         let many = match budget {
             shrink::BUDGET => minimal().clone(),
-            _ => shrunk(&loss, budget, 5),
+            _ => shrink_scenario(&loss, budget, 5),
         };
         assert_eq!(shrink::text(&one), shrink::text(&many), "{budget} runs");
         assert!(one.runs <= budget);
@@ -163,7 +164,7 @@ fn a_stopped_shrink_returns_its_best_result() {
         seen.push(shrink::text(best));
         seen.len() < 4
     });
-    let stopped = stopped.expect("it fails");
+    let stopped = stopped.expect("the run fails");
     assert_eq!(seen.len(), 4);
     assert_eq!(seen.last(), Some(&shrink::text(&stopped)));
     assert_eq!(stopped.state, State::UnderWay);
@@ -172,83 +173,85 @@ fn a_stopped_shrink_returns_its_best_result() {
 
 #[test]
 fn a_saved_run_is_shrunk_in_place_and_adopted() {
-    let place = Place::new();
-    let ran = place.call("run loss.toml --seed 3 --out ./saved");
+    let test_dir = TestDir::new();
+    let ran = test_dir.call("run loss.toml --seed 3 --out ./saved");
     assert_eq!(ran.code, 3, "{ran:?}");
-    let ran = place.call("adopt ./saved --into ./");
+    let ran = test_dir.call("adopt ./saved --into ./");
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.err.contains("zabsim shrink"), "{}", ran.err);
 
-    let ran = place.call("shrink ./saved");
+    let ran = test_dir.call("shrink ./saved");
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(ran.out.contains("1-minimal"), "{}", ran.out);
-    let minimal = place.read("saved/minimal.toml");
+    let minimal = test_dir.read("saved/minimal.toml");
     assert!(
         minimal.starts_with("# Reproduces a violation of liveness"),
         "{minimal}"
     );
     // The file alone reproduces the failure every time.
     let failures: Vec<Ran> = (0..3)
-        .map(|_| place.call("run saved/minimal.toml --json"))
+        .map(|_| test_dir.call("run saved/minimal.toml --json"))
         .collect();
     assert!(failures.iter().all(|ran| ran.code == 3), "{failures:?}");
 
     // Overwriting the file requires `--force`.
-    let ran = place.call("shrink ./saved");
+    let ran = test_dir.call("shrink ./saved");
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.err.contains("--force"), "{}", ran.err);
 
-    fs::create_dir(place.file("regressions")).expect("writable");
+    fs::create_dir(test_dir.file("regressions")).expect("writable");
     for again in 0..2 {
-        let ran = place.call("adopt ./saved --name wiped --into ./regressions");
+        let ran = test_dir.call("adopt ./saved --name wiped --into ./regressions");
         assert_eq!(ran.code, 0, "{again}: {ran:?}");
     }
-    let adopted = place.read("regressions/wiped.toml");
+    let adopted = test_dir.read("regressions/wiped.toml");
     let scenario = Scenario::parse("wiped.toml", &adopted).expect("a scenario");
     assert_eq!(scenario.plan.name, "wiped");
     assert!(adopted.contains("# Fingerprint "), "{adopted}");
     assert_eq!(
         scenario.expect.verdict.word(),
         "pass",
-        "once it is fixed it passes"
+        "a regression expects to pass once the bug is fixed"
     );
-    assert!(fingerprint(&scenario, scenario.seed.expect("it names its seed")).is_some());
+    assert!(fingerprint(&scenario, scenario.seed.expect("the regression has a seed")).is_some());
 
     // A different regression with the same name does not replace it.
-    let ran = place.call("shrink loss.toml --seed 5 --budget 5 --out other.toml");
+    let ran = test_dir.call("shrink loss.toml --seed 5 --budget 5 --out other.toml");
     assert_eq!(ran.code, 0, "{ran:?}");
-    let ran = place.call("adopt other.toml --name wiped --into ./regressions");
+    let ran = test_dir.call("adopt other.toml --name wiped --into ./regressions");
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.err.contains("another regression"), "{}", ran.err);
-    assert_eq!(place.read("regressions/wiped.toml"), adopted);
+    assert_eq!(test_dir.read("regressions/wiped.toml"), adopted);
 }
 
-/// A client that knowingly creates two nodes also waits for itself, but that is a different
-/// failure.
+/// After a lost response, the client creates a second lock node and waits for its own first one.
+/// Two explicit creates would block it too, but that is a different failure, so the fault must
+/// stay.
 #[test]
 fn shrinking_preserves_a_lost_response() {
-    let place = Place::new();
-    let ran = place.call("shrink lock-waits-for-itself --out least.toml");
+    let test_dir = TestDir::new();
+    let ran = test_dir.call("shrink lock-waits-for-itself --out least.toml");
     assert_eq!(ran.code, 0, "{ran:?}");
-    let least = Scenario::parse("least.toml", &place.read("least.toml")).expect("a scenario");
-    assert_eq!(least.plan.faults.len(), 1, "{}", ran.out);
+    let minimal_scenario =
+        Scenario::parse("least.toml", &test_dir.read("least.toml")).expect("a scenario");
+    assert_eq!(minimal_scenario.plan.faults.len(), 1, "{}", ran.out);
     assert!(ran.out.contains("lost the response"), "{}", ran.out);
 }
 
 #[test]
 fn unshrinkable_input_is_rejected_with_the_reason() {
-    let place = Place::new();
-    let ran = place.call("run loss.toml --seed 3 --out ./saved");
+    let test_dir = TestDir::new();
+    let ran = test_dir.call("run loss.toml --seed 3 --out ./saved");
     assert_eq!(ran.code, 3, "{ran:?}");
-    let run = place.read("saved/run.json");
+    let run = test_dir.read("saved/run.json");
     let edited = |name: &str, from: &str, to: &str| {
         assert!(run.contains(from), "{from}");
-        fs::write(place.file(name), run.replacen(from, to, 1)).expect("writable");
+        fs::write(test_dir.file(name), run.replacen(from, to, 1)).expect("writable");
     };
     let report: serde_json::Value = serde_json::from_str(&run).expect("JSON");
     let printed = |key: &str| report[key].as_str().expect(key).to_string();
     edited("hash.json", &printed("trace_hash"), "0123456789abcdef");
-    fs::write(place.file("cut.json"), &run[..run.len() / 2]).expect("writable");
+    fs::write(test_dir.file("cut.json"), &run[..run.len() / 2]).expect("writable");
     for (words, reason) in [
         ("shrink leader-crash --seed 1", "the run passes"),
         ("shrink no-such-scenario", "no such scenario or file"),
@@ -268,29 +271,33 @@ fn unshrinkable_input_is_rejected_with_the_reason() {
             "invalid regression name",
         ),
     ] {
-        let ran = place.call(words);
+        let ran = test_dir.call(words);
         assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{words}: {ran:?}");
         assert!(ran.err.contains(reason), "{words}: {}", ran.err);
     }
-    assert_eq!(place.read("loss.toml"), LOSS);
+    assert_eq!(test_dir.read("loss.toml"), LOSS);
 }
 
 #[test]
 fn a_scenario_that_does_not_match_its_comments_is_not_adopted() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let minimal = shrink::text(minimal());
     let fingerprint = minimal
         .lines()
         .find_map(|line| line.strip_prefix("# Fingerprint "));
-    let other = minimal.replacen(fingerprint.expect("it is named"), "0123456789abcdef.", 1);
-    fs::write(place.file("other.toml"), other).expect("writable");
+    let other = minimal.replacen(
+        fingerprint.expect("the scenario has a fingerprint comment"),
+        "0123456789abcdef.",
+        1,
+    );
+    fs::write(test_dir.file("other.toml"), other).expect("writable");
     let fixed = minimal.replacen("wipe", "crash", 1);
-    fs::write(place.file("fixed.toml"), fixed).expect("writable");
+    fs::write(test_dir.file("fixed.toml"), fixed).expect("writable");
     for (file, reason) in [
         ("other.toml", "is labeled with fingerprint"),
         ("fixed.toml", "passes"),
     ] {
-        let ran = place.call(&format!("adopt {file} --into ./"));
+        let ran = test_dir.call(&format!("adopt {file} --into ./"));
         assert_eq!(ran.code, 2, "{file}: {ran:?}");
         assert!(ran.err.contains(reason), "{file}: {}", ran.err);
     }

@@ -1,6 +1,6 @@
 //! CSV histories: null markers, leading zeros, quoting and cells that span lines.
 
-use super::{check, printed, refused};
+use super::{assert_output, assert_rejected, check};
 
 /// The exit code for a register that is written (unless `written` is `None`) and then read.
 fn write_then_read(written: Option<&str>, read: &str) -> u8 {
@@ -47,13 +47,13 @@ fn null_markers_apply_to_every_column_and_inside_lists() {
              1,write,5,NA,3,NA,NA\n2,read,NULL,{read},4,5,None\n"
         )
     };
-    printed(
+    assert_output(
         &check(table(1), &[]),
         0,
         &["2 ok", "1 with unknown outcome"],
     );
-    printed(&check(table(5), &[]), 0, &[]);
-    printed(&check(table(2), &[]), 1, &[]);
+    assert_output(&check(table(5), &[]), 0, &[]);
+    assert_output(&check(table(2), &[]), 1, &[]);
 }
 
 #[test]
@@ -94,13 +94,13 @@ fn equal_values_may_be_spelled_differently() {
 }
 
 #[test]
-fn a_file_that_quotes_every_cell_shows_its_null_marker_in_reads() {
+fn a_fully_quoted_files_null_marker_is_inferred_from_read_arguments() {
     let table = |argument: &str| {
         let rows = format!("process,type,f,value\n1,invoke,read,{argument}\n1,ok,read,NULL");
         format!("\"{}\"", rows.replace(',', "\",\"").replace('\n', "\"\n\""))
     };
-    printed(&check(table("NULL"), &[]), 0, &[]);
-    printed(&check(table(""), &[]), 1, &["\"NULL\""]);
+    assert_output(&check(table("NULL"), &[]), 0, &[]);
+    assert_output(&check(table(""), &[]), 1, &["\"NULL\""]);
 }
 
 #[test]
@@ -135,10 +135,10 @@ fn a_cell_may_span_lines_with_any_line_ending_and_separator() {
 fn malformed_rows_are_errors() {
     let table =
         |cell: &str| format!("process,type,f,value\n0,invoke,write,{cell}\n0,ok,write,{cell}\n");
-    refused(table("\"a"), &["history:2: ", "closing quote"]);
-    refused(table("\"a\"b"), &["history:2: ", "closing quote"]);
-    refused(table("1,500"), &["history:2: ", "5 cells"]);
-    refused(
+    assert_rejected(table("\"a"), &["history:2: ", "closing quote"]);
+    assert_rejected(table("\"a\"b"), &["history:2: ", "closing quote"]);
+    assert_rejected(table("1,500"), &["history:2: ", "5 cells"]);
+    assert_rejected(
         table("a") + "1,invoke,write,\"b\n1,ok,write,b\n",
         &["history:4: ", "never closed"],
     );

@@ -1,6 +1,6 @@
 //! Tests real-world history formats and the encodings that editors produce.
 
-use super::{check, history, printed};
+use super::{assert_output, check, history};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -86,7 +86,7 @@ fn typographic_spaces_and_quotes_do_not_change_the_verdict() {
 
 /// A table's header determines its columns, in any order.
 #[test]
-fn a_table_is_read_by_its_heading() {
+fn a_table_header_determines_the_columns() {
     let orders: [(&str, [usize; 4]); 4] = [
         ("value,f,type,process", [3, 2, 1, 0]),
         ("Client,Op,Status,Val", [0, 2, 1, 3]),
@@ -109,7 +109,7 @@ fn a_table_is_read_by_its_heading() {
                 let rows: String = text.lines().map(row).collect();
                 let saved = format!("{}\r\n{rows}", heading.replace(',', mark));
                 let ran = check(&saved, &[]);
-                printed(&ran, code, &["a table with a heading"]);
+                assert_output(&ran, code, &["a table with a heading"]);
             }
         }
     }
@@ -175,7 +175,7 @@ fn the_explanation_uses_the_terms_of_the_model() {
     ];
     for (file, sentence) in sentences {
         let ran = zabsim(["check", &format!("{SAMPLES}/{file}")]);
-        printed(&ran, 1, &["NOT LINEARIZABLE: ", sentence]);
+        assert_output(&ran, 1, &["NOT LINEARIZABLE: ", sentence]);
     }
     let held = "\
 {:process 0, :type :invoke, :f :acquire}
@@ -183,7 +183,7 @@ fn the_explanation_uses_the_terms_of_the_model() {
 {:process 1, :type :invoke, :f :acquire}
 {:process 1, :type :ok, :f :acquire}
 ";
-    printed(
+    assert_output(
         &check(held, &[]),
         1,
         &["two processes hold the lock: process 0 never released it"],
@@ -212,14 +212,14 @@ fn the_chosen_model_is_reported() {
         ),
     ];
     for (file, about) in reported {
-        printed(
+        assert_output(
             &zabsim(["check", &format!("{SAMPLES}/{file}")]),
             0,
             &[about],
         );
     }
     let queue = format!("{SAMPLES}/unorderedqueue-1.edn");
-    printed(&zabsim(["check", &queue]), 1, &["--model unordered-queue"]);
+    assert_output(&zabsim(["check", &queue]), 1, &["--model unordered-queue"]);
 }
 
 /// The error for an unknown format shows an example history.
@@ -277,19 +277,19 @@ fn the_operations_of_several_clients_are_one_history() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut files = Vec::new();
     for client in 1..=2 {
-        let of_it = dir.path().join(format!("client-{client}"));
-        fs::create_dir(&of_it).expect("a directory");
+        let client_dir = dir.path().join(format!("client-{client}"));
+        fs::create_dir(&client_dir).expect("a directory");
         let lines = all
             .lines()
             .filter(|line| line.contains(&format!("\"ClientId\":{client},")));
-        let file = of_it.join("operations.json");
-        fs::write(&file, lines.collect::<Vec<_>>().join("\n")).expect("writes");
-        files.push(file.to_str().expect("text").to_owned());
+        let file = client_dir.join("operations.json");
+        fs::write(&file, lines.collect::<Vec<_>>().join("\n")).expect("the file is writable");
+        files.push(file.to_str().expect("a valid string").to_owned());
     }
     let [one, two] = &files[..] else {
         panic!("two clients")
     };
-    printed(
+    assert_output(
         &zabsim(["check", one, two]),
         0,
         &["2 processes, 5 operations"],
@@ -297,7 +297,7 @@ fn the_operations_of_several_clients_are_one_history() {
     assert_eq!(
         zabsim(["check", two]).code,
         1,
-        "the changes of others are missing"
+        "one client's file lacks the other client's writes"
     );
 
     // Other formats are combined only with `--together`.
@@ -309,8 +309,9 @@ fn the_operations_of_several_clients_are_one_history() {
             "{\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"time\":2}\n{\"process\":1,\"type\":\"ok\",\"f\":\"read\",\"value\":1,\"time\":3}\n",
         ),
     );
-    let [first, second] = [&first, &second].map(|history| history.path.to_str().expect("text"));
-    printed(
+    let [first, second] =
+        [&first, &second].map(|history| history.path.to_str().expect("a valid string"));
+    assert_output(
         &zabsim(["check", "--together", first, second]),
         0,
         &["2 processes, 2 operations"],
@@ -324,11 +325,11 @@ fn the_operations_of_several_clients_are_one_history() {
 fn the_html_report_shows_the_contradiction() {
     let dir = tempfile::tempdir().expect("a directory");
     let page = dir.path().join("page.html");
-    let page = page.to_str().expect("text");
-    let draw =
+    let page = page.to_str().expect("a valid string");
+    let render =
         |file: &str| -> Ran { zabsim(["check", &format!("{SAMPLES}/{file}"), "--html", page]) };
-    printed(&draw("lockunlock-2.json"), 1, &["Report written to "]);
-    let drawn = fs::read_to_string(page).expect("a page");
+    assert_output(&render("lockunlock-2.json"), 1, &["Report written to "]);
+    let html = fs::read_to_string(page).expect("a page");
     for part in [
         "Not linearizable",
         "two processes hold the lock",
@@ -336,14 +337,14 @@ fn the_html_report_shows_the_contradiction() {
         "2  acquire",
         "default-src 'none'",
     ] {
-        assert!(drawn.contains(part), "`{part}` is not in the page");
+        assert!(html.contains(part), "`{part}` is not in the page");
     }
     // An earlier report is overwritten, but no other file is.
-    assert_eq!(draw("fail-1.edn").code, 0);
-    fs::write(page, "mine").expect("writes");
-    let ran = draw("fail-1.edn");
+    assert_eq!(render("fail-1.edn").code, 0);
+    fs::write(page, "mine").expect("the file is writable");
+    let ran = render("fail-1.edn");
     assert_eq!(ran.code, 2, "{ran:?}");
-    assert_eq!(fs::read_to_string(page).expect("it is there"), "mine");
+    assert_eq!(fs::read_to_string(page).expect("the file exists"), "mine");
 }
 
 /// A file name need not be valid UTF-8.
@@ -358,7 +359,7 @@ fn a_file_name_need_not_be_utf8() {
     let file = dir
         .path()
         .join(OsString::from_vec(b"h\xffstory.edn".to_vec()));
-    fs::copy(format!("{SAMPLES}/fail-5.edn"), &file).expect("copies");
+    fs::copy(format!("{SAMPLES}/fail-5.edn"), &file).expect("the file is copied");
     for more in [None, Some("--json")] {
         let arguments = ["zabsim", "check"].map(OsString::from).into_iter();
         let arguments = arguments
@@ -379,8 +380,8 @@ fn edn(entries: &[(u8, &str, &str, &str)]) -> String {
     entries.iter().map(line).collect()
 }
 
-/// Any enqueued element may be dequeued, but nothing else. The queue is empty only if the rest may
-/// have been taken.
+/// Any enqueued element may be dequeued, but nothing else. A dequeue may return nil only if all
+/// elements may have been dequeued already.
 #[test]
 fn an_unordered_queue_returns_only_enqueued_elements() {
     let put = [
@@ -488,7 +489,7 @@ fn a_reformatted_recording_has_the_same_verdict() {
         spread.collect(),
     ] {
         let ran = check(&saved, &[]);
-        printed(&ran, 0, &["znodes, recorded from one server"]);
+        assert_output(&ran, 0, &["znodes, recorded from one server"]);
     }
     // An error names the line of the original file.
     let list = format!("{:#}", Value::from(objects)).replace("\"delete\"", "\"demolish\"");

@@ -1,9 +1,9 @@
 //! Tests histories of several objects that are distinguished by key.
 
-use crate::check::{check, json_lines, printed, refused};
+use crate::check::{assert_output, assert_rejected, check, json_lines};
 
 #[test]
-fn keys_are_objects_of_their_own() {
+fn each_key_is_an_independent_object() {
     let kv = "\
 {:process 0, :type :invoke, :f :append, :key \"x\", :value \"a\"}
 {:process 1, :type :invoke, :f :append, :key \"y\", :value \"b\"}
@@ -13,13 +13,13 @@ fn keys_are_objects_of_their_own() {
 {:process 0, :type :ok, :f :get, :key \"y\", :value \"VALUE\"}
 ";
     let legal = kv.replace("VALUE", "b");
-    printed(
+    assert_output(
         &check(legal, &[]),
         0,
         &["checked as a key-value store", "for each of 2 keys"],
     );
     let mixed = kv.replace("VALUE", "ab");
-    printed(&check(mixed, &[]), 1, &["NOT LINEARIZABLE (key \"y\")"]);
+    assert_output(&check(mixed, &[]), 1, &["NOT LINEARIZABLE (key \"y\")"]);
 
     // Jepsen's independent keys use `[key value]` pairs.
     let pairs = "\
@@ -28,12 +28,12 @@ fn keys_are_objects_of_their_own() {
 {:process 0, :type :invoke, :f :read, :value [2 nil]}
 {:process 0, :type :ok, :f :read, :value [2 nil]}
 ";
-    printed(&check(pairs, &[]), 0, &["for each of 2 keys"]);
+    assert_output(&check(pairs, &[]), 0, &["for each of 2 keys"]);
     let wrong = pairs.replace(
         ":ok, :f :read, :value [2 nil]",
         ":ok, :f :read, :value [2 5]",
     );
-    printed(&check(wrong, &[]), 1, &["(key 2)"]);
+    assert_output(&check(wrong, &[]), 1, &["(key 2)"]);
 }
 
 /// For every model, operations on one key do not affect another key.
@@ -42,7 +42,7 @@ fn every_object_is_split_by_key() {
     /// Process, operation, key, value.
     type Keyed = (i64, &'static str, u8, &'static str);
     // Each case has calls on two keys. The last call is legal with the first value and illegal with
-    // the second.
+    // the second. "X" marks a lock without fencing tokens.
     let cases: [(&str, &[Keyed], [&str; 2]); 6] = [
         (
             "counter",
@@ -88,25 +88,25 @@ fn every_object_is_split_by_key() {
             ["null", "X"],
         ),
     ];
-    for (model, calls, answers) in cases {
-        for (answer, code) in answers.into_iter().zip([0, 1]) {
-            let plain = answers[1] == "X";
+    for (model, calls, results) in cases {
+        for (result, code) in results.into_iter().zip([0, 1]) {
+            let is_tokenless_lock = results[1] == "X";
             let (mut by_field, mut paired) = (String::new(), String::new());
             for (process, f, key, value) in calls {
-                // For the plain lock, the illegal variant acquires the first key again.
-                let key = if plain && value.is_empty() && code == 1 {
+                // For the lock without tokens, the illegal variant acquires the first key again.
+                let key = if is_tokenless_lock && value.is_empty() && code == 1 {
                     &1
                 } else {
                     key
                 };
                 let adds = matches!(*f, "add" | "enqueue");
                 let value = match *value {
-                    "" if answer == "X" => "null",
-                    "" => answer,
+                    "" if result == "X" => "null",
+                    "" => result,
                     value => value,
                 };
-                let asked = if adds { value } else { "null" };
-                for (kind, value) in [("invoke", asked), ("ok", value)] {
+                let argument = if adds { value } else { "null" };
+                for (kind, value) in [("invoke", argument), ("ok", value)] {
                     let entry =
                         format!("{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\"");
                     by_field.push_str(&format!("{entry},\"key\":\"k{key}\",\"value\":{value}}}\n"));
@@ -115,12 +115,12 @@ fn every_object_is_split_by_key() {
             }
             for (written, part) in [(by_field, "\"k"), (paired, "")] {
                 let ran = check(&written, &["--model", model]);
-                let place = match (code, plain) {
+                let place = match (code, is_tokenless_lock) {
                     (0, _) => "for each of 2 keys".to_owned(),
                     (_, true) => format!("(key {part}1"),
                     (_, false) => format!("(key {part}2"),
                 };
-                printed(&ran, code, &[&place]);
+                assert_output(&ran, code, &[&place]);
             }
         }
     }
@@ -135,7 +135,7 @@ fn a_keyed_counter_is_not_mistaken_for_a_set() {
         (0, "invoke", "read", "[7, null]"),
         (0, "ok", "read", "[7, 2]"),
     ];
-    printed(
+    assert_output(
         &check(json_lines(&entries), &[]),
         0,
         &["checked as a counter"],
@@ -144,19 +144,19 @@ fn a_keyed_counter_is_not_mistaken_for_a_set() {
 
 #[test]
 fn a_response_for_another_key_is_rejected() {
-    let entries = |answer, next| {
+    let entries = |result, next| {
         json_lines(&[
             (0, "invoke", "read", "[1, null]"),
-            (0, "ok", "read", answer),
+            (0, "ok", "read", result),
             (0, "invoke", "write", next),
             (0, "ok", "write", next),
         ])
     };
-    refused(
+    assert_rejected(
         entries("[2, null]", "[1, 3]"),
         &["history:1: ", "found `[2,null]`"],
     );
-    refused(
+    assert_rejected(
         entries("[1, null]", "3"),
         &["history:3: ", "must have a [key value] pair", "found `3`"],
     );

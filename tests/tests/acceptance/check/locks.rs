@@ -1,9 +1,9 @@
-//! Reentrant mutexes and semaphores, and the hints that lead to them.
+//! Tests the reentrant mutex and semaphore models, and the hints that suggest them.
 
-use super::{check, printed};
+use super::{assert_output, check};
 
-/// A sequential history. `0+` is an acquire by process 0 and `0-` a release. A suffix is the value
-/// of both entries, and `?` makes the outcome unknown.
+/// A sequential history. `0+` is an acquire by process 0 and `0-` a release. A trailing number, as
+/// in `0+5`, is the operation's value. A trailing `?` makes the outcome unknown.
 fn history(operations: &str) -> String {
     let entries = |operation: &str| {
         let (process, rest) = operation.split_at(1);
@@ -28,7 +28,7 @@ fn assert_verdicts(arguments: &str, cases: &[(&str, &str)]) {
     let arguments: Vec<&str> = arguments.split(' ').collect();
     for (operations, explanation) in cases {
         let code = u8::from(!explanation.is_empty());
-        printed(
+        assert_output(
             &check(history(operations), &arguments),
             code,
             &[explanation],
@@ -65,7 +65,7 @@ fn a_reentrant_mutex_is_free_after_as_many_releases_as_acquires() {
 }
 
 #[test]
-fn a_semaphore_has_at_most_its_permits_held() {
+fn a_semaphore_never_exceeds_its_permits() {
     let exceeded = "at least 3 permits were held once the acquire of process 2 returned, but the semaphore has only 2";
     let common = [
         ("0+ 1+ 0- 2+", ""),

@@ -29,31 +29,31 @@ struct History {
 fn history(bytes: impl AsRef<[u8]>) -> History {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("history");
-    fs::write(&path, bytes).expect("writes");
+    fs::write(&path, bytes).expect("the file is writable");
     History { dir, path }
 }
 
-fn check(bytes: impl AsRef<[u8]>, more: &[&str]) -> Ran {
+/// Runs `zabsim check` with `options` on a file that contains `bytes`.
+fn check(bytes: impl AsRef<[u8]>, options: &[&str]) -> Ran {
     let history = history(bytes);
-    let path = history
-        .path
-        .to_str()
-        .expect("a temporary directory's name is text");
-    let ran = zabsim([&["check", path], more].concat());
+    let path = history.path.to_str().expect("a UTF-8 path");
+    let ran = zabsim([&["check", path], options].concat());
     drop(history.dir);
     ran
 }
 
+/// Asserts the exit code, and that stdout contains each of `parts`.
 #[track_caller]
-fn printed(ran: &Ran, code: u8, parts: &[&str]) {
+fn assert_output(ran: &Ran, code: u8, parts: &[&str]) {
     assert_eq!(ran.code, code, "{ran:?}");
     for part in parts {
         assert!(ran.out.contains(part), "`{part}` is not in: {}", ran.out);
     }
 }
 
+/// Asserts that checking `bytes` exits with 2 and an error that contains each of `parts`.
 #[track_caller]
-fn refused(bytes: impl AsRef<[u8]>, parts: &[&str]) {
+fn assert_rejected(bytes: impl AsRef<[u8]>, parts: &[&str]) {
     let ran = check(bytes, &[]);
     assert_eq!(ran.code, 2, "{ran:?}");
     assert_eq!(ran.out, "");
@@ -77,7 +77,7 @@ const LEGAL: &str = "\
 ";
 
 /// Returns [`LEGAL`] followed by a stale read.
-fn stale() -> String {
+fn stale_edn() -> String {
     format!(
         "{LEGAL}{{:process 1, :type :invoke, :f :read, :value nil}}\n{{:process 1, :type :ok, :f :read, :value 1}}\n"
     )
@@ -112,7 +112,7 @@ fn stale_json() -> String {
 #[test]
 fn the_input_is_summarized_before_the_verdict() {
     let ran = check(LEGAL, &[]);
-    printed(
+    assert_output(
         &ran,
         0,
         &[
@@ -125,8 +125,8 @@ fn the_input_is_summarized_before_the_verdict() {
 
 #[test]
 fn a_stale_read_is_shown_with_what_it_contradicts() {
-    let ran = check(stale(), &[]);
-    printed(
+    let ran = check(stale_edn(), &[]);
+    assert_output(
         &ran,
         1,
         &[
@@ -142,16 +142,16 @@ fn a_stale_read_is_shown_with_what_it_contradicts() {
 }
 
 /// A stale read of a frequently written value is shown with only the write that it contradicts.
-/// With a low effort limit, the output claims no more than was established.
+/// With a low effort limit, the output does not claim that the counterexample is minimal.
 #[test]
-fn counterexamples_are_small_and_admit_the_effort_limit() {
+fn counterexamples_are_small_and_report_the_effort_limit() {
     let mut entries = Vec::new();
     for value in ["1", "2", "3"].repeat(20) {
         entries.extend([(0, "invoke", "write", value), (0, "ok", "write", value)]);
     }
     entries.extend([(1, "invoke", "read", "null"), (1, "ok", "read", "2")]);
     let history = json_lines(&entries);
-    printed(
+    assert_output(
         &check(&history, &[]),
         1,
         &[
@@ -170,7 +170,7 @@ fn counterexamples_are_small_and_admit_the_effort_limit() {
 
 #[test]
 fn every_format_gives_the_same_verdict() {
-    let vector = format!("[{}]", stale());
+    let vector = format!("[{}]", stale_edn());
     let json = stale_json();
     let json_array = format!("[{}]", json.trim_end().replace('\n', ",\n"));
     let log = "\
@@ -183,24 +183,26 @@ INFO  jepsen.util - 1\t:invoke\t:read\tnil
 INFO  jepsen.util - :nemesis\t:info\t:start\tnil
 INFO  jepsen.util - 1\t:ok\t:read\t1
 ";
-    let mut packed = GzEncoder::new(Vec::new(), Compression::default());
-    packed.write_all(json.as_bytes()).expect("memory");
-    let packed = packed.finish().expect("memory");
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
+    compressed
+        .write_all(json.as_bytes())
+        .expect("writing to a Vec cannot fail");
+    let compressed = compressed.finish().expect("writing to a Vec cannot fail");
     let formats = [
         (vector.into_bytes(), "EDN"),
         (json.into_bytes(), "JSON"),
         (json_array.into_bytes(), "JSON"),
         (log.as_bytes().to_vec(), "log lines of jepsen.util"),
-        (packed, "JSON"),
+        (compressed, "JSON"),
     ];
     for (bytes, format) in formats {
-        printed(&check(bytes, &[]), 1, &[format, "NOT LINEARIZABLE"]);
+        assert_output(&check(bytes, &[]), 1, &[format, "NOT LINEARIZABLE"]);
     }
 }
 
 #[test]
-fn every_model_accepts_and_refuses() {
-    let legal_and_not: [(&str, &[Line], &str, &str); 7] = [
+fn every_model_accepts_a_legal_and_rejects_an_illegal_history() {
+    let cases: [(&str, &[Line], &str, &str); 7] = [
         (
             "register",
             &[
@@ -281,8 +283,8 @@ fn every_model_accepts_and_refuses() {
             "4",
         ),
     ];
-    for (model, entries, right, wrong) in legal_and_not {
-        let last = entries.last().expect("there is one");
+    for (model, entries, right, wrong) in cases {
+        let last = entries.last().expect("the case has entries");
         for (value, code) in [(right, 0), (wrong, 1)] {
             let mut entries = entries.to_vec();
             if value.is_empty() {
@@ -314,11 +316,11 @@ fn an_empty_result_is_shown_as_nil() {
         "process 0: enqueue 1 (line 1)",
         "process 0: dequeue → nil (line 3)",
     ];
-    printed(&check(json_lines(&entries), &[]), 1, &parts);
+    assert_output(&check(json_lines(&entries), &[]), 1, &parts);
 }
 
 #[test]
-fn numbers_beyond_64_bits_are_told_apart() {
+fn numbers_beyond_64_bits_stay_distinct() {
     for (wrote, read, code) in [
         ("18446744073709551614", "18446744073709551615", 1),
         (
@@ -354,17 +356,17 @@ fn too_little_effort_is_undecided() {
         entries.push((process as i64, "ok", "write", value.as_str()));
     }
     let history = json_lines(&entries);
-    printed(
+    assert_output(
         &check(&history, &["--effort", "3"]),
         6,
         &["UNDECIDED", "events"],
     );
-    printed(&check(&history, &[]), 0, &["linearizable"]);
+    assert_output(&check(&history, &[]), 0, &["linearizable"]);
 }
 
 #[test]
 fn json_output_agrees_with_the_text() {
-    let ran = check(stale(), &["--json"]);
+    let ran = check(stale_edn(), &["--json"]);
     assert_eq!(ran.code, 1);
     let value: Value = serde_json::from_str(&ran.out).expect("one JSON object");
     let file = &value["files"][0];
@@ -382,21 +384,21 @@ fn json_output_agrees_with_the_text() {
 
 #[test]
 fn a_malformed_history_is_rejected_with_its_line() {
-    refused("", &["history: ", "empty"]);
-    refused(
+    assert_rejected("", &["history: ", "empty"]);
+    assert_rejected(
         "{:process 0, :type :invoke, :f :read",
         &["history:1: ", "ends before the `}`"],
     );
-    refused(
+    assert_rejected(
         LEGAL.split_at(LEGAL.len() - 3).0,
         &["history:9: ", "ends before"],
     );
-    refused(
+    assert_rejected(
         "{:process 0, :type :ok, :f :read, :value 1}\n",
         &["history:1: ", "an operation that it did not invoke"],
     );
     let two = "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :invoke, :f :read}\n";
-    refused(
+    assert_rejected(
         two,
         &[
             "history:2: ",
@@ -404,31 +406,31 @@ fn a_malformed_history_is_rejected_with_its_line() {
             "while its `read` from line 1 is still in flight",
         ],
     );
-    refused(
+    assert_rejected(
         LEGAL.replace(":write", ":wrote"),
         &["operations read (line 2), wrote (line 1)", "--model"],
     );
-    refused(
+    assert_rejected(
         "{:process 0, :type :done, :f :read}",
         &["invoke, ok, fail or info", "`done`"],
     );
-    refused("{:type :ok, :f :read}", &["history:1: ", "`process`"]);
-    refused(
+    assert_rejected("{:type :ok, :f :read}", &["history:1: ", "`process`"]);
+    assert_rejected(
         "hello\nworld\n",
         &["unrecognized history format; expected EDN, JSON, a Jepsen log"],
     );
-    refused("[{} 2 3]", &["`process`"]);
-    refused("[[1] 2 3]", &["expected a map", "`[1]`"]);
-    refused(
+    assert_rejected("[{} 2 3]", &["`process`"]);
+    assert_rejected("[[1] 2 3]", &["expected a map", "`[1]`"]);
+    assert_rejected(
         b"\x00\x01\x02\x03\xff\xfe".as_slice(),
         &["history: ", "unrecognized history format"],
     );
-    refused(
+    assert_rejected(
         b"\x1f\x8b\x08\x00\x00\x00\x00".as_slice(),
         &["cannot read further"],
     );
     let twice = json_lines(&[(0, "invoke", "read", "null"), (0, "ok", "read", "null")]);
-    refused(
+    assert_rejected(
         twice.replace("\"index\":0", "\"index\":1"),
         &["history:2: ", "index 1 follows index 1"],
     );
@@ -442,15 +444,18 @@ fn a_malformed_history_is_rejected_with_its_line() {
         ran.err
     );
 
-    let mut packed = GzEncoder::new(Vec::new(), Compression::default());
-    packed
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
+    compressed
         .write_all(LEGAL.repeat(50).as_bytes())
-        .expect("memory");
-    let packed = packed.finish().expect("memory");
-    refused(&packed[..packed.len() / 2], &["cannot read further"]);
+        .expect("writing to a Vec cannot fail");
+    let compressed = compressed.finish().expect("writing to a Vec cannot fail");
+    assert_rejected(
+        &compressed[..compressed.len() / 2],
+        &["cannot read further"],
+    );
 
     let directory = tempfile::tempdir().expect("a directory");
-    let ran = zabsim(["check", directory.path().to_str().expect("text")]);
+    let ran = zabsim(["check", directory.path().to_str().expect("a valid string")]);
     assert_eq!(ran.code, 2);
     assert!(ran.err.contains("is a directory"), "{}", ran.err);
 }
@@ -460,19 +465,19 @@ fn a_malformed_history_is_rejected_with_its_line() {
 fn a_file_of_whitespace_is_rejected_early() {
     let blanks = "  \n".repeat(6 << 20);
     let what = "no entry found within the limit of 16 MiB";
-    refused(&blanks, &[what]);
+    assert_rejected(&blanks, &[what]);
     let ran = check(&blanks, &["--model", "znode"]);
     assert_eq!(ran.code, 2);
     assert!(ran.err.contains(what), "{}", ran.err);
-    refused(
+    assert_rejected(
         format!("{LEGAL}; {}", "a ".repeat(9 << 20)),
         &["history:10: ", what],
     );
 }
 
-/// Every nemesis entry is a note, whatever its type.
+/// Every nemesis entry counts as a non-client entry, whatever its type.
 #[test]
-fn nemesis_entries_are_notes() {
+fn nemesis_entries_are_ignored() {
     for note in [
         "{:process :nemesis, :type :meteor, :f :start}",
         "{:process :nemesis, :type :invoke}",
@@ -480,9 +485,9 @@ fn nemesis_entries_are_notes() {
         "{:process :nemesis}",
     ] {
         let ran = check(format!("{note}\n{LEGAL}"), &[]);
-        printed(&ran, 0, &["; 2 non-client entries ignored"]);
+        assert_output(&ran, 0, &["; 2 non-client entries ignored"]);
     }
-    refused(
+    assert_rejected(
         format!("{{:process 1, :type :meteor, :f :start}}\n{LEGAL}"),
         &["history:1: ", "`meteor`"],
     );
@@ -495,7 +500,7 @@ fn a_call_that_is_open_at_the_end_is_pointed_out() {
     let open = format!("{LEGAL}{{:process 0, :type :invoke, :f :read, :value nil}}\n");
     let reported = "  1 still in flight at the last line; the format has no end marker";
     let ran = check(&open, &[]);
-    printed(&ran, 0, &[reported]);
+    assert_output(&ran, 0, &[reported]);
     let place = |text: &str| ran.out.find(text).expect(text);
     assert!(place("3 processes") < place(reported) && place(reported) < place("linearizable"));
     for whole in [LEGAL.to_owned(), format!("[{open}]")] {
@@ -507,9 +512,9 @@ fn a_call_that_is_open_at_the_end_is_pointed_out() {
 
 /// Records each write and flush separately.
 #[derive(Default)]
-struct Writes(Vec<String>);
+struct WriteLog(Vec<String>);
 
-impl Write for Writes {
+impl Write for WriteLog {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.push(String::from_utf8_lossy(bytes).into_owned());
         Ok(bytes.len())
@@ -529,15 +534,15 @@ fn the_summary_is_flushed_before_the_search() {
         "/../model/tests/data/histories/r01-seq-1c-1n.jsonl.gz"
     );
     let register = history(LEGAL);
-    for file in [znodes, register.path.to_str().expect("text")] {
-        let (mut out, mut err) = (Writes::default(), Writes::default());
+    for file in [znodes, register.path.to_str().expect("a valid string")] {
+        let (mut out, mut err) = (WriteLog::default(), WriteLog::default());
         let arguments = ["zabsim", "check", file].map(Into::into);
         let code = run_with(arguments, &mut Output::new(&mut out, &mut err));
         assert_eq!(code, 0);
-        let [understood, flushed, verdict, _] = &out.0[..] else {
+        let [summary, flushed, verdict, _] = &out.0[..] else {
             panic!("{:?}", out.0);
         };
-        assert!(understood.contains(" operations") && !understood.contains("legal:"));
+        assert!(summary.contains(" operations") && !summary.contains("legal:"));
         assert_eq!(flushed, "flushed");
         assert!(
             verdict.starts_with("  l") && verdict.ends_with(" ms)\n"),
@@ -559,18 +564,18 @@ fn the_initial_value_of_a_register_can_be_specified() {
             (0, "ok", "read", "5"),
         ])
     };
-    printed(
+    assert_output(
         &check(read("0"), &[]),
         1,
         &["which no process wrote", "--initial 0"],
     );
-    printed(&check(read("0"), &["--initial", "0"]), 0, &["linearizable"]);
-    printed(&check(read("-3"), &["--initial", "-3"]), 0, &[]);
-    printed(&check(read("\"a\""), &["--initial", "\"a\""]), 0, &[]);
-    printed(&check(read("null"), &["--initial", "nil"]), 0, &[]);
-    printed(&check(read("null"), &["--initial", "0"]), 1, &[]);
+    assert_output(&check(read("0"), &["--initial", "0"]), 0, &["linearizable"]);
+    assert_output(&check(read("-3"), &["--initial", "-3"]), 0, &[]);
+    assert_output(&check(read("\"a\""), &["--initial", "\"a\""]), 0, &[]);
+    assert_output(&check(read("null"), &["--initial", "nil"]), 0, &[]);
+    assert_output(&check(read("null"), &["--initial", "0"]), 1, &[]);
     let add = json_lines(&[(0, "invoke", "add", "1"), (0, "ok", "add", "1")]);
-    for (history, more, what) in [
+    for (history, options, what) in [
         (
             add,
             ["--initial", "0"],
@@ -583,16 +588,16 @@ fn the_initial_value_of_a_register_can_be_specified() {
         ),
         (read("0"), ["--initial", "]"], "unmatched `]`"),
     ] {
-        let ran = check(history, &[&more[..], &["--model", "counter"]].concat());
+        let ran = check(history, &[&options[..], &["--model", "counter"]].concat());
         assert_eq!(ran.code, 2, "{ran:?}");
         assert!(ran.err.contains(what), "{}", ran.err);
     }
 }
 
-/// Entries of a non-numeric process, such as Jepsen's nemesis, are notes. The error explains that
-/// if there are no others.
+/// Entries of a non-numeric process, such as Jepsen's nemesis, are ignored. If no client entries
+/// remain, the error explains this rule.
 #[test]
-fn a_client_is_a_number() {
+fn client_ids_must_be_non_negative_integers() {
     let history = |name: &str| {
         let line = |kind: &str| {
             format!("{{\"process\":{name},\"type\":\"{kind}\",\"f\":\"write\",\"value\":1}}\n")
@@ -600,32 +605,32 @@ fn a_client_is_a_number() {
         [line("invoke"), line("ok")].concat()
     };
     // Some tools store all numbers as strings.
-    printed(&check(history("\"0\""), &[]), 0, &["1 operation: 1 ok"]);
+    assert_output(&check(history("\"0\""), &[]), 0, &["1 operation: 1 ok"]);
     for name in ["\"alice\"", "-1"] {
         let named = history(name);
         let printed = format!(
             "no client operations found (JSON, 2 other entries); the process on line 1 is {name}\nhint: identify clients by non-negative integers"
         );
-        refused(named, &[&printed]);
+        assert_rejected(named, &[&printed]);
     }
 }
 
-/// Jepsen accepts such histories, and its samples include some.
+/// Jepsen accepts histories without client operations, and its samples include some.
 #[test]
 fn a_history_with_only_nemesis_entries_passes() {
     let notes = "{:process :nemesis, :type :info, :f :start, :value nil}\n";
     let ran = check(notes, &[]);
-    printed(&ran, 0, &["there are no client operations", "0 operations"]);
+    assert_output(&ran, 0, &["there are no client operations", "0 operations"]);
 }
 
 #[test]
-fn the_worst_of_several_files_counts() {
-    let (good, bad) = (history(LEGAL), history(stale()));
-    let text = |history: &History| history.path.to_str().expect("text").to_owned();
+fn several_files_give_the_most_severe_exit_code() {
+    let (good, bad) = (history(LEGAL), history(stale_edn()));
+    let text = |history: &History| history.path.to_str().expect("a valid string").to_owned();
     let ran = zabsim(["check", &text(&good), &text(&bad)]);
-    printed(&ran, 1, &["linearizable: an order", "NOT LINEARIZABLE"]);
+    assert_output(&ran, 1, &["linearizable: an order", "NOT LINEARIZABLE"]);
     let ran = zabsim(["check", "no-such-file", &text(&bad)]);
-    printed(&ran, 2, &["NOT LINEARIZABLE"]);
+    assert_output(&ran, 2, &["NOT LINEARIZABLE"]);
     assert!(
         ran.err.contains("no-such-file: cannot read the file"),
         "{}",
@@ -636,7 +641,7 @@ fn the_worst_of_several_files_counts() {
 proptest! {
     /// Any corruption of a file gives a verdict or an error, never a panic.
     #[test]
-    fn no_bytes_make_it_panic(
+    fn corrupted_input_never_panics(
         cuts in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
         end in any::<prop::sample::Index>(),
         which in 0usize..3,

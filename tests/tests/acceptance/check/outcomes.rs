@@ -1,8 +1,10 @@
-//! Operations that had no effect, in every model and however a recorder reports them.
+//! Tests that failed operations have no effect, for every model and every way of recording a
+//! failure.
 
-use super::{check, printed, refused};
+use super::{assert_output, assert_rejected, check};
 
-/// An update and its argument, then an observer and its results without and with that update.
+/// Each case has an update, its argument, an operation that observes it, and two results of that
+/// operation: if the update failed, and if it took effect.
 const UPDATES: [(&str, &str, &str, [&str; 2]); 8] = [
     ("write", "9", "read", ["null", "9"]),
     ("cas", "[5,9]", "read", ["null", "9"]),
@@ -36,9 +38,9 @@ const FAILURES: [(&str, &str); 8] = [
     ("result", "{\"ok\":false}"),
 ];
 
-/// Two sequential operations as JSON and CSV, with one and with two entries for each. An operation
-/// is its name, its argument, and one more field of its completion.
-fn formats(operations: [(&str, &str, (&str, &str)); 2]) -> [String; 4] {
+/// Formats two sequential operations in four ways: as JSON or CSV, and as invoke/ok pairs or single
+/// entries. Each tuple has the operation's name, its argument and one field of its completion.
+fn in_every_format(operations: [(&str, &str, (&str, &str)); 2]) -> [String; 4] {
     let (mut pairs, mut intervals) = (Vec::new(), Vec::new());
     for (at, (f, argument, (name, value))) in operations.into_iter().enumerate() {
         let entry = |more: &[(&str, &str)]| {
@@ -89,14 +91,14 @@ fn a_rejected_update_is_never_visible() {
     for (f, argument, observer, results) in UPDATES {
         for failure in FAILURES {
             for (result, code) in results.into_iter().zip([0, 1]) {
-                let asked = if observer == "txn" {
+                let observer_argument = if observer == "txn" {
                     "[[\"r\",1,null]]"
                 } else {
                     "null"
                 };
-                for text in formats([
+                for text in in_every_format([
                     (f, argument, failure),
-                    (observer, asked, ("result", result)),
+                    (observer, observer_argument, ("result", result)),
                 ]) {
                     let ran = check(&text, &[]);
                     assert_eq!(ran.code, code, "{text}{ran:?}");
@@ -114,7 +116,7 @@ fn a_try_lock_that_fails_holds_nothing() {
         .into_iter()
         .chain([(("result", "\"f\""), 0), (acquired, 1)])
     {
-        for text in formats([("lock", "null", acquired), ("try-lock", "null", second)]) {
+        for text in in_every_format([("lock", "null", acquired), ("try-lock", "null", second)]) {
             for model in ["mutex", "ownerless-mutex", "reentrant-mutex"] {
                 let ran = check(&text, &["--model", model]);
                 assert_eq!(ran.code, code, "{text}{ran:?}");
@@ -135,7 +137,7 @@ fn edn(operations: &[&str]) -> String {
 }
 
 #[test]
-fn false_is_data_where_the_model_says_so() {
+fn the_model_determines_whether_false_is_a_value_or_a_failure() {
     for (operations, code) in [
         (
             &["write | false | ok | false", "read | nil | ok | false"][..],
@@ -190,8 +192,8 @@ fn a_cas_that_returns_false_did_not_find_the_expected_value() {
         ])
     };
     let explanation = "returned false, but the register held the expected value 1";
-    printed(&check(history("ok"), &[]), 1, &[explanation]);
-    printed(&check(history("fail"), &[]), 0, &[]);
+    assert_output(&check(history("ok"), &[]), 1, &[explanation]);
+    assert_output(&check(history("fail"), &[]), 0, &[]);
 }
 
 #[test]
@@ -228,7 +230,7 @@ fn aborted_and_intermediate_reads_are_violations() {
             "NOT LINEARIZABLE",
         ),
     ] {
-        printed(
+        assert_output(
             &check(edn(&[writer, &reader, &reader]), &[]),
             1,
             &[explanation],
@@ -236,12 +238,12 @@ fn aborted_and_intermediate_reads_are_violations() {
     }
     // The value may also have been there from the start.
     let (reader, note) = (read("x", "9"), "assumed to be initial values (\"x\" = 9)");
-    printed(
+    assert_output(
         &check(edn(&[aborted, &reader]), &["--initial", "{:x 9}"]),
         0,
         &[],
     );
-    printed(&check(edn(&[&reader, aborted, &reader]), &[]), 0, &[note]);
+    assert_output(&check(edn(&[&reader, aborted, &reader]), &[]), 0, &[note]);
 }
 
 #[test]
@@ -253,23 +255,23 @@ fn an_error_leaves_the_outcome_unknown_unless_it_is_a_rejection() {
         )
     };
     for outcome in [r#""ok":false,"error":"timeout""#, r#""status":"TIMED_OUT""#] {
-        printed(
+        assert_output(
             &check(history(outcome), &[]),
             0,
             &["1 with unknown outcome"],
         );
     }
-    printed(
+    assert_output(
         &check(history(r#""ok":false,"error":"conflict""#), &[]),
         1,
         &[],
     );
-    printed(
+    assert_output(
         &check(history(r#""ok":true,"error":false"#), &[]),
         0,
         &["2 ok"],
     );
-    refused(
+    assert_rejected(
         history(r#""status":"maybe""#),
         &["history:1: ", "unrecognized `status`"],
     );
@@ -284,9 +286,9 @@ fn transactions_need_no_operation_name() {
         r#"{"process":0,"value":[["w",1,9]],"start":1,"end":2,"ok":false}
            {"process":0,"value":[["r",1,9]],"start":3,"end":4}"#,
     ] {
-        printed(&check(text, &[]), 1, &["aborted read"]);
+        assert_output(&check(text, &[]), 1, &["aborted read"]);
     }
-    refused(
+    assert_rejected(
         "{:process 0 :type :invoke :value 3}",
         &["history:1: ", "`f`"],
     );
@@ -308,8 +310,8 @@ fn a_history_that_verifies_nothing_has_a_warning() {
             "no read succeeded",
         ),
     ] {
-        printed(&check(&text, &[]), 0, &[&format!("  warning: {warning}")]);
-        printed(&check(&text, &["--json"]), 0, &["\"warning\":", warning]);
+        assert_output(&check(&text, &[]), 0, &[&format!("  warning: {warning}")]);
+        assert_output(&check(&text, &["--json"]), 0, &["\"warning\":", warning]);
     }
     for text in [
         edn(&["read | nil | ok | nil"]),

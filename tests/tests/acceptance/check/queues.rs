@@ -1,6 +1,6 @@
 //! Tests queues and sets: long histories, additions of unknown outcome, and drains.
 
-use crate::check::{Line, check, json_lines, printed};
+use crate::check::{Line, assert_output, check, json_lines};
 use serde_json::Value;
 
 /// Concurrent enqueues are dequeued much later in either order. The dequeues determine the order,
@@ -25,15 +25,15 @@ fn a_long_queue_is_decided_by_its_dequeues() {
         check(json_lines(&entries), &["--effort", "20000"])
     };
     let mut taken: Vec<usize> = (0..2 * PAIRS).map(|at| at ^ 1).collect();
-    printed(&queue(&taken), 0, &["linearizable"]);
+    assert_output(&queue(&taken), 0, &["linearizable"]);
     taken.swap(150, 152);
-    printed(&queue(&taken), 1, &["process 2: dequeue"]);
+    assert_output(&queue(&taken), 1, &["process 2: dequeue"]);
     // One element is lost, and a later one is dequeued.
     taken.swap(150, 152);
     taken.remove(7);
-    printed(&queue(&taken), 1, &["process 2: dequeue"]);
+    assert_output(&queue(&taken), 1, &["process 2: dequeue"]);
     taken.truncate(7);
-    printed(&queue(&taken), 0, &[]);
+    assert_output(&queue(&taken), 0, &[]);
 }
 
 /// Jepsen's set test: many additions, some of unknown outcome, and one final read.
@@ -57,14 +57,14 @@ fn the_final_read_of_a_set_resolves_unknown_additions() {
         entries.push((ADDED, "ok", "read", &held));
         check(json_lines(&entries), &["--effort", "20000"])
     };
-    printed(
+    assert_output(
         &set(&|at| at % 4 < 2),
         0,
         &["21 ok, 0 failed", "linearizable"],
     );
-    printed(&set(&|_| true), 0, &[]);
-    printed(&set(&|at| at % 4 == 0), 0, &[]);
-    printed(
+    assert_output(&set(&|_| true), 0, &[]);
+    assert_output(&set(&|at| at % 4 == 0), 0, &[]);
+    assert_output(
         &set(&|at| at % 4 < 2 && at != 40),
         1,
         &["process 40: add 40"],
@@ -72,7 +72,7 @@ fn the_final_read_of_a_set_resolves_unknown_additions() {
 }
 
 /// A drain is a sequence of dequeues in the order of its list. A crashed drain may have taken any
-/// number.
+/// number of elements.
 #[test]
 fn a_drain_dequeues_its_listed_elements() {
     let queue = |rest: &[Line]| {
@@ -88,25 +88,33 @@ fn a_drain_dequeues_its_listed_elements() {
         check(json_lines(&entries), &[])
     };
     let drained = |list| [(1, "invoke", "drain", "null"), (1, "ok", "drain", list)];
-    printed(
+    assert_output(
         &queue(&drained("[1, 2, 3]")),
         0,
         &["checked as a FIFO queue"],
     );
-    printed(&queue(&drained("[1]")), 0, &[]);
-    printed(&queue(&drained("[]")), 0, &[]);
-    printed(&queue(&drained("[2, 1]")), 1, &["process 1: drain → [2,1]"]);
-    printed(&queue(&drained("[1, 3]")), 1, &[]);
-    let then = |list, next: &'static str| {
+    assert_output(&queue(&drained("[1]")), 0, &[]);
+    assert_output(&queue(&drained("[]")), 0, &[]);
+    assert_output(&queue(&drained("[2, 1]")), 1, &["process 1: drain → [2,1]"]);
+    assert_output(&queue(&drained("[1, 3]")), 1, &[]);
+    let codes_with_dequeue = |list, next: &'static str| {
         let [call, ret] = drained(list);
         let more = [(2, "invoke", "dequeue", "null"), (2, "ok", "dequeue", next)];
         let after = queue(&[call, ret, more[0], more[1]]);
         let within = queue(&[call, more[0], more[1], ret]);
         (after.code, within.code)
     };
-    assert_eq!(then("[1, 2]", "3"), (0, 0));
-    assert_eq!(then("[1, 3]", "2"), (1, 0), "only in between");
-    assert_eq!(then("[2, 3]", "1"), (1, 0), "only before");
+    assert_eq!(codes_with_dequeue("[1, 2]", "3"), (0, 0));
+    assert_eq!(
+        codes_with_dequeue("[1, 3]", "2"),
+        (1, 0),
+        "2 must be dequeued during the drain"
+    );
+    assert_eq!(
+        codes_with_dequeue("[2, 3]", "1"),
+        (1, 0),
+        "1 must be dequeued before the drain's elements"
+    );
     let crashed = |kind, next: &'static str| {
         queue(&[
             (1, "invoke", "drain", "null"),
@@ -151,23 +159,23 @@ fn elements_left_by_a_drain_are_noted() {
         |steps: &[[Line<'static>; 2]], more: &[&str]| check(json_lines(&steps.concat()), more);
     let note = |steps: &[[Line<'static>; 2]]| {
         let ran = run(steps, &[]);
-        printed(&ran, 0, &["linearizable: an order"]);
+        assert_output(&ran, 0, &["linearizable: an order"]);
         ran.out.lines().find_map(|line| {
             let note = line.strip_prefix("  note: ")?;
             Some(note.to_owned())
         })
     };
-    let two = [put("1"), put("2"), put("3")];
-    let all_of = |rest: &[[Line<'static>; 2]]| [&two[..], rest].concat();
-    assert_eq!(note(&all_of(&[drained("[1, 2, 3]")])), None);
+    let enqueues = [put("1"), put("2"), put("3")];
+    let after_enqueues = |rest: &[[Line<'static>; 2]]| [&enqueues[..], rest].concat();
+    assert_eq!(note(&after_enqueues(&[drained("[1, 2, 3]")])), None);
     assert_eq!(
-        note(&all_of(&[drained("[1]")])).as_deref(),
+        note(&after_enqueues(&[drained("[1]")])).as_deref(),
         Some(
             "2 acknowledged elements were never dequeued (2, 3), although [process 1: drain → [1] (line 7)] was invoked after them and \
              completed. This is data loss if the drain emptied the queue"
         )
     );
-    let none = note(&all_of(&[drained("[]")])).expect("all three are left");
+    let none = note(&after_enqueues(&[drained("[]")])).expect("all three are left");
     assert!(
         none.starts_with("3 acknowledged elements were never dequeued (1, 2, 3), "),
         "{none}"
@@ -175,39 +183,45 @@ fn elements_left_by_a_drain_are_noted() {
     // Another process may take the rest before or after the drain. Elements enqueued after the
     // drain are not counted.
     assert_eq!(
-        note(&all_of(&[
+        note(&after_enqueues(&[
             taken("ok", "1"),
             drained("[2]"),
             taken("ok", "3")
         ])),
         None
     );
-    assert_eq!(note(&all_of(&[drained("[1, 2, 3]"), put("4")])), None);
+    assert_eq!(
+        note(&after_enqueues(&[drained("[1, 2, 3]"), put("4")])),
+        None
+    );
     // An unacknowledged element is not reported as missing.
     let unknown = [
         (3, "invoke", "enqueue", "4"),
         (3, "info", "enqueue", "null"),
     ];
-    assert_eq!(note(&all_of(&[unknown, drained("[1, 2, 3]")])), None);
+    assert_eq!(
+        note(&after_enqueues(&[unknown, drained("[1, 2, 3]")])),
+        None
+    );
     // A dequeue of unknown outcome may have taken the element.
-    let perhaps = note(&all_of(&[taken("info", "null"), drained("[1, 2]")]));
-    let perhaps = perhaps.expect("3 is not there");
+    let uncertain_note = note(&after_enqueues(&[taken("info", "null"), drained("[1, 2]")]));
+    let uncertain_note = uncertain_note.expect("3 is not there");
     assert!(
-        perhaps.starts_with("1 acknowledged element was never dequeued (3), ")
-            && perhaps.ends_with(
+        uncertain_note.starts_with("1 acknowledged element was never dequeued (3), ")
+            && uncertain_note.ends_with(
                 "queue and no dequeue or drain with an unknown outcome (1 in total) removed it"
             ),
-        "{perhaps}"
+        "{uncertain_note}"
     );
     // An element enqueued twice and dequeued once is missing once. Without a completed drain there
     // is no note.
     let twice = note(&[put("5"), put("5"), drained("[5]")]).expect("one is left");
     assert!(twice.starts_with("1 acknowledged element was"), "{twice}");
     let crashed = [(1, "invoke", "drain", "null"), (1, "info", "drain", "null")];
-    assert_eq!(note(&all_of(&[crashed])), None);
-    assert_eq!(note(&all_of(&[taken("ok", "1")])), None);
+    assert_eq!(note(&after_enqueues(&[crashed])), None);
+    assert_eq!(note(&after_enqueues(&[taken("ok", "1")])), None);
 
-    let json = run(&all_of(&[drained("[1]")]), &["--json"]);
+    let json = run(&after_enqueues(&[drained("[1]")]), &["--json"]);
     let json: Value = serde_json::from_str(&json.out).expect("JSON");
     let left = &json["files"][0]["never_dequeued"];
     assert_eq!(left[0]["elements"], serde_json::json!([2, 3]));
@@ -224,7 +238,7 @@ fn elements_left_by_a_drain_are_noted() {
 {:process 0, :type :ok, :f :drain, :key :b, :value []}
 ";
     let ran = check(keyed, &[]);
-    printed(
+    assert_output(
         &ran,
         0,
         &["  note (key \"b\"): 1 acknowledged element was never dequeued (2), "],

@@ -1,7 +1,7 @@
 //! Tests histories with extra material: a title, an enclosing object, an archive, or keywords that
 //! kept their colons.
 
-use super::{check, printed, refused, stale, stale_json};
+use super::{assert_output, assert_rejected, check, stale_edn, stale_json};
 
 /// Returns a stale read as JSON in which keywords kept their colons, as some libraries write them.
 fn with_colons() -> String {
@@ -29,7 +29,7 @@ fn keywords_may_have_kept_their_colons() {
         {\"process\": 0, \"type\": \":invoke\", \"f\": \":txn\", \"value\": [[\":r\", \"x\", null]]}\n\
         {\"process\": 0, \"type\": \":ok\", \"f\": \":txn\", \"value\": [[\":r\", \"x\", 2]]}\n";
     for text in [&history, &names, vectors, bank] {
-        printed(
+        assert_output(
             &check(text, &[]),
             1,
             &["JSON, checked as a ", "NOT LINEARIZABLE"],
@@ -40,7 +40,7 @@ fn keywords_may_have_kept_their_colons() {
 #[test]
 fn a_history_may_be_wrapped_in_a_map() {
     let list = format!("[{}]", with_colons().replace('\n', ",\n"));
-    let edn = stale();
+    let edn = stale_edn();
     for text in [
         format!("{{\"history\": {list}}}"),
         format!(
@@ -50,11 +50,11 @@ fn a_history_may_be_wrapped_in_a_map() {
         format!("{{:name \"a\" :history [{edn}] :results {{:valid? true}}}}"),
         format!("{{:history ({edn})}}"),
     ] {
-        printed(&check(&text, &[]), 1, &["NOT LINEARIZABLE"]);
+        assert_output(&check(&text, &[]), 1, &["NOT LINEARIZABLE"]);
     }
-    refused(format!("{{:history [{edn}"), &["closing `]`"]);
-    refused(format!("{{:history [{edn}]"), &["before the `}`"]);
-    refused("{\"history\": 3}", &["the entry has no `process`"]);
+    assert_rejected(format!("{{:history [{edn}"), &["closing `]`"]);
+    assert_rejected(format!("{{:history [{edn}]"), &["before the `}`"]);
+    assert_rejected("{\"history\": 3}", &["the entry has no `process`"]);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn a_title_may_precede_a_history() {
     let lines = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n\
         1\t:invoke\t:read\tnil\n1\t:ok\t:read\t7\n";
     let json = with_colons();
-    let edn = stale();
+    let edn = stale_edn();
     for title in [
         "# Exported on Monday\n",
         "#Exported by hand\n# process type f value\n\n",
@@ -74,10 +74,10 @@ fn a_title_may_precede_a_history() {
     ] {
         for (history, format) in [(lines, "history.txt"), (&json, "JSON"), (&edn, "EDN")] {
             let ran = check(format!("{title}{history}"), &[]);
-            printed(&ran, 1, &[format, "NOT LINEARIZABLE"]);
+            assert_output(&ran, 1, &[format, "NOT LINEARIZABLE"]);
         }
     }
-    refused(
+    assert_rejected(
         "# Exported on Monday\n",
         &["the file contains only comments"],
     );
@@ -103,30 +103,30 @@ fn json_lines_may_have_fences_and_comments() {
         ("conform", cases.join("\n")),
     ] {
         let lines = text.trim_end();
-        let answer = |text: &str| {
+        let assert_accepted = |text: &str| {
             let history = super::history(text);
-            let path = history.path.to_str().expect("text");
+            let path = history.path.to_str().expect("a valid string");
             let ran = zabsim_tests::zabsim([command, path]);
             assert_eq!((ran.code, &*ran.err), (0, ""), "{text}");
         };
-        answer(lines);
-        answer(&format!("```json\n{lines}\n```\n"));
-        answer(&format!("// Of Monday\n# by hand\n{lines}\n"));
+        assert_accepted(lines);
+        assert_accepted(&format!("```json\n{lines}\n```\n"));
+        assert_accepted(&format!("// Of Monday\n# by hand\n{lines}\n"));
     }
 }
 
 /// The error names the archive format and how to unpack it.
 #[test]
 fn unsupported_archives_are_identified() {
-    refused(
+    assert_rejected(
         b"PK\x03\x04\x14\0\0\0",
         &["history: this is a zip archive", "CSV"],
     );
-    refused(
+    assert_rejected(
         b"\x28\xb5\x2f\xfd\x24\0",
         &["compressed with zstd", "zstd -d"],
     );
-    refused(b"JEPSEN\0\0\0\x01\0", &["history.edn"]);
+    assert_rejected(b"JEPSEN\0\0\0\x01\0", &["history.edn"]);
 }
 
 /// Releasing another process's lock is illegal unless the model is `ownerless-mutex`.
@@ -140,9 +140,9 @@ fn a_lock_may_have_no_owner() {
         )
     };
     let ownerless = ["--model", "ownerless-mutex"];
-    printed(&check(history(0, ""), &[]), 0, &["checked as a mutex"]);
+    assert_output(&check(history(0, ""), &[]), 0, &["checked as a mutex"]);
     for more in [&[][..], &["--model", "mutex"]] {
-        printed(
+        assert_output(
             &check(history(1, ""), more),
             1,
             &[
@@ -152,17 +152,17 @@ fn a_lock_may_have_no_owner() {
         );
     }
     let ran = check(history(1, ""), &ownerless);
-    printed(
+    assert_output(
         &ran,
         0,
         &["checked as a mutex that any process may release"],
     );
     let twice = "[1 :invoke :acquire nil]\n[1 :ok :acquire nil]\n";
     let ran = check(history(1, twice), &ownerless);
-    printed(&ran, 1, &["acquired twice, by process 2 and by process 1"]);
+    assert_output(&ran, 1, &["acquired twice, by process 2 and by process 1"]);
     let free = "[1 :invoke :release nil]\n[1 :ok :release nil]\n";
     let ran = check(free, &ownerless);
-    printed(
+    assert_output(
         &ran,
         1,
         &["process 1 released the lock before any process acquired it"],

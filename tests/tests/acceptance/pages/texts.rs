@@ -16,6 +16,7 @@ pub(super) const MANUAL: &[&str] = &["README.md", "ARCHITECTURE.md", "CHANGELOG.
 const GENERATED_BEGIN: [&str; 2] = ["<!-- BEGIN GENERATED", "<!-- From here to the end mark"];
 const GENERATED_END: [&str; 2] = ["<!-- END GENERATED", "<!-- End of what"];
 
+/// The content of a file, or the help of a command.
 pub(super) struct Text {
     /// A path relative to the repository root, or the command that printed the text.
     pub(super) name: String,
@@ -99,7 +100,8 @@ pub(super) fn load(selectors: &[&str]) -> Vec<Text> {
     texts
 }
 
-/// `directory` is empty or ends in a slash. Skips build output and symbolic links.
+/// Adds the files under `directory` whose paths end in `suffix`. `directory` is empty or ends in a
+/// slash. Skips build output and symbolic links.
 fn add_files(directory: &str, suffix: &str, texts: &mut Vec<Text>) {
     let entries = fs::read_dir(Path::new(ROOT).join(directory)).expect("a directory");
     let mut entries: Vec<_> = entries.map(|entry| entry.expect("an entry")).collect();

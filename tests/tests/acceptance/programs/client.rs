@@ -2,7 +2,7 @@
 //! blocking sockets.
 #![allow(
     clippy::disallowed_methods,
-    reason = "it is told by its environment who it is"
+    reason = "programs read their settings from the environment"
 )]
 
 use std::env;
@@ -16,10 +16,11 @@ use zabsim_types::{
 };
 use zabsim_wire::ClientConnection;
 
+/// A minimal blocking ZooKeeper client that sends no pings.
 pub(super) struct Client {
     socket: TcpStream,
     wire: ClientConnection,
-    asked: i32,
+    last_xid: i32,
 }
 
 impl Client {
@@ -30,48 +31,54 @@ impl Client {
         let mut client = Client {
             socket: socket.expect("a server accepts"),
             wire: ClientConnection::new(ServerId(1)),
-            asked: 0,
+            last_xid: 0,
         };
-        client.say(&ClientFrame::Connect(ConnectRequest {
+        client.send_frame(&ClientFrame::Connect(ConnectRequest {
             last_zxid_seen: Zxid::ZERO,
             timeout_ms: 6_000,
             session: SessionId::NONE,
             password: [0; 16],
             read_only: false,
         }));
-        assert!(matches!(client.hear(), ServerFrame::Connected(_)));
+        assert!(matches!(client.receive_frame(), ServerFrame::Connected(_)));
         client
     }
 
-    fn say(&mut self, frame: &ClientFrame) {
-        self.wire.send(frame).expect("the wire has a form for it");
+    fn send_frame(&mut self, frame: &ClientFrame) {
+        self.wire.send(frame).expect("the frame can be encoded");
         let bytes = self.wire.take_output();
-        self.socket.write_all(&bytes).expect("it is connected");
+        self.socket
+            .write_all(&bytes)
+            .expect("the connection is open");
     }
 
-    fn hear(&mut self) -> ServerFrame {
+    fn receive_frame(&mut self) -> ServerFrame {
         let mut bytes = [0; 4096];
         loop {
             if let Some(frame) = self.wire.poll_frame().expect("a server's frame") {
                 return frame;
             }
-            let length = self.socket.read(&mut bytes).expect("it is connected");
+            let length = self
+                .socket
+                .read(&mut bytes)
+                .expect("the connection is open");
             assert!(length > 0, "the server has closed the connection");
             self.wire.receive(&bytes[..length]);
         }
     }
 
-    fn ask(&mut self, op: Op) {
-        self.asked += 1;
-        let xid = Xid(self.asked);
-        self.say(&ClientFrame::Request { xid, op });
+    fn send_request(&mut self, op: Op) {
+        self.last_xid += 1;
+        let xid = Xid(self.last_xid);
+        self.send_frame(&ClientFrame::Request { xid, op });
     }
 
+    /// Sends a request and waits for its result.
     pub(super) fn answer(&mut self, op: Op) -> OpResult {
-        self.ask(op);
-        match self.hear() {
+        self.send_request(op);
+        match self.receive_frame() {
             ServerFrame::Reply { result, .. } => result,
-            other => panic!("{other:?} is no reply"),
+            other => panic!("expected a reply, got {other:?}"),
         }
     }
 }
@@ -89,23 +96,25 @@ fn create(path: &str) -> Op {
 /// The first copy creates a node and exits without waiting for the response. The other waits until
 /// the node exists.
 #[test]
-#[ignore = "a program for the test above, which starts it"]
+#[ignore = "a program that another test starts"]
 fn program() {
-    let name = env::var("NAME").expect("who it is");
+    let name = env::var("NAME").expect("the scenario sets NAME");
     let health = TcpListener::bind("0.0.0.0:9090").expect("the port is free");
     thread::spawn(move || {
-        for asked in health.incoming() {
-            let _ = asked.and_then(|mut asked| asked.write_all(b"well"));
+        for probe in health.incoming() {
+            let _ = probe.and_then(|mut probe| probe.write_all(b"well"));
         }
     });
-    let mut client = Client::connect(&env::var("SERVERS").expect("where to go"));
+    let mut client = Client::connect(&env::var("SERVERS").expect("the scenario sets SERVERS"));
     let mut text = String::new();
-    let mut asked = TcpStream::connect("127.0.0.1:9090").expect("it listens");
-    asked.read_to_string(&mut text).expect("it answers");
+    let mut probe = TcpStream::connect("127.0.0.1:9090").expect("the health port is open");
+    probe
+        .read_to_string(&mut text)
+        .expect("the health check responds");
     println!("{name} is {text}");
     if name == "maker-1" {
         thread::sleep(Duration::from_millis(500));
-        client.ask(create("/made"));
+        client.send_request(create("/made"));
         return;
     }
     let exists = || Op::Exists {
@@ -116,7 +125,7 @@ fn program() {
         thread::sleep(Duration::from_millis(100));
     }
     println!("{name} has found it");
-    client.answer(Op::CloseSession).expect("it has a session");
+    client.answer(Op::CloseSession).expect("the session closes");
 }
 
 /// Opens a session, announces that it leads and sends no pings, so the session expires after 6 s.
@@ -124,7 +133,7 @@ fn program() {
 #[test]
 #[ignore = "a program for the tests of claims, which start it"]
 fn silent_leader() {
-    let _client = Client::connect(&env::var("SERVERS").expect("where to go"));
+    let _client = Client::connect(&env::var("SERVERS").expect("the scenario sets SERVERS"));
     for _ in 0..2 {
         println!("I lead");
         thread::sleep(Duration::from_millis(9_300));

@@ -13,6 +13,7 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
+    /// Runs `scenario`, and asserts that the saved run can be replayed, explained and reported.
     pub(super) fn of(scenario: &str) -> Outcome {
         let temp = tempfile::tempdir().unwrap();
         let saved = temp.path().join("saved");
@@ -35,6 +36,7 @@ impl Outcome {
         }
     }
 
+    /// Like [`Outcome::of`], but also asserts exit code 0.
     pub(super) fn passing(scenario: &str) -> Outcome {
         let outcome = Outcome::of(scenario);
         assert_eq!(outcome.code, 0, "{}", outcome.text);
@@ -55,15 +57,18 @@ impl Outcome {
     }
 }
 
+/// Returns a `[[program]]` table that runs `script` in bash. `keys` is additional TOML.
 pub(super) fn shell(name: &str, keys: &str, script: &str) -> String {
     format!("[[program]]\nname = '{name}'\nrun = ['bash', '-c', '''{script}''']\n{keys}\n")
 }
 
+/// Returns a `[[program]]` table that runs `script` in Python. `keys` is additional TOML.
 pub(super) fn python(name: &str, keys: &str, script: &str) -> String {
     let script = format!("import os, time\nfrom socket import *\n{script}\n");
     format!("[[program]]\nname = '{name}'\nrun = ['python3', '-BSc', '''{script}''']\n{keys}\n")
 }
 
+/// Returns a `[[fault]]` table. `lasts` is its duration, or empty to omit `for`.
 pub(super) fn fault(at: &str, action: &str, lasts: &str) -> String {
     let lasts = if lasts.is_empty() {
         String::new()
@@ -73,6 +78,7 @@ pub(super) fn fault(at: &str, action: &str, lasts: &str) -> String {
     format!("[[fault]]\nat = '{at}'\ndo = {{ {action} }}\n{lasts}\n")
 }
 
+/// Returns the program `web`, which listens on port 80 with the socket `s` and then runs `script`.
 fn web(script: &str) -> String {
     python(
         "web",
@@ -81,6 +87,7 @@ fn web(script: &str) -> String {
     )
 }
 
+/// Returns the program `caller`, which runs `script` once `web` is ready.
 fn caller(script: &str) -> String {
     python("caller", "after = ['web']", script)
 }
@@ -308,7 +315,7 @@ c.send(struct.pack('>iiqiqi17x', 45, 0, 0, {timeout_ms}, 0, 16)); c.recv(99)"
 #[test]
 fn a_random_failure_shrinks_to_one_power_loss() {
     let temp = tempfile::tempdir().unwrap();
-    // The marker is durable before the data that it vouches for.
+    // The script has a bug: it syncs the `done` marker but not the data.
     let script = "if [ -e done ]; then [ -s data ] || exit 1; else echo x >data; : >done; sync done; fi; sleep 99";
     let file = temp.path().join("marker.toml");
     let store = shell("store", "copies = 3", script);

@@ -1,4 +1,5 @@
-//! Commands are resolved as the user's shell would, and setup errors exit with 2.
+//! Tests that commands are resolved as in the user's shell, and that setup errors exit with 2.
+
 #![allow(
     clippy::disallowed_methods,
     reason = "the environment is what is tested"
@@ -10,10 +11,11 @@ use std::process::Command;
 use std::{env, fs};
 use zabsim_tests::zabsim;
 
-/// Writes an executable file. A child process does it, so that no other test's child inherits the
-/// open file and makes it impossible to execute.
+/// Writes an executable file. A child process writes it, because a concurrent test could otherwise
+/// fork while the file is open, and executing it would fail with ETXTBSY.
 fn script(path: &Path, contents: &str) {
-    fs::create_dir_all(path.parent().expect("it has a parent")).expect("the directory is ours");
+    fs::create_dir_all(path.parent().expect("the path has a parent"))
+        .expect("the directory is writable");
     let written = Command::new("sh")
         .args([
             "-c",
@@ -40,8 +42,8 @@ fn zabsim_with(dir: &Path, variables: &[(&str, &str)], arguments: &str) -> (i32,
         .envs(variables.iter().copied())
         .env("ARGUMENTS", arguments)
         .output()
-        .expect("it starts");
-    let code = output.status.code().expect("it exits");
+        .expect("the process starts");
+    let code = output.status.code().expect("no signal killed the process");
     (code, String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -116,7 +118,7 @@ fn project() -> tempfile::TempDir {
     let scenario = "name = 'tools'\nduration = '1s'\n\
         [[program]]\nname = 'direct'\nrun = ['tool', 'direct']\n\
         [[program]]\nname = 'wrapper'\nrun = ['sh', '-c', 'tool wrapped']\n";
-    fs::write(temp.path().join("tools.toml"), scenario).expect("the directory is ours");
+    fs::write(temp.path().join("tools.toml"), scenario).expect("the directory is writable");
     temp
 }
 
@@ -134,7 +136,7 @@ fn the_users_path_is_used_recorded_and_reused_by_replay() {
         "{out}"
     );
     let recorded =
-        fs::read_to_string(temp.path().join("saved/commands.json")).expect("it is saved");
+        fs::read_to_string(temp.path().join("saved/commands.json")).expect("the run was saved");
     assert!(
         recorded.contains("/.pyenv/versions/new/bin/tool"),
         "{recorded}"
@@ -157,7 +159,8 @@ fn pyenv_selects_its_version_in_the_users_directory() {
     let pyenv = "#!/bin/sh\nread version <.python-version\necho $PYENV_ROOT/versions/$version\n";
     script(&temp.path().join(".pyenv/bin/pyenv"), pyenv);
     for version in ["old", "new"] {
-        fs::write(temp.path().join(".python-version"), format!("{version}\n")).expect("it is ours");
+        fs::write(temp.path().join(".python-version"), format!("{version}\n"))
+            .expect("the directory is writable");
         let (code, out) = zabsim_with(
             temp.path(),
             &[("PATH", ".pyenv/shims")],
@@ -177,9 +180,9 @@ fn real_servers_use_the_java_of_the_path_or_else_of_java_home() {
         let java = format!("#!/bin/sh\necho this is the {jdk} java\nexit 1\n");
         script(&temp.path().join(jdk).join("bin/java"), &java);
     }
-    fs::write(temp.path().join("zookeeper.jar"), "").expect("the directory is ours");
+    fs::write(temp.path().join("zookeeper.jar"), "").expect("the directory is writable");
     let scenario = "name = 'real'\nservers = 1\nduration = '1s'\n";
-    fs::write(temp.path().join("real.toml"), scenario).expect("the directory is ours");
+    fs::write(temp.path().join("real.toml"), scenario).expect("the directory is writable");
     for (path, jdk) in [("first/bin", "first"), ("/nowhere", "home")] {
         let variables = [
             ("PATH", path),
@@ -200,7 +203,7 @@ fn a_setup_error_exits_with_2_before_any_run() {
     let temp = tempfile::tempdir().expect("a directory");
     let [plain, broken, unknown] =
         ["plain", "broken", "unknown"].map(|name| temp.path().join(name));
-    fs::write(&plain, "").expect("the directory is ours");
+    fs::write(&plain, "").expect("the directory is writable");
     script(&broken, "#!/no/such/shell\n");
     script(&unknown, "#!/usr/bin/env no-such-interpreter\n");
     for (keys, why) in [

@@ -40,8 +40,8 @@ fn creates_twice() {
         let mut client = Client::connect("s1:2181");
         client
             .answer(create("/a", b"", Acl::OPEN))
-            .expect("it is new");
-        client.answer(Op::CloseSession).expect("it has a session");
+            .expect("the node is created");
+        client.answer(Op::CloseSession).expect("the session closes");
         thread::sleep(Duration::from_secs(7));
     }
     println!("done");

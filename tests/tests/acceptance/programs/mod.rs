@@ -22,14 +22,14 @@ use std::process::Command;
 use zabsim_tests::{Ran, zabsim};
 
 fn text(path: &Path) -> &str {
-    path.to_str().expect("a temporary directory's name is text")
+    path.to_str().expect("a UTF-8 path")
 }
 
 /// Runs a scenario with these programs.
 fn run(dir: &Path, programs: &str, more: &[&str]) -> Ran {
     let file = dir.join("programs.toml");
     let scenario = format!("name = \"programs\"\nduration = \"10s\"\n{programs}");
-    fs::write(&file, scenario).expect("the directory is ours");
+    fs::write(&file, scenario).expect("the directory is writable");
     zabsim([&["run", text(&file)], more].concat())
 }
 
@@ -71,7 +71,7 @@ fn unmodified_programs_are_checked_and_reproduce() {
     assert_eq!(zabsim(["report", saved]).code, 0);
     let chart = zabsim(["report", saved, "--format", "chrome"]);
     assert_eq!(chart.code, 0);
-    let chart = fs::read_to_string(dir.join("trace.json")).expect("it was written");
+    let chart = fs::read_to_string(dir.join("trace.json")).expect("the output exists");
     assert!(chart.contains("program maker-2") && chart.contains("has found it"));
 }
 
@@ -141,7 +141,7 @@ fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
     let temp = tempfile::tempdir().expect("a directory");
     let [program, scenario, saved, night] =
         ["true", "programs.toml", "saved", "night"].map(|name| temp.path().join(name));
-    std::os::unix::fs::symlink("/bin/true", &program).expect("the directory is ours");
+    std::os::unix::fs::symlink("/bin/true", &program).expect("the directory is writable");
     let programs = format!(
         "[[program]]\nname = \"worker\"\nrun = [{:?}]\n",
         text(&program)
@@ -150,7 +150,7 @@ fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
         run(temp.path(), &programs, &["--out", text(&saved)]).code,
         0
     );
-    fs::remove_file(program).expect("it is there");
+    fs::remove_file(program).expect("the link exists");
     for ran in [
         zabsim(["replay", text(&saved)]),
         zabsim([
@@ -234,14 +234,14 @@ fn runs_leave_nothing_behind() {
         .args(["--exact", "programs::many_runs", "--ignored", "--nocapture"])
         .env("TMPDIR", temp.path())
         .output()
-        .expect("it starts");
+        .expect("the process starts");
     assert!(
         ran.status.success(),
         "{}",
         String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat())
     );
-    let left = fs::read_dir(temp.path()).expect("it is ours");
-    assert_eq!(left.count(), 0, "their folders are taken away");
+    let left = fs::read_dir(temp.path()).expect("the directory is readable");
+    assert_eq!(left.count(), 0, "the runs remove their directories");
 }
 
 /// Executes many runs in an otherwise idle process. `ZABSIM_TEST_RUNS` sets their number.
@@ -249,7 +249,7 @@ fn runs_leave_nothing_behind() {
 #[ignore = "the test above starts it"]
 #[allow(
     clippy::disallowed_methods,
-    reason = "how many runs, and where they write"
+    reason = "the environment sets the number of runs"
 )]
 fn many_runs() {
     let runs: u32 =
@@ -258,7 +258,7 @@ fn many_runs() {
     // One program leaves a child process behind, and the other ignores SIGTERM.
     let programs = "[[program]]\nname = \"leaver\"\nrun = [\"sh\", \"-c\", \"sleep 99 & sleep 1; echo done\"]\n\
         [[program]]\nname = \"stayer\"\nrun = [\"sh\", \"-c\", \"trap : TERM; while :; do sleep 9; done\"]\n";
-    let go = |first: u32, last: u32| {
+    let run_and_measure = |first: u32, last: u32| {
         let ran = run(
             temp.path(),
             programs,
@@ -282,12 +282,12 @@ fn many_runs() {
         (
             count("fd"),
             children,
-            kilobytes.expect("how much memory it has"),
+            kilobytes.expect("the status includes VmRSS"),
         )
     };
     let tenth = (runs / 10).max(1);
-    let (files, children, before) = go(1, tenth);
-    let after = go(tenth + 1, runs);
+    let (files, children, before) = run_and_measure(1, tenth);
+    let after = run_and_measure(tenth + 1, runs);
     println!(
         "{tenth} runs: {files} files, {before} kB; {runs} runs: {} files, {} kB",
         after.0, after.2
@@ -375,22 +375,22 @@ fn faults_affect_programs() {
         assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
         let again = zabsim(["replay", text(&dir)]);
         assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
-        fs::remove_dir_all(&dir).expect("it was written");
+        fs::remove_dir_all(&dir).expect("the output exists");
         let lines = ran.out.lines();
         let printed = lines.filter_map(|line| line.split_once("prints: "));
         let printed = printed.map(|(_, line)| line.trim_start_matches("00:00:").to_string());
         printed.collect::<Vec<_>>().join(" ")
     };
-    let calm = times("");
-    assert_eq!(calm.split(' ').count(), 8, "{calm}");
+    let fault_free = times("");
+    assert_eq!(fault_free.split(' ').count(), 8, "{fault_free}");
     let paused = times(&fault("client_pause = \"worker\"", "2500ms"));
-    assert_ne!(paused, calm);
+    assert_ne!(paused, fault_free);
     assert_eq!(paused.split(' ').count(), 8, "{paused}");
     let killed = times(&fault("client_crash = \"worker\"", "2s"));
     let starts = killed.split(' ').filter(|word| word.len() == 1);
     assert_eq!(starts.collect::<Vec<_>>(), ["1", "2"], "{killed}");
     // `"any"` targets programs if the scenario has some.
-    for (fault_of_any, did) in [
+    for (fault_of_any, expected) in [
         ("client_pause = \"any\"", "pauses worker"),
         ("client_cut = \"any\"", "cuts off worker"),
     ] {
@@ -399,14 +399,14 @@ fn faults_affect_programs() {
             &format!("{worker}{}", fault(fault_of_any, "1s")),
             &["-v"],
         );
-        assert!(ran.out.contains(did), "{}", ran.out);
+        assert!(ran.out.contains(expected), "{}", ran.out);
     }
     let jumped = times(&fault("client_clock_jump = \"worker\", by = \"1h\"", "2s"));
     assert_eq!(jumped.matches("01:00:").count(), 2, "{jumped}");
 }
 
 #[test]
-fn a_supervisor_starts_a_program_that_failed() {
+fn a_supervisor_restarts_a_failed_program() {
     let temp = tempfile::tempdir().expect("a directory");
     let programs = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"sleep 1; echo >> starts; test $(wc -l < starts) = 3\"]\nrestart = \"2s\"\n";
     let ran = run(temp.path(), programs, &["-v"]);

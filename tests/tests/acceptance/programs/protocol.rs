@@ -1,6 +1,6 @@
-//! What programs see of the client protocol: large frames, four-letter words and their own address.
-//!
-//! Each ignored test is a program that the test before it starts in the simulator.
+//! Tests the client protocol from within programs: large frames, four-letter words and client
+//! addresses. Each ignored test is a program that the preceding test starts in the simulator.
+
 #![allow(
     clippy::disallowed_methods,
     reason = "programs read their environment and their clock"
@@ -83,7 +83,7 @@ fn big_node() {
     let (mut client, start) = (Client::connect("s1:2181"), Instant::now());
     client
         .answer(create("/big", &sent, Acl::OPEN))
-        .expect("it fits");
+        .expect("the node is within the frame limit");
     let Ok(Reply::Data { data, .. }) = client.answer(get("/big")) else {
         panic!("the node cannot be read");
     };
@@ -112,16 +112,18 @@ fn programs_get_responses_to_srvr_and_isro() {
 #[test]
 #[ignore = "a program that another test starts"]
 fn four_letter_words() {
-    let ask = |server: &str, word: &str| {
+    let send_word = |server: &str, word: &str| {
         let mut socket = TcpStream::connect((server, 2181)).expect("the server is up");
-        socket.write_all(word.as_bytes()).expect("it is connected");
+        socket
+            .write_all(word.as_bytes())
+            .expect("the connection is open");
         let mut response = String::new();
-        socket.read_to_string(&mut response).expect("it is text");
+        socket.read_to_string(&mut response).expect("valid UTF-8");
         response
     };
     let start = Instant::now();
     let sleep_until = |ms| thread::sleep(Duration::from_millis(ms) - start.elapsed());
-    let all = ["s1", "s2", "s3"].map(|server| ask(server, "srvr"));
+    let all = ["s1", "s2", "s3"].map(|server| send_word(server, "srvr"));
     assert!(
         all.iter()
             .all(|one| one.starts_with("Zookeeper version: 3.9.5-"))
@@ -129,19 +131,19 @@ fn four_letter_words() {
     let count = |lines: &str| all.iter().filter(|one| one.contains(lines)).count();
     assert_eq!(count("Mode: leader\nNode count: 5\nProposal sizes"), 1);
     assert_eq!(count("Mode: follower\nNode count: 5\n"), 2);
-    assert_eq!(ask("s1", "isro"), "rw");
-    assert!(ask("s1", "ruok").contains("not in the whitelist"));
+    assert_eq!(send_word("s1", "isro"), "rw");
+    assert!(send_word("s1", "ruok").contains("not in the whitelist"));
 
     sleep_until(2_000);
-    assert!(!ask("s1", "isro").is_empty());
+    assert!(!send_word("s1", "isro").is_empty());
     assert!(
         start.elapsed() > Duration::from_millis(2_400),
         "a paused server responded"
     );
 
     sleep_until(8_500);
-    assert_eq!(ask("s1", "isro"), "null");
-    assert!(ask("s1", "srvr").contains("not currently serving requests"));
+    assert_eq!(send_word("s1", "isro"), "null");
+    assert!(send_word("s1", "srvr").contains("not currently serving requests"));
     println!("done");
 }
 
@@ -165,17 +167,19 @@ fn addresses() {
         let (scheme, auth) = ("digest".into(), "me:secret".into());
         client
             .answer(Op::AddAuth { scheme, auth })
-            .expect("it is valid");
+            .expect("authentication succeeds");
         for allowed in [own, other, "127.0.0.1"] {
             let path = format!("/{own}-{server}-{allowed}");
             let acl = Acl::one(Perms::ALL, "ip", allowed);
-            client.answer(create(&path, b"", acl)).expect("it is new");
+            client
+                .answer(create(&path, b"", acl))
+                .expect("the node is created");
             let error = (allowed != own).then_some(ErrorCode::NoAuth);
             assert_eq!(client.answer(get(&path)).err(), error);
             let child = create(&format!("{path}/child"), b"", Acl::OPEN);
             assert_eq!(client.answer(child).err(), error);
         }
-        client.answer(Op::CloseSession).expect("it has a session");
+        client.answer(Op::CloseSession).expect("the session closes");
     }
     println!("done");
 }

@@ -3,11 +3,11 @@
 use zabsim::recipes;
 use zabsim_scenarios::shrink::{Hands, Runner};
 
-macro_rules! is_still {
+macro_rules! assert_same_types {
     ($($old:ty => $new:ty;)+) => { $(const _: fn($old) -> $new = |it| it;)+ };
 }
 
-is_still! {
+assert_same_types! {
     zab::Planted => zab::InjectedBugs;
     zabsim_bugs::Planted => zabsim_bugs::InjectedBugs;
     zabsim_bugs::Room => zabsim_bugs::Component;
@@ -57,7 +57,7 @@ async fn old_methods(client: &zabsim::client::Client) -> Result<(), zabsim::clie
 }
 
 #[test]
-fn old_modules_hold_the_same_functions() {
+fn released_module_paths_export_the_same_functions() {
     let us = 1_500_000;
     assert_eq!(zabsim_types::spell::duration(us), "1500ms");
     let doubled = zabsim_scenarios::spread::spread(&[1, 2, 3], 2, |seed| seed * 2);

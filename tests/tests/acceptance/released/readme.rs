@@ -44,18 +44,18 @@ fn every_command_parses() {
 
 /// Runs the quick commands in order. `library.rs` already runs every scenario by name.
 #[test]
-fn commands_that_look_at_runs_work() {
-    let home = tempfile::tempdir().expect("a directory");
-    let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let (mut saved, other) = (home.path().join("saved-0"), home.path().join("other"));
+fn the_quick_commands_exit_as_expected() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let (mut saved, other) = (dir.path().join("saved-0"), dir.path().join("other"));
     let other = other.to_str().expect("UTF-8");
     assert_eq!(
         zabsim(["run", "standard", "--seed", "2", "--out", other]).code,
         0
     );
     let mut run = 0;
-    for (place, command) in commands().into_iter().enumerate() {
-        let ends_soon = match command[..] {
+    for (index, command) in commands().into_iter().enumerate() {
+        let is_quick = match command[..] {
             ["run", _] | ["run", _, "--seeds", ..] => false,
             [
                 "run" | "list" | "replay" | "explain" | "diff" | "report" | "conform",
@@ -65,26 +65,27 @@ fn commands_that_look_at_runs_work() {
             ["check", history, ..] => history.starts_with("saved/"),
             _ => false,
         };
-        if !ends_soon {
+        if !is_quick {
             continue;
         }
         if command.contains(&"--out") {
-            saved = home.path().join(format!("saved-{place}"));
+            saved = dir.path().join(format!("saved-{index}"));
         }
         let word = |word: &&str| -> PathBuf {
             match *word {
                 "saved" => saved.clone(),
                 "saved/history.jsonl" => saved.join("history.jsonl"),
                 "other" => other.into(),
-                "my-scenario.toml" => top.join("tests/data/released/readme-scenario.toml"),
-                file if file.contains('/') => top.join(file),
+                "my-scenario.toml" => root.join("tests/data/released/readme-scenario.toml"),
+                file if file.contains('/') => root.join(file),
                 word => word.into(),
             }
         };
         let ran = zabsim(command.iter().map(word));
         // `diff`, a run with an injected bug and `check` of that run's history exit with 1.
-        let finds = command[0] == "diff" || command[0] == "check" || command.contains(&"--bug");
-        let expected = u8::from(finds);
+        let exits_with_one =
+            command[0] == "diff" || command[0] == "check" || command.contains(&"--bug");
+        let expected = u8::from(exits_with_one);
         assert_eq!(ran.code, expected, "{command:?}: {}{}", ran.out, ran.err);
         run += 1;
     }
@@ -93,7 +94,8 @@ fn commands_that_look_at_runs_work() {
 
 #[test]
 fn the_scenario_runs_as_it_expects() {
-    let scenario = Scenario::parse("readme-scenario.toml", SCENARIO).expect("it was released");
+    let scenario =
+        Scenario::parse("readme-scenario.toml", SCENARIO).expect("the released scenario parses");
     let report = run_scenario(&scenario, "readme-scenario.toml", 1, false).report;
     assert_eq!(report.unmet, Vec::<String>::new());
 }
@@ -101,8 +103,8 @@ fn the_scenario_runs_as_it_expects() {
 /// The released `format.toml` has every key, fault, trigger and operation.
 #[test]
 fn every_key_of_a_scenario_parses() {
-    let scenario = Scenario::parse("format.toml", EVERY_KEY).expect("it was released");
+    let scenario = Scenario::parse("format.toml", EVERY_KEY).expect("the released scenario parses");
     let written = scenario.to_toml();
-    let again = Scenario::parse("written", &written).expect("it was just written");
+    let again = Scenario::parse("written", &written).expect("the serialized scenario parses");
     assert_eq!(scenario, again, "{written}");
 }

@@ -22,15 +22,15 @@ const RUNS: &[(&str, bool)] = &[
 const FAILURE: &str = "campaign/failures/ec0a13a85ddc5905-0x000000000000002a-f60c9afb";
 
 /// A temporary copy of the released data.
-pub(super) struct Copy(TempDir);
+pub(super) struct SampleCopy(TempDir);
 
-impl Copy {
-    fn of(parts: &[&str]) -> Copy {
-        Copy::from_samples(RELEASED, parts)
+impl SampleCopy {
+    fn of(parts: &[&str]) -> SampleCopy {
+        SampleCopy::from_samples(RELEASED, parts)
     }
 
-    pub(super) fn from_samples(samples: &str, parts: &[&str]) -> Copy {
-        let copy = Copy(tempfile::tempdir().expect("a directory"));
+    pub(super) fn from_samples(samples: &str, parts: &[&str]) -> SampleCopy {
+        let copy = SampleCopy(tempfile::tempdir().expect("a directory"));
         for part in parts {
             copy_all(&Path::new(samples).join(part), &copy.path(part));
         }
@@ -52,13 +52,13 @@ impl Copy {
 
     /// Runs a command and returns its stdout. Asserts success and no errors, apart from remarks
     /// about the scenario.
-    pub(super) fn succeeds(&self, words: &str) -> String {
+    pub(super) fn assert_succeeds(&self, words: &str) -> String {
         let ran = self.call(words);
-        let complaints = ran
+        let errors = ran
             .err
             .lines()
             .filter(|line| !line.starts_with("note: ") && !line.starts_with("hint: "));
-        assert_eq!(complaints.collect::<Vec<_>>(), [""; 0], "{words}");
+        assert_eq!(errors.collect::<Vec<_>>(), [""; 0], "{words}");
         assert_eq!(ran.code, 0, "{words}: {}", ran.out);
         ran.out
     }
@@ -66,12 +66,12 @@ impl Copy {
 
 fn copy_all(from: &Path, to: &Path) {
     if from.is_file() {
-        let dir = to.parent().expect("it is in the copy");
-        fs::create_dir_all(dir).expect("makes it");
-        fs::copy(from, to).expect("copies");
+        let dir = to.parent().expect("the path has a parent");
+        fs::create_dir_all(dir).expect("the directory is created");
+        fs::copy(from, to).expect("the file is copied");
         return;
     }
-    for entry in fs::read_dir(from).expect("it was released") {
+    for entry in fs::read_dir(from).expect("the released data exists") {
         let name = entry.expect("readable").file_name();
         copy_all(&from.join(&name), &to.join(&name));
     }
@@ -85,20 +85,24 @@ pub(super) fn report_of(file: &Path) -> RunReport {
 /// This build computes different trace hashes, so it recognizes the runs by their client histories.
 #[test]
 fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
-    let copy = Copy::of(&RUNS.iter().map(|(run, _)| *run).collect::<Vec<_>>());
+    let copy = SampleCopy::of(&RUNS.iter().map(|(run, _)| *run).collect::<Vec<_>>());
     for (run, fails) in RUNS {
-        let same = copy.succeeds(&format!("replay /{run}"));
+        let same = copy.assert_succeeds(&format!("replay /{run}"));
         assert!(same.starts_with("same: "), "{run}: {same}");
         for format in ["html", "sqlite", "chrome", "shiviz"] {
-            copy.succeeds(&format!("report /{run} --format {format}"));
+            copy.assert_succeeds(&format!("report /{run} --format {format}"));
         }
-        let told = copy.succeeds(&format!("explain /{run}"));
-        assert_eq!(told.contains("was violated"), *fails, "{run}: {told}");
-        let judged = copy.call(&format!("check /{run}/history.jsonl"));
+        let explanation = copy.assert_succeeds(&format!("explain /{run}"));
         assert_eq!(
-            judged.code,
+            explanation.contains("was violated"),
+            *fails,
+            "{run}: {explanation}"
+        );
+        let checked = copy.call(&format!("check /{run}/history.jsonl"));
+        assert_eq!(
+            checked.code,
             u8::from(*run == "article"),
-            "{run}: {judged:?}"
+            "{run}: {checked:?}"
         );
     }
     let ran = copy.call("diff /traced /drawn");
@@ -108,25 +112,31 @@ fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
 
 #[test]
 fn histories_are_checked() {
-    let copy = Copy::of(&["traced", "article", FAILURE]);
+    let copy = SampleCopy::of(&["traced", "article", FAILURE]);
     for run in ["traced", "article", FAILURE] {
-        let judged = copy.call(&format!("check /{run}/history.jsonl"));
+        let checked = copy.call(&format!("check /{run}/history.jsonl"));
         // In `article`, two clients hold the lock.
-        assert_eq!(judged.code, u8::from(run == "article"), "{run}: {judged:?}");
-        assert!(judged.out.contains("znodes"), "{run}: {}", judged.out);
+        assert_eq!(
+            checked.code,
+            u8::from(run == "article"),
+            "{run}: {checked:?}"
+        );
+        assert!(checked.out.contains("znodes"), "{run}: {}", checked.out);
     }
 }
 
 /// If this build produces a different run, commands show the stored data and explain why.
 #[test]
 fn a_diverging_run_is_shown_from_its_files() {
-    let copy = Copy::of(&["article"]);
+    let copy = SampleCopy::of(&["article"]);
     let file = copy.path("article/run.json");
     let text = fs::read_to_string(&file).expect("a report");
     // Change the seed to simulate a build that produced a different run.
     let text = text.replace("0x0000000000000001", "0x0000000000000002");
-    fs::write(&file, text).expect("writes");
-    let violation = report_of(&file).violation.expect("two hold the lock");
+    fs::write(&file, text).expect("the file is writable");
+    let violation = report_of(&file)
+        .violation
+        .expect("two clients hold the lock");
 
     let ran = copy.call("replay /article");
     assert_eq!(ran.code, 4, "{ran:?}");
@@ -158,7 +168,7 @@ fn a_diverging_run_is_shown_from_its_files() {
     }
     let ran = copy.call("report /article --format shiviz");
     assert_eq!(ran.code, 2, "{ran:?}");
-    let other = Copy::of(&["article"]);
+    let other = SampleCopy::of(&["article"]);
     let whole = other.path("article").display().to_string();
     let ran = zabsim(["diff", &copy.path("article").display().to_string(), &whole]);
     assert_eq!(ran.code, 0, "they have the same history: {ran:?}");
@@ -166,14 +176,14 @@ fn a_diverging_run_is_shown_from_its_files() {
 
 #[test]
 fn campaigns_are_reported_and_merged() {
-    let copy = Copy::of(&["campaign", "night", "night-2", "merged"]);
+    let copy = SampleCopy::of(&["campaign", "night", "night-2", "merged"]);
     for campaign in ["campaign", "night", "night-2", "merged"] {
         for format in ["html", "sqlite"] {
-            copy.succeeds(&format!("report /{campaign} --format {format}"));
+            copy.assert_succeeds(&format!("report /{campaign} --format {format}"));
         }
     }
     assert!(copy.path(FAILURE).join("report.html").exists());
-    copy.succeeds("merge /night /night-2 --out /again");
+    copy.assert_succeeds("merge /night /night-2 --out /again");
     let read = |dir: &str, file: &str| {
         let text = fs::read_to_string(copy.path(dir).join(file)).expect("a campaign's file");
         text.replace(&*copy.path(dir).to_string_lossy(), dir)
@@ -191,7 +201,7 @@ fn campaigns_are_reported_and_merged() {
 /// states.
 #[test]
 fn corpora_and_scenarios_run() {
-    let copy = Copy::of(&[
+    let copy = SampleCopy::of(&[
         "corpus",
         "merged",
         "regressions",
@@ -201,14 +211,14 @@ fn corpora_and_scenarios_run() {
     ]);
     let frozen = "merged/corpus/ffba5bf1b8d080f2";
     for corpus in ["corpus", frozen] {
-        copy.succeeds(&format!("run swarm --seed 11 --corpus /{corpus}"));
+        copy.assert_succeeds(&format!("run swarm --seed 11 --corpus /{corpus}"));
     }
-    copy.succeeds("run /small.toml --seed 7");
-    copy.succeeds("run /drawn/scenario.toml --seed 11");
+    copy.assert_succeeds("run /small.toml --seed 7");
+    copy.assert_succeeds("run /drawn/scenario.toml --seed 11");
     let ran = copy.call(&format!("adopt /{FAILURE} --into /regressions"));
     assert_eq!(
         ran.code, 0,
-        "it shows the fingerprint that it says: {ran:?}"
+        "the scenario fails with its labeled fingerprint: {ran:?}"
     );
     let ran = copy.call("run /regressions/no-illegal-event-ec0a13a8.toml");
     assert_eq!(ran.code, 1, "{ran:?}");
@@ -218,7 +228,7 @@ fn corpora_and_scenarios_run() {
 /// counts would mix two builds.
 #[test]
 fn old_failures_shrink_but_old_campaigns_do_not_resume() {
-    let copy = Copy::of(&["campaign", FAILURE]);
+    let copy = SampleCopy::of(&["campaign", FAILURE]);
     let ran = copy.call(&format!("shrink /{FAILURE} --budget 5 --out /small.toml"));
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(copy.path("small.toml").exists());

@@ -1,6 +1,6 @@
 //! Data stored by commit 4983420 opens in every command that reads it.
 
-use super::saved::{Copy, report_of};
+use super::saved::{SampleCopy, report_of};
 use serde_json::Value;
 use std::fs;
 
@@ -19,7 +19,7 @@ const RUNS: &[(&str, Option<&str>)] = &[
     ),
 ];
 
-fn json(copy: &Copy, file: &str) -> Value {
+fn json(copy: &SampleCopy, file: &str) -> Value {
     let text = fs::read_to_string(copy.path(file)).expect("the file exists");
     serde_json::from_str(&text).expect("valid JSON")
 }
@@ -47,7 +47,7 @@ fn reports_are_read_without_loss() {
         .iter()
         .chain(&[("real-servers", Some("linearizable-writes"))])
     {
-        let copy = Copy::from_samples(SAMPLES, &[run]);
+        let copy = SampleCopy::from_samples(SAMPLES, &[run]);
         let file = format!("{run}/run.json");
         let report = report_of(&copy.path(&file));
         let violated = report.violation.as_ref().map(|found| found.check.as_str());
@@ -60,11 +60,11 @@ fn reports_are_read_without_loss() {
 #[test]
 fn saved_runs_are_reported_and_explained() {
     for (run, _) in RUNS {
-        let copy = Copy::from_samples(SAMPLES, &[run]);
+        let copy = SampleCopy::from_samples(SAMPLES, &[run]);
         for format in ["html", "sqlite", "chrome", "shiviz"] {
-            copy.succeeds(&format!("report /{run} --format {format}"));
+            copy.assert_succeeds(&format!("report /{run} --format {format}"));
         }
-        let explanation = copy.succeeds(&format!("explain /{run}"));
+        let explanation = copy.assert_succeeds(&format!("explain /{run}"));
         let quoted = match *run {
             "crash" => "KeyError: owner",
             "two" => "cache",
@@ -81,21 +81,21 @@ fn built_in_and_served_runs_reproduce() {
         .iter()
         .filter(|(run, _)| !["crash", "two"].contains(run))
     {
-        Copy::from_samples(SAMPLES, &[run]).succeeds(&format!("replay /{run}"));
+        SampleCopy::from_samples(SAMPLES, &[run]).assert_succeeds(&format!("replay /{run}"));
     }
 }
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 #[test]
 fn scenarios_with_programs_run_and_a_diverging_replay_names_the_version() {
-    let copy = Copy::from_samples(SAMPLES, &["crash", "two"]);
+    let copy = SampleCopy::from_samples(SAMPLES, &["crash", "two"]);
     for run in ["crash", "two"] {
         copy.call(&format!("run /{run}/scenario.toml --out /new-{run}"));
         let [old, new] = ["", "new-"].map(|age| json(&copy, &format!("{age}{run}/run.json")));
         assert_eq!(old["verdict"], new["verdict"]);
         assert_eq!(old["violation"]["check"], new["violation"]["check"]);
     }
-    // That release started all copies in the same instant.
+    // Commit 4983420 started all copies of a program simultaneously, so the replay diverges.
     let replayed = copy.call("replay /two").out;
     for text in ["DIVERGED", "saved by zabsim 0.1.0+unknown.e18fd21ebfba107b"] {
         assert!(replayed.contains(text), "{replayed}");
@@ -104,10 +104,11 @@ fn scenarios_with_programs_run_and_a_diverging_replay_names_the_version() {
 
 #[test]
 fn a_run_of_real_servers_opens_without_the_servers() {
-    let copy = Copy::from_samples(SAMPLES, &["real-servers"]);
+    let copy = SampleCopy::from_samples(SAMPLES, &["real-servers"]);
     let file = copy.path("real-servers/run.json");
     let text = fs::read_to_string(&file).expect("a report");
-    fs::write(&file, text.replace("/usr/share/java", "/not/installed")).expect("writes");
+    fs::write(&file, text.replace("/usr/share/java", "/not/installed"))
+        .expect("the file is writable");
     let ran = copy.call("explain /real-servers");
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(ran.out.contains("linearizable-writes"), "{ran:?}");
@@ -122,9 +123,9 @@ fn a_run_of_real_servers_opens_without_the_servers() {
 #[test]
 fn campaigns_are_reported_and_merged() {
     for (campaign, code) in [("campaign", 1), ("programs", 1), ("night", 0)] {
-        let copy = Copy::from_samples(SAMPLES, &[campaign]);
+        let copy = SampleCopy::from_samples(SAMPLES, &[campaign]);
         for format in ["html", "sqlite"] {
-            copy.succeeds(&format!("report /{campaign} --format {format}"));
+            copy.assert_succeeds(&format!("report /{campaign} --format {format}"));
         }
         let ran = copy.call(&format!("merge /{campaign} --out /merged"));
         assert_eq!((ran.code, ran.err.as_str()), (code, ""), "{campaign}");
@@ -133,7 +134,7 @@ fn campaigns_are_reported_and_merged() {
         for key in ["runs", "verdicts", "events", "virtual_ms", "probes", "ops"] {
             assert_keeps(&old[key], &new[key], key);
         }
-        // A later build may split a failure in several, but it loses no run and no saved file.
+        // A later build may split one failure into several, but it loses no run and no saved file.
         let failures = |summary: &Value| summary["failures"].as_array().expect("a list").clone();
         let (old, new) = (failures(&old), failures(&new));
         let runs = |all: &[Value]| {
@@ -150,7 +151,7 @@ fn campaigns_are_reported_and_merged() {
             assert_eq!(kept["check"], failure["check"]);
             for file in ["run.json", "minimal.toml"] {
                 let read = |home: &str, failure: &Value| {
-                    let dir = failure["saved"].as_str().expect("it was saved");
+                    let dir = failure["saved"].as_str().expect("the run was saved");
                     fs::read(copy.path(home).join(dir).join(file)).expect("the file exists")
                 };
                 assert_eq!(read("merged", kept), read(campaign, failure), "{file}");
@@ -161,8 +162,8 @@ fn campaigns_are_reported_and_merged() {
 
 #[test]
 fn a_corpus_generates_the_same_run() {
-    let copy = Copy::from_samples(SAMPLES, &["corpus", "drawn"]);
-    copy.succeeds("run swarm --seed 11 --corpus /corpus --out /again");
+    let copy = SampleCopy::from_samples(SAMPLES, &["corpus", "drawn"]);
+    copy.assert_succeeds("run swarm --seed 11 --corpus /corpus --out /again");
     let hash = |run: &str| report_of(&copy.path(run).join("run.json")).trace_hash;
     assert_eq!(hash("again"), hash("drawn"));
 }
