@@ -17,7 +17,8 @@ pub struct Mutant {
     pub site: Site,
 }
 
-/// The source directory of each mutated crate, and its path to the `mutant` function.
+/// The source directory of each mutated crate, and the Rust path by which that crate calls the
+/// `mutant` function.
 const CRATES: [(&str, &str); 2] = [
     ("sim/zab/src", "::zabsim_bugs::mutant"),
     ("sim/server/src", "::zab::mutant"),
@@ -28,7 +29,7 @@ const TEST_DISK: &str = "sim/zab/src/memory.rs";
 
 /// Source of the function that activates a mutant. In the baseline (mutant 0), it records coverage
 /// by creating a file for each site that a run reaches.
-const SWITCH: &str = r#"
+const SWITCH_SOURCE: &str = r#"
 /// Whether the mutant with this number is active.
 pub fn mutant(number: u32) -> bool {
     use std::sync::{LazyLock, Once};
@@ -68,13 +69,13 @@ pub fn copy(from: &Path, to: &Path) -> Result<(), String> {
     }
     for file in String::from_utf8_lossy(&listed.stdout).split('\0') {
         let source = from.join(file);
-        let place = to.join(file);
+        let destination = to.join(file);
         // Crates reach some of their data directories through symbolic links.
         if let Ok(target) = fs::read_link(&source) {
-            if !place.is_symlink() {
-                fs::create_dir_all(place.parent().expect("below the copy"))
-                    .and_then(|()| std::os::unix::fs::symlink(target, &place))
-                    .map_err(|error| format!("{}: {error}", place.display()))?;
+            if !destination.is_symlink() {
+                fs::create_dir_all(destination.parent().expect("below the copy"))
+                    .and_then(|()| std::os::unix::fs::symlink(target, &destination))
+                    .map_err(|error| format!("{}: {error}", destination.display()))?;
             }
             continue;
         }
@@ -83,12 +84,12 @@ pub fn copy(from: &Path, to: &Path) -> Result<(), String> {
         }
         let text = fs::read(&source).map_err(|error| format!("{file}: {error}"))?;
         // Keep the modification time of unchanged files, so that Cargo does not rebuild them.
-        if fs::read(&place).is_ok_and(|there| there == text) {
+        if fs::read(&destination).is_ok_and(|existing| existing == text) {
             continue;
         }
-        let directory = place.parent().expect("below the copy");
-        let written = fs::create_dir_all(directory).and_then(|()| fs::write(&place, text));
-        written.map_err(|error| format!("{}: {error}", place.display()))?;
+        let directory = destination.parent().expect("below the copy");
+        let written = fs::create_dir_all(directory).and_then(|()| fs::write(&destination, text));
+        written.map_err(|error| format!("{}: {error}", destination.display()))?;
     }
     Ok(())
 }
@@ -106,8 +107,8 @@ pub fn sample(root: &Path, seed: u64, count: usize) -> Result<Vec<Mutant>, Strin
             let found = sites::find(&text);
             let mut found = found.map_err(|error| format!("{}: {error}", name.display()))?;
             found.sort_by_key(|site| {
-                let place = format!("{seed} {} {}", name.display(), site.bytes.start);
-                (hash(&place), site.bytes.end)
+                let key = format!("{seed} {} {}", name.display(), site.bytes.start);
+                (hash(&key), site.bytes.end)
             });
             by_file.insert(name, found);
         }
@@ -165,7 +166,7 @@ pub fn apply(from: &Path, to: &Path, mutants: &[Mutant]) -> Result<(), String> {
         fs::write(to.join(file), original + text).map_err(|error| error.to_string())
     };
     let numbers = mutants.last().map_or(0, |last| last.number) + 1;
-    let switch = SWITCH.replace("NUMBERS", &numbers.to_string());
+    let switch = SWITCH_SOURCE.replace("NUMBERS", &numbers.to_string());
     add("sim/bugs/src/lib.rs", &switch)?;
     add(
         "sim/zab/src/lib.rs",

@@ -29,9 +29,13 @@ struct Runs {
 
 /// A build that contains the mutants, and its baseline trace hashes.
 pub struct Hunt {
+    /// The binary that contains the mutants.
     zabsim: PathBuf,
+    /// The directory for the campaigns' results.
     out: PathBuf,
+    /// The number of seeds per campaign.
     seeds: u64,
+    /// The trace hash of each seed with no mutant active.
     baseline: BTreeMap<u64, String>,
 }
 
@@ -45,7 +49,7 @@ impl Hunt {
             seeds,
             baseline: BTreeMap::new(),
         };
-        let made = fs::create_dir_all(hunt.reached());
+        let made = fs::create_dir_all(hunt.reached_dir());
         made.map_err(|error| format!("{}: {error}", hunt.out.display()))?;
         let runs = hunt.campaign(0)?;
         if let Some((seed, by)) = runs.failure {
@@ -56,9 +60,9 @@ impl Hunt {
     }
 
     /// Tests one mutant.
-    pub fn of(&self, mutant: &Mutant) -> Result<Outcome, String> {
+    pub fn test_mutant(&self, mutant: &Mutant) -> Result<Outcome, String> {
         // A run equals the baseline until it reaches the mutant, so skip unreached mutants.
-        if !self.reached().join(mutant.number.to_string()).exists() {
+        if !self.reached_dir().join(mutant.number.to_string()).exists() {
             return Ok(Outcome::NeverReached);
         }
         let runs = self.campaign(mutant.number)?;
@@ -69,7 +73,8 @@ impl Hunt {
         })
     }
 
-    fn reached(&self) -> PathBuf {
+    /// Returns the directory in which the baseline creates a file for each mutant that it reaches.
+    fn reached_dir(&self) -> PathBuf {
         self.out.join("reached")
     }
 
@@ -83,12 +88,12 @@ impl Hunt {
             .arg("--out")
             .arg(&directory)
             .env("ZABSIM_MUTANT", number.to_string())
-            .env("ZABSIM_MUTANTS_REACHED", self.reached())
+            .env("ZABSIM_MUTANTS_REACHED", self.reached_dir())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .status()
             .map_err(|error| format!("cannot run {}: {error}", self.zabsim.display()))?;
-        let runs = read(&directory.join("campaign.jsonl"))
+        let runs = read_journal(&directory.join("campaign.jsonl"))
             .map_err(|error| format!("the campaign ended with {status}: {error}"))?;
         let made = runs.hashes.len() as u64;
         match runs.failure.is_some() || made == self.seeds {
@@ -102,7 +107,7 @@ impl Hunt {
     }
 }
 
-fn read(journal: &Path) -> Result<Runs, String> {
+fn read_journal(journal: &Path) -> Result<Runs, String> {
     let text = fs::read_to_string(journal);
     let text = text.map_err(|error| format!("{}: {error}", journal.display()))?;
     let (mut hashes, mut failure) = (BTreeMap::new(), None);

@@ -43,11 +43,11 @@ fn main() -> ExitCode {
 fn run(arguments: &Arguments) -> Result<(), String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let root = root.canonicalize().map_err(|error| error.to_string())?;
-    let place = root.join("target/mutants");
+    let work_dir = root.join("target/mutants");
     let (sources, target, out) = (
-        place.join("sources"),
-        place.join("target"),
-        place.join("runs"),
+        work_dir.join("sources"),
+        work_dir.join("target"),
+        work_dir.join("runs"),
     );
     copy::copy(&root, &sources)?;
     // Sample extra mutants, because some will not compile.
@@ -68,7 +68,7 @@ fn run(arguments: &Arguments) -> Result<(), String> {
         arguments.only.is_empty() || arguments.only.contains(&mutant.number)
     };
     for mutant in mutants.iter().filter(wanted) {
-        let outcome = hunt.of(mutant)?;
+        let outcome = hunt.test_mutant(mutant)?;
         let result = match &outcome {
             Outcome::Caught { seeds, by } => format!("caught by {by}, seed {seeds}"),
             Outcome::Harmless => "harmless: every run is the same".into(),
@@ -92,10 +92,11 @@ fn run(arguments: &Arguments) -> Result<(), String> {
     Ok(())
 }
 
+/// Builds the mutated sources and returns the path of the `zabsim` binary.
 fn build(sources: &Path, target: &Path, profile: &str) -> Result<PathBuf, String> {
     let built = Command::new("cargo")
         .args(["build", "--bin", "zabsim", "--profile", profile])
-        // Keep the warnings that the mutants cause short.
+        // Mutants cause many warnings, so print one line for each.
         .args(["--message-format", "short"])
         .current_dir(sources)
         .env("CARGO_TARGET_DIR", target)

@@ -62,6 +62,7 @@ const FORMATTING_TRAITS: [&str; 3] = ["Debug", "Display", "Error"];
 /// Prefixes of the statements that only emit a note or a coverage mark.
 const NOTES: [&str; 3] = ["mark(", "out.note(", "out.push(Effect::Note("];
 
+/// A syntax tree visitor that collects the mutation sites in `text`.
 struct Finder<'a> {
     text: &'a str,
     sites: Vec<Site>,
@@ -73,7 +74,7 @@ impl Finder<'_> {
     }
 
     /// Whether the code refers to an injected bug's switch.
-    fn is_switch(&self, span: Span) -> bool {
+    fn mentions_injected_bug(&self, span: Span) -> bool {
         let source = self.source(span);
         source.contains("bugs.") || source.contains("Bugs::")
     }
@@ -85,7 +86,7 @@ impl Finder<'_> {
     }
 
     fn add(&mut self, span: Span, change: Change) {
-        if !self.is_switch(span) {
+        if !self.mentions_injected_bug(span) {
             self.sites.push(Site {
                 line: span.start().line,
                 bytes: span.byte_range(),
@@ -94,6 +95,7 @@ impl Finder<'_> {
         }
     }
 
+    /// Adds a site that replaces `operator` with `by` in the expression `whole`.
     fn replace(&mut self, whole: Span, operator: Span, by: &str) {
         let (all, part) = (whole.byte_range(), operator.byte_range());
         let (before, after) = (
@@ -126,11 +128,13 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     }
 
     fn visit_item_impl(&mut self, item: &'ast syn::ItemImpl) {
-        let of = item
+        let trait_name = item
             .trait_
             .as_ref()
             .and_then(|(_, path, _)| path.segments.last());
-        if !of.is_some_and(|of| FORMATTING_TRAITS.contains(&of.ident.to_string().as_str())) {
+        if !trait_name.is_some_and(|trait_name| {
+            FORMATTING_TRAITS.contains(&trait_name.ident.to_string().as_str())
+        }) {
             visit::visit_item_impl(self, item);
         }
     }
@@ -143,7 +147,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
 
     fn visit_expr_if(&mut self, expr: &'ast syn::ExprIf) {
         // Skip the branch of an injected bug, which is unreachable here.
-        match self.is_switch(expr.cond.span()) {
+        match self.mentions_injected_bug(expr.cond.span()) {
             true => {
                 if let Some((_, otherwise)) = &expr.else_branch {
                     self.visit_expr(otherwise);
@@ -154,7 +158,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     }
 
     fn visit_expr_match(&mut self, expr: &'ast syn::ExprMatch) {
-        if !self.is_switch(expr.expr.span()) {
+        if !self.mentions_injected_bug(expr.expr.span()) {
             visit::visit_expr_match(self, expr);
         }
     }
@@ -170,8 +174,8 @@ impl<'ast> Visit<'ast> for Finder<'_> {
             // A let chain does not compile with `||`.
             BinOp::And(_) if !has_let(&expr.left) && !has_let(&expr.right) => "||",
             BinOp::Or(_) => "&&",
-            BinOp::Add(_) if is_one(&expr.right) => "-",
-            BinOp::Sub(_) if is_one(&expr.right) => "+",
+            BinOp::Add(_) if is_literal_one(&expr.right) => "-",
+            BinOp::Sub(_) if is_literal_one(&expr.right) => "+",
             _ => "",
         };
         if !by.is_empty() {
@@ -213,7 +217,7 @@ fn has_let(expr: &Expr) -> bool {
     }
 }
 
-fn is_one(expr: &Expr) -> bool {
+fn is_literal_one(expr: &Expr) -> bool {
     matches!(
         expr,
         Expr::Lit(syn::ExprLit { lit: syn::Lit::Int(number), .. }) if number.base10_digits() == "1"
