@@ -29,7 +29,8 @@ pub fn run(mut arguments: impl Iterator<Item = OsString>) -> ExitCode {
     let script = root().join(task.script);
     if arguments.first().is_some_and(|first| first == "--help") {
         let source = std::fs::read_to_string(&script).unwrap_or_default();
-        // A script that has an argument parser prints its own help. Any other would start working.
+        // A script that has an argument parser prints its own help. Other scripts would ignore
+        // `--help` and run.
         if !source.contains("parse_args()") {
             println!("{}", header(&source));
             return ExitCode::SUCCESS;
