@@ -1,17 +1,17 @@
-//! Renders a campaign's summary as text, HTML or JUnit XML.
+//! Renders a campaign's summary as text. The submodules render it as HTML and JUnit XML.
 
 mod charts;
+mod junit;
 mod page;
 
+pub use junit::junit;
 pub use page::{CampaignPage, campaign_page};
 
 use crate::numbers::grouped;
 use crate::reproduce::{seed, typed};
 use crate::text::wrapped_list;
 use crate::violation::format_message;
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use std::fmt::Write;
-use std::time::Duration;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::visible::shown;
 
@@ -30,9 +30,9 @@ pub fn render_campaign(summary: &Summary) -> String {
         out,
         "{} runs in {}: {:.1} per second, {} of virtual time",
         grouped(summary.runs),
-        span(summary.wall_ms),
+        format_duration_ms(summary.wall_ms),
         summary.runs as f64 / seconds,
-        span(summary.virtual_ms)
+        format_duration_ms(summary.virtual_ms)
     );
     if let Some(reason) = &summary.cut_short {
         line!(out, "Incomplete: {reason}");
@@ -124,14 +124,15 @@ pub fn render_campaign(summary: &Summary) -> String {
 }
 
 /// The note on a failure for which [`Failure::is_coarse`] holds.
-const COARSE: &str =
+const COARSE_NOTE: &str =
     "Coarse fingerprint from an older version: these runs may have failed in different ways.";
 
-/// Appends one failure. If `commits` is set, each command also shows its run's commit.
+/// Appends one failure, headed by `number` and the prefix `mark`. If `shows_commits` is set, each
+/// command also shows its run's commit.
 fn render_failure(
     (number, mark): (usize, &str),
     failure: &Failure,
-    commits: bool,
+    shows_commits: bool,
     out: &mut String,
 ) {
     let runs = match failure.runs {
@@ -150,11 +151,11 @@ fn render_failure(
         line!(out, "   {}", format_message(text));
     }
     if failure.is_coarse() {
-        line!(out, "   {COARSE}");
+        line!(out, "   {COARSE_NOTE}");
     }
     for (at, run) in failure.seeds.iter().enumerate() {
         let what = if at == 0 { "Reproduce" } else { "Also     " };
-        let at = match commits {
+        let at = match shows_commits {
             true => format!("   # at commit {}", run.commit),
             false => String::new(),
         };
@@ -175,59 +176,8 @@ fn render_failure(
     }
 }
 
-/// Renders JUnit XML, with one test case per passing scenario and one per distinct failure.
-pub fn junit(summary: &Summary) -> Result<String, String> {
-    let mut report = Report::new("zabsim campaign");
-    report.set_time(Duration::from_millis(summary.wall_ms));
-    for scenario in &summary.scenarios {
-        let mut suite = TestSuite::new(shown(&scenario.name));
-        let failures = summary.failures.iter();
-        let scenario_failures: Vec<&Failure> = failures
-            .filter(|failure| {
-                let mut runs = failure.seeds.iter();
-                runs.any(|run| run.scenario == scenario.name)
-            })
-            .collect();
-        if scenario_failures.is_empty() {
-            let name = format!("{} runs", scenario.runs);
-            suite.add_test_case(TestCase::new(name, TestCaseStatus::success()));
-        }
-        for failure in scenario_failures {
-            suite.add_test_case(failed_test_case(failure));
-        }
-        report.add_test_suite(suite);
-    }
-    let text = report
-        .to_string()
-        .map_err(|error| format!("cannot serialize the JUnit report: {error}"))?;
-    // Jenkins' schema allows `skipped` on each suite, but not on the root element.
-    Ok(text.replacen(" skipped=\"0\"", "", 1))
-}
-
-fn failed_test_case(failure: &Failure) -> TestCase {
-    let kind = match failure.verdict.as_str() {
-        "fail" | "stuck" | "diverged" => NonSuccessKind::Failure,
-        _ => NonSuccessKind::Error,
-    };
-    let mut status = TestCaseStatus::non_success(kind);
-    status.set_type(shown(&failure.verdict));
-    status.set_message(shown(failure.message.lines().next().unwrap_or_default()));
-    let commands: Vec<String> = failure
-        .seeds
-        .iter()
-        .map(|run| typed(&run.reproduce))
-        .collect();
-    status.set_description(shown(&format!(
-        "{}\n{}",
-        failure.message,
-        commands.join("\n")
-    )));
-    let name = format!("{} {}", failure.check, failure.fingerprint);
-    TestCase::new(shown(&name), status)
-}
-
 /// Formats a duration, rounded down to a readable unit.
-fn span(ms: u64) -> String {
+fn format_duration_ms(ms: u64) -> String {
     let s = ms / 1_000;
     match s {
         0 => format!("{ms} ms"),
@@ -244,6 +194,7 @@ mod tests {
     use std::collections::BTreeMap;
     use zabsim_types::campaign::{CAMPAIGN_SCHEMA, FailedRun, ScenarioSummary, Spread};
 
+    /// Returns a campaign with one passing scenario and one failure in another scenario.
     pub(super) fn summary() -> Summary {
         let run = |seed: &str| FailedRun {
             events: 7,
@@ -301,11 +252,6 @@ mod tests {
     #[test]
     fn a_failure_is_a_paragraph_with_its_commands() {
         insta::assert_snapshot!(render_campaign(&summary()));
-    }
-
-    #[test]
-    fn junit_groups_failures_by_scenario_and_escapes_xml() {
-        insta::assert_snapshot!(junit(&summary()).expect("serializable"));
     }
 
     #[test]

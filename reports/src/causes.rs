@@ -10,9 +10,10 @@ pub(crate) const HOLDER_CHECKS: [&str; 2] = ["one-holder", "k-exclusion"];
 /// The timeline up to a violation.
 type Events<'a> = [(&'a TimelineEntry, TimelineEvent)];
 
-/// How the violation came about. `None` if the timeline matches no known pattern.
+/// Describes the likely cause of a violation. Returns `None` if the timeline matches no known
+/// pattern.
 pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<String> {
-    // A violation records only its millisecond, so include all of it.
+    // A violation's time is rounded down, so include its whole millisecond.
     let until = Time::from_ms(violation.at_ms + 1);
     let before = report.timeline.iter().filter(|entry| entry.at < until);
     let events: Vec<_> = before.map(|entry| (entry, entry.event())).collect();
@@ -23,7 +24,7 @@ pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<
         .or_else(|| noticed_expiry_late(&events, violation).filter(|_| has_two_holders))
 }
 
-/// The lock that an event starts to hold, and how that hold ends.
+/// If `event` acquires a lock, returns the lock's path and how that hold ends.
 fn held_lock(event: &TimelineEvent) -> Option<(&str, HoldEnd)> {
     match event {
         TimelineEvent::Held {
@@ -39,7 +40,7 @@ fn expires_session_of(event: &TimelineEvent, client: &str) -> bool {
     matches!(event, TimelineEvent::LeaderExpiredSession { owner: Some(owner), superseded: false, .. } if owner == client)
 }
 
-/// A client released a lock by deleting a znode that belonged to the next holder.
+/// Detects and describes a client that released a lock by deleting the next holder's znode.
 fn deleted_other_clients_lock(events: &Events<'_>) -> Option<String> {
     let (deletion, path, owner) = events.iter().rev().find_map(|(entry, event)| match event {
         TimelineEvent::DeletedHoldersNode { path, owner } => Some((entry, path, owner)),
@@ -68,7 +69,7 @@ fn deleted_other_clients_lock(events: &Events<'_>) -> Option<String> {
     ))
 }
 
-/// The last holder of a lock crashed, and the lock outlived its session.
+/// Detects and describes a lock that was not released when its crashed holder's session expired.
 fn crashed_while_holding(events: &Events<'_>, violation: &Violation) -> Option<String> {
     let (index, object) = events
         .iter()
@@ -95,7 +96,7 @@ fn crashed_while_holding(events: &Events<'_>, violation: &Violation) -> Option<S
     ))
 }
 
-/// One of two holders learned of its session's expiry long after it happened.
+/// Detects and describes a holder that learned of its session's expiry only after a delay.
 fn noticed_expiry_late(events: &Events<'_>, violation: &Violation) -> Option<String> {
     events.iter().enumerate().rev().find_map(|(index, (noticed, event))| {
         let TimelineEvent::SessionExpired { .. } = event else {
@@ -127,7 +128,7 @@ mod tests {
         TimelineEntry::new(Time::from_ms(ms), who.into(), topic, &event)
     }
 
-    fn holds(ms: u64, who: &str, end: HoldEnd) -> TimelineEntry {
+    fn hold_entry(ms: u64, who: &str, end: HoldEnd) -> TimelineEntry {
         let (kind, object) = (HoldKind::Lock, "/l".into());
         entry(
             ms,
@@ -137,7 +138,7 @@ mod tests {
         )
     }
 
-    fn expires(ms: u64, who: &str) -> TimelineEntry {
+    fn expiry_entry(ms: u64, who: &str) -> TimelineEntry {
         let event = TimelineEvent::LeaderExpiredSession {
             session: SessionId(7),
             owner: Some(who.into()),
@@ -169,16 +170,16 @@ mod tests {
             owner: "c5".into(),
         };
         let timeline = [
-            holds(
+            hold_entry(
                 10,
                 "c2",
                 HoldEnd::SessionExpired {
                     at_us: Time::from_ms(20),
                 },
             ),
-            holds(30, "c5", HoldEnd::Released { after_us: 30_000 }),
+            hold_entry(30, "c5", HoldEnd::Released { after_us: 30_000 }),
             entry(40, "c2", Topic::RecipeLoss, deleted),
-            holds(50, "c1", HoldEnd::EndOfRun),
+            hold_entry(50, "c1", HoldEnd::EndOfRun),
         ];
         assert_eq!(
             cause(Verdict::Fail, "k-exclusion", &timeline).as_deref(),
@@ -194,7 +195,7 @@ mod tests {
     #[test]
     fn a_holder_crashes_and_the_lock_outlives_its_session() {
         let timeline = [
-            holds(10, "c1", HoldEnd::HolderCrashed),
+            hold_entry(10, "c1", HoldEnd::HolderCrashed),
             entry(
                 20,
                 "c1",
@@ -204,8 +205,8 @@ mod tests {
                     in_flight: 0,
                 },
             ),
-            expires(30, "c1"),
-            holds(40, "c2", HoldEnd::EndOfRun),
+            expiry_entry(30, "c1"),
+            hold_entry(40, "c2", HoldEnd::EndOfRun),
         ];
         assert_eq!(
             cause(Verdict::Stuck, "liveness", &timeline[..3]).as_deref(),
@@ -223,15 +224,15 @@ mod tests {
             session: SessionId(7),
         };
         let mut timeline = [
-            holds(10, "c1", HoldEnd::EndOfRun),
-            expires(20, "c1"),
+            hold_entry(10, "c1", HoldEnd::EndOfRun),
+            expiry_entry(20, "c1"),
             entry(40, "c1", Topic::Expiry, noticed),
         ];
         assert_eq!(
             cause(Verdict::Fail, "one-holder", &timeline).as_deref(),
             Some("c1's session expired at 0.020s, but c1 did not find out until 0.040s.")
         );
-        timeline[0] = holds(10, "c1", HoldEnd::Released { after_us: 1_000 });
+        timeline[0] = hold_entry(10, "c1", HoldEnd::Released { after_us: 1_000 });
         assert_eq!(cause(Verdict::Fail, "one-holder", &timeline), None);
     }
 }

@@ -15,12 +15,13 @@ use zabsim_types::{ProcessId, ProgramId, ServerId, Time};
 /// A trace in the JSON object format.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct File {
+struct TraceFile {
     display_time_unit: &'static str,
     trace_events: Vec<Event>,
 }
 
-/// The event types that the export uses.
+/// The event types that the export uses. `pid` is the process and `tid` the track. The start time
+/// `ts` and the duration `dur` are in microseconds.
 #[derive(Serialize)]
 #[serde(tag = "ph")]
 enum Event {
@@ -60,6 +61,7 @@ enum Event {
     Finish(Arrow),
 }
 
+/// One end of a flow arrow. Both ends have the same `id`.
 #[derive(Serialize)]
 struct Arrow {
     name: String,
@@ -73,6 +75,7 @@ struct Arrow {
     bp: Option<&'static str>,
 }
 
+/// A value in an event's `args`.
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Value {
@@ -83,12 +86,12 @@ enum Value {
 /// Serializes the recording as a JSON trace.
 pub fn chrome_trace(recording: &Recording) -> Result<String, String> {
     let mut tracks = Tracks::default();
-    tracks.processes(recording);
-    tracks.steps(recording);
-    tracks.servers(recording);
-    tracks.clients(recording);
-    tracks.faults(recording);
-    let file = File {
+    tracks.add_processes(recording);
+    tracks.add_steps(recording);
+    tracks.add_servers(recording);
+    tracks.add_clients(recording);
+    tracks.add_faults(recording);
+    let file = TraceFile {
         display_time_unit: "ms",
         trace_events: tracks.events,
     };
@@ -106,7 +109,7 @@ fn pid(lane: Lane) -> u32 {
 }
 
 /// The ID of the steps track. A process's tracks are sorted by ID, so this one is last.
-const STEPS: u32 = 900;
+const STEPS_TRACK: u32 = 900;
 
 /// A time span that has not been assigned to a track yet.
 struct Slice {
@@ -116,13 +119,22 @@ struct Slice {
     args: BTreeMap<&'static str, Value>,
 }
 
+/// The trace under construction.
 #[derive(Default)]
 struct Tracks {
     events: Vec<Event>,
 }
 
 impl Tracks {
-    fn name(&mut self, name: &'static str, (pid, tid): (u32, u32), value: Value, order: u32) {
+    /// Sets the display name `value` and the sort index `order` of a process or a track. `name`
+    /// selects which: `process_name` or `thread_name`.
+    fn add_metadata(
+        &mut self,
+        name: &'static str,
+        (pid, tid): (u32, u32),
+        value: Value,
+        order: u32,
+    ) {
         let (key, sort) = match name {
             "process_name" => ("name", "process_sort_index"),
             _ => ("name", "thread_sort_index"),
@@ -143,7 +155,7 @@ impl Tracks {
         });
     }
 
-    fn processes(&mut self, recording: &Recording) {
+    fn add_processes(&mut self, recording: &Recording) {
         let servers = (1..=recording.servers).map(|id| Lane::Server(ServerId(id)));
         let clients = (1..=recording.clients).map(|id| Lane::Client(ProcessId(id)));
         let all = [(Lane::World, "faults".to_string())].into_iter();
@@ -153,16 +165,16 @@ impl Tracks {
             programs.map(|(id, program)| (Lane::Program(id), format!("program {}", program.name)));
         let all = all.chain(clients.map(|lane| (lane, format!("client {lane}"))));
         for (lane, name) in all.chain(programs) {
-            self.name("process_name", (pid(lane), 0), Value::Text(name), pid(lane));
+            self.add_metadata("process_name", (pid(lane), 0), Value::Text(name), pid(lane));
         }
     }
 
     /// Adds each step as a 1 µs slice, because a flow arrow must start and end in a slice.
-    fn steps(&mut self, recording: &Recording) {
+    fn add_steps(&mut self, recording: &Recording) {
         let lanes: BTreeSet<Lane> = recording.steps.iter().map(|step| step.lane).collect();
         for lane in lanes {
             let name = Value::Text("steps".to_string());
-            self.name("thread_name", (pid(lane), STEPS), name, STEPS);
+            self.add_metadata("thread_name", (pid(lane), STEPS_TRACK), name, STEPS_TRACK);
         }
         for step in &recording.steps {
             let (name, cat, text) = match &step.input {
@@ -192,7 +204,7 @@ impl Tracks {
                 name,
                 cat,
                 pid: pid(step.lane),
-                tid: STEPS,
+                tid: STEPS_TRACK,
                 ts: step.at.0,
                 dur: 1,
                 args: text
@@ -209,7 +221,7 @@ impl Tracks {
                     cat: "message",
                     id,
                     pid: pid(step.lane),
-                    tid: STEPS,
+                    tid: STEPS_TRACK,
                     ts: step.at.0,
                     bp,
                 };
@@ -219,7 +231,7 @@ impl Tracks {
         }
     }
 
-    fn servers(&mut self, recording: &Recording) {
+    fn add_servers(&mut self, recording: &Recording) {
         for id in (1..=recording.servers).map(ServerId) {
             let lane = Lane::Server(id);
             // A role lasts until the next one, or until the process is down.
@@ -236,11 +248,11 @@ impl Tracks {
             let roles = changes.map(|role| Slice {
                 name: format!("{} {}", role.state, role.epoch),
                 since: role.at,
-                until: next(&ends, role.at, recording.end),
+                until: first_time_after(&ends, role.at, recording.end),
                 args: BTreeMap::from([("phase", Value::Text(role.phase.to_string()))]),
             });
-            self.track(lane, "role", 100, roles.collect());
-            self.track(lane, "process", 200, outages(recording, lane));
+            self.add_slices(lane, "role", 100, roles.collect());
+            self.add_slices(lane, "process", 200, outages(recording, lane));
             let disk = recording.disk.iter().filter(|work| work.server == id);
             let disk = disk.map(|work| Slice {
                 name: work.kind.to_string(),
@@ -248,11 +260,11 @@ impl Tracks {
                 until: work.until.unwrap_or(work.since),
                 args: BTreeMap::from([("file", Value::Text(work.file.clone()))]),
             });
-            self.track(lane, "disk", 300, disk.collect());
+            self.add_slices(lane, "disk", 300, disk.collect());
         }
     }
 
-    fn clients(&mut self, recording: &Recording) {
+    fn add_clients(&mut self, recording: &Recording) {
         for id in (1..=recording.clients).map(ProcessId) {
             let (lane, end) = (Lane::Client(id), recording.end);
             let connections = recording
@@ -265,7 +277,7 @@ impl Tracks {
                 until: connection.until.unwrap_or(end),
                 args: BTreeMap::from([("session", Value::Text(connection.session.to_string()))]),
             });
-            self.track(lane, "connection", 100, connections.collect());
+            self.add_slices(lane, "connection", 100, connections.collect());
             let holds = recording.holds.iter().filter(|hold| hold.client == id);
             let holds = holds.map(|hold| Slice {
                 name: format!(
@@ -277,7 +289,7 @@ impl Tracks {
                 until: hold.until.unwrap_or(end),
                 args: BTreeMap::from([("token", Value::Text(hold.token.to_string()))]),
             });
-            self.track(lane, "locks and leadership", 200, holds.collect());
+            self.add_slices(lane, "locks and leadership", 200, holds.collect());
             let operations = recording
                 .operations
                 .iter()
@@ -299,18 +311,18 @@ impl Tracks {
                     args,
                 }
             });
-            self.track(lane, "operations", 300, operations.collect());
+            self.add_slices(lane, "operations", 300, operations.collect());
         }
     }
 
-    fn faults(&mut self, recording: &Recording) {
+    fn add_faults(&mut self, recording: &Recording) {
         let faults = recording.faults.iter().map(|fault| Slice {
             name: format!("{}: {}", fault.kind, fault.what),
             since: fault.since,
             until: fault.until,
             args: BTreeMap::from([("label", Value::Text(fault.label.clone()))]),
         });
-        self.track(Lane::World, "faults", 100, faults.collect());
+        self.add_slices(Lane::World, "faults", 100, faults.collect());
         if let Some(violation) = &recording.violation {
             self.events.push(Event::Instant {
                 name: format!("{}: {}", violation.check, violation.message),
@@ -324,7 +336,7 @@ impl Tracks {
     }
 
     /// Assigns each slice to the first free track, numbering new tracks from `first`.
-    fn track(&mut self, lane: Lane, name: &str, first: u32, mut slices: Vec<Slice>) {
+    fn add_slices(&mut self, lane: Lane, name: &str, first: u32, mut slices: Vec<Slice>) {
         slices.sort_by_key(|slice| (slice.since, slice.until));
         let mut free_from: Vec<Time> = Vec::new();
         for slice in slices {
@@ -333,7 +345,7 @@ impl Tracks {
                 free_from.push(Time(0));
                 let tid = first + free_from.len() as u32 - 1;
                 let name = Value::Text(name.to_string());
-                self.name("thread_name", (pid(lane), tid), name, tid);
+                self.add_metadata("thread_name", (pid(lane), tid), name, tid);
                 free_from.len() - 1
             });
             // Give an instantaneous slice 1 µs, so that it is visible.
@@ -353,7 +365,7 @@ impl Tracks {
 }
 
 /// Returns the first of the sorted `moments` after `at`, or `end` if there is none.
-fn next(moments: &[Time], at: Time, end: Time) -> Time {
+fn first_time_after(moments: &[Time], at: Time, end: Time) -> Time {
     let index = moments.partition_point(|moment| *moment <= at);
     moments.get(index).copied().unwrap_or(end)
 }
@@ -392,8 +404,11 @@ mod tests {
     #[test]
     fn a_message_is_an_arrow_between_two_steps() {
         let trace = chrome_trace(&handshake()).expect("serializable");
-        let trace: serde_json::Value = serde_json::from_str(&trace).expect("is JSON");
-        let events = trace["traceEvents"].as_array().expect("a list");
+        let trace: serde_json::Value =
+            serde_json::from_str(&trace).expect("the trace is valid JSON");
+        let events = trace["traceEvents"]
+            .as_array()
+            .expect("traceEvents is an array");
         let lines: Vec<String> = events.iter().map(ToString::to_string).collect();
         insta::assert_snapshot!(lines.join(
             "

@@ -35,7 +35,7 @@ pub fn explain(
             let after = Time::from_ms(violation.at_ms);
             let message = visible(&by_name(&violation.message));
             push_line(&mut out, &format!("At {after}, {message}."));
-            last_output(report, violation, &mut out);
+            list_last_output(report, violation, &mut out);
             describe_context(report, violation, recording, &mut out);
         }
         Some(violation) => {
@@ -68,7 +68,7 @@ pub fn explain(
             list_leaders(report, recording, &mut out);
         }
     }
-    if let Some(zxid) = first_zxid(&out) {
+    if let Some(zxid) = explain_first_zxid(&out) {
         push_line(&mut out, &zxid);
     }
     let missed = unexercised_parts(report);
@@ -82,7 +82,7 @@ pub fn explain(
 }
 
 /// Explains the zxid notation with the first zxid in `text`, if there is one.
-fn first_zxid(text: &str) -> Option<String> {
+fn explain_first_zxid(text: &str) -> Option<String> {
     text.match_indices('⟨').find_map(|(at, _)| {
         let zxid = &text[at..=at + text[at..].find('⟩')? + '⟩'.len_utf8() - 1];
         let (epoch, number) = zxid[3..zxid.len() - 3].split_once(',')?;
@@ -149,7 +149,7 @@ fn list_leaders(report: &RunReport, recording: &Recording, out: &mut String) {
 }
 
 /// Appends a failed program's last output, which often shows why it exited.
-fn last_output(report: &RunReport, violation: &Violation, out: &mut String) {
+fn list_last_output(report: &RunReport, violation: &Violation, out: &mut String) {
     let name = failed_process(report, violation);
     let printed = report.timeline.iter().filter(|line| {
         let is_output = matches!(line.topic, Topic::Output | Topic::ErrorOutput);
@@ -204,21 +204,21 @@ fn describe_context(
     recording: &Recording,
     out: &mut String,
 ) {
-    // A violation records only its millisecond, so include all of it.
+    // A violation's time is rounded down, so include its whole millisecond.
     let at = Time::from_ms(violation.at_ms + 1);
     push_line(out, "");
     if recording.roles.is_empty() {
         // A run that could not be reproduced has no recorded roles, so use its stored timeline.
         list_preceding_events(report, at, out);
     } else {
-        let mut cursor = StateCursor::first(recording);
+        let mut cursor = StateCursor::new(recording);
         cursor.advance_to(at);
         push_line(out, &describe_ensemble(&cursor));
     }
     if let Some(cut) = cut_links(recording, at) {
         push_line(out, &cut);
     }
-    describe_faults(recording, at, out);
+    list_recent_faults(recording, at, out);
     // Evidence, if there is any, already includes the holders and writes.
     if recording.evidence.is_empty() {
         if report.verdict != Verdict::Stuck {
@@ -277,7 +277,7 @@ fn list_preceding_events(report: &RunReport, at: Time, out: &mut String) {
 
 /// Describes the leader and the states of the other servers.
 fn describe_ensemble(cursor: &StateCursor<'_>) -> String {
-    let named = |wanted: &dyn Fn(&ServerStatus<'_>) -> bool| -> Vec<String> {
+    let servers_where = |wanted: &dyn Fn(&ServerStatus<'_>) -> bool| -> Vec<String> {
         let servers = cursor.servers.iter();
         servers
             .filter(|(_, status)| wanted(status))
@@ -307,7 +307,7 @@ fn describe_ensemble(cursor: &StateCursor<'_>) -> String {
         "paused",
         "down",
     ] {
-        let who = named(&|status| status.state_name() == word);
+        let who = servers_where(&|status| status.state_name() == word);
         if !who.is_empty() {
             let _ = write!(text, "; {word}: {}", who.join(" "));
         }
@@ -325,11 +325,11 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
     links.sort_unstable();
     links.dedup();
     // Show a link that is cut in both directions only once.
-    let both = |link: &(Lane, Lane)| links.contains(&(link.1, link.0));
+    let is_cut_both_ways = |link: &(Lane, Lane)| links.contains(&(link.1, link.0));
     let text: Vec<String> = links
         .iter()
-        .filter(|link| !both(link) || link.0 < link.1)
-        .map(|link| match both(link) {
+        .filter(|link| !is_cut_both_ways(link) || link.0 < link.1)
+        .map(|link| match is_cut_both_ways(link) {
             true => format!("{} ↔ {}", link.0, link.1),
             false => format!("{} → {}", link.0, link.1),
         })
@@ -337,7 +337,7 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
     (!text.is_empty()).then(|| format!("Links cut: {}.", text.join(", ")))
 }
 
-fn describe_faults(recording: &Recording, at: Time, out: &mut String) {
+fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     let before: Vec<_> = recording
         .faults
         .iter()
@@ -402,7 +402,7 @@ pub(crate) fn describe_step(evidence: &Evidence) -> String {
     text.strip_prefix(&own).unwrap_or(&text).to_string()
 }
 
-/// Names the owner of the node that `operation` deleted, if the timeline records one.
+/// Returns ", owned by …" if `operation` deleted another holder's node, or else an empty string.
 fn owner_suffix(operation: &Operation, report: &RunReport) -> String {
     let client = format!("c{}", operation.client.0);
     let lines = report.timeline.iter();
@@ -477,26 +477,27 @@ mod tests {
         assert!(text.contains("\n  and 19 more faults\n"), "{text}");
     }
 
-    /// The reader may not have seen the scenario.
+    /// The reader may not have seen the scenario, and would otherwise mistake the failure for a
+    /// bug.
     #[test]
     fn an_expected_failure_is_marked_as_expected() {
         let mut report = crate::text::tests::report();
-        let begins = |report: &RunReport, with: &str| {
+        let assert_starts_with = |report: &RunReport, with: &str| {
             let text = explain(report, &Recording::default(), None, &[]);
             assert!(text.starts_with(with), "{text}");
         };
-        begins(&report, "  The leader dies.\n\nAt ");
+        assert_starts_with(&report, "  The leader dies.\n\nAt ");
         report.as_expected = true;
         let expected = "  The leader dies.\n  This scenario is expected to fail.\n\nAt ";
-        begins(&report, expected);
+        assert_starts_with(&report, expected);
     }
 
     #[test]
     fn the_first_zxid_is_explained() {
-        let text = first_zxid("c4: set, version 1 at ⟨1,67⟩ (0.371s), ⟨1,68⟩");
+        let text = explain_first_zxid("c4: set, version 1 at ⟨1,67⟩ (0.371s), ⟨1,68⟩");
         let what = "A zxid identifies a transaction: ⟨1,67⟩ is transaction 67 of epoch 1.";
         assert_eq!(text.as_deref(), Some(what));
-        assert_eq!(first_zxid("⟨no⟩ and ⟨"), None);
+        assert_eq!(explain_first_zxid("⟨no⟩ and ⟨"), None);
     }
 
     #[test]

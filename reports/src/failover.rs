@@ -50,20 +50,20 @@ impl Scene {
     /// Whether this phase's diagram includes messages of type `kind`.
     fn shows(self, kind: &str) -> bool {
         match self {
-            Scene::Write => WRITE.contains(&kind),
+            Scene::Write => WRITE_MESSAGES.contains(&kind),
             Scene::Election => kind == "NOTIFICATION",
-            Scene::Discovery => kind == "OBSERVERINFO" || DISCOVERY.contains(&kind),
-            Scene::Synchronization => SYNC.contains(&kind),
-            Scene::Return => DISCOVERY.contains(&kind) || SYNC.contains(&kind),
+            Scene::Discovery => kind == "OBSERVERINFO" || DISCOVERY_MESSAGES.contains(&kind),
+            Scene::Synchronization => SYNC_MESSAGES.contains(&kind),
+            Scene::Return => DISCOVERY_MESSAGES.contains(&kind) || SYNC_MESSAGES.contains(&kind),
         }
     }
 }
 
-const WRITE: &[&str] = &["request", "REQUEST", "PROPOSAL", "ACK", "COMMIT", "reply"];
+const WRITE_MESSAGES: &[&str] = &["request", "REQUEST", "PROPOSAL", "ACK", "COMMIT", "reply"];
 
-const DISCOVERY: &[&str] = &["FOLLOWERINFO", "LEADERINFO", "ACKEPOCH"];
+const DISCOVERY_MESSAGES: &[&str] = &["FOLLOWERINFO", "LEADERINFO", "ACKEPOCH"];
 
-const SYNC: &[&str] = &[
+const SYNC_MESSAGES: &[&str] = &[
     "DIFF",
     "TRUNC",
     "SNAP",
@@ -81,41 +81,48 @@ pub fn change_of_leader(recording: &Recording, scene: Scene) -> Result<String, S
         [old, new] if old.server != new.server => Some((old, new, old.until?)),
         _ => None,
     });
-    let (old, new, lost) = change.ok_or("this run has no failover")?;
+    let (old, new, lost_at) = change.ok_or("this run has no failover")?;
     let diagram = match scene {
-        Scene::Write => write(recording, old, lost),
+        Scene::Write => last_write_diagram(recording, old, lost_at),
         Scene::Election | Scene::Discovery | Scene::Synchronization => {
             let elected = recording.roles.iter().find(|role| {
-                role.server == new.server && role.at >= lost && role.state == "leading"
+                role.server == new.server && role.at >= lost_at && role.state == "leading"
             });
             let elected = elected.map_or(new.since, |role| role.at);
             let (from, until) = match scene {
-                Scene::Election => (lost, elected),
+                Scene::Election => (lost_at, elected),
                 _ => (elected, new.since),
             };
             Some(Diagram::of(recording, scene, (from, until), None))
         }
-        Scene::Return => rejoin(recording, old, new, lost),
+        Scene::Return => rejoin_diagram(recording, old, new, lost_at),
     };
     let diagram = diagram.filter(|diagram| !diagram.messages.is_empty());
     let diagram = diagram.ok_or_else(|| format!("this run has no {} to show", scene.name()))?;
     Ok(diagram.svg().into_string())
 }
 
-/// The last write that the old leader committed.
-fn write<'a>(recording: &'a Recording, old: &Term, lost: Time) -> Option<Diagram<'a>> {
+/// Builds the diagram of the last write that completed before the old leader's term ended at
+/// `lost_at`. Returns `None` if there is no such write.
+fn last_write_diagram<'a>(
+    recording: &'a Recording,
+    old: &Term,
+    lost_at: Time,
+) -> Option<Diagram<'a>> {
     let mut operations = recording.operations.iter().rev();
     let write = operations.find(|operation| {
         operation.kind.is_update()
             && operation.outcome == OperationOutcome::Ok
             && operation.since >= old.since
-            && operation.until.is_some_and(|until| until < lost)
+            && operation.until.is_some_and(|until| until < lost_at)
     })?;
-    let learned = recording.messages.iter().filter(|message| {
-        message.kind == "COMMIT" && message.zxid == write.zxid && message.sent_at < lost
+    let commit_received = recording.messages.iter().filter(|message| {
+        message.kind == "COMMIT" && message.zxid == write.zxid && message.sent_at < lost_at
     });
-    let learned = learned.filter_map(|message| message.received_at).max();
-    let until = write.until.max(learned)?;
+    let commit_received = commit_received
+        .filter_map(|message| message.received_at)
+        .max();
+    let until = write.until.max(commit_received)?;
     let client = Lane::Client(write.client);
     Some(Diagram::of(
         recording,
@@ -125,27 +132,41 @@ fn write<'a>(recording: &'a Recording, old: &Term, lost: Time) -> Option<Diagram
     ))
 }
 
-/// The period from the old leader's FOLLOWERINFO until it is synchronized.
-fn rejoin<'a>(recording: &'a Recording, old: &Term, new: &Term, lost: Time) -> Option<Diagram<'a>> {
+/// Builds the diagram from the old leader's FOLLOWERINFO until it is synchronized. Returns `None`
+/// if it never rejoins.
+fn rejoin_diagram<'a>(
+    recording: &'a Recording,
+    old: &Term,
+    new: &Term,
+    lost_at: Time,
+) -> Option<Diagram<'a>> {
     let (old, new) = (Lane::Server(old.server), Lane::Server(new.server));
-    let begins = recording.messages.iter().find(|message| {
+    let follower_info = recording.messages.iter().find(|message| {
         message.kind == "FOLLOWERINFO"
             && (message.from, message.to) == (old, new)
-            && message.sent_at > lost
+            && message.sent_at > lost_at
     })?;
     let follows = recording.roles.iter().find(|role| {
-        Lane::Server(role.server) == old && role.at > begins.sent_at && role.phase == "broadcast"
+        Lane::Server(role.server) == old
+            && role.at > follower_info.sent_at
+            && role.phase == "broadcast"
     })?;
-    let mut diagram = Diagram::of(recording, Scene::Return, (begins.sent_at, follows.at), None);
+    let mut diagram = Diagram::of(
+        recording,
+        Scene::Return,
+        (follower_info.sent_at, follows.at),
+        None,
+    );
     (diagram.messages).retain(|arrow| [arrow.message.from, arrow.message.to].contains(&old));
     Some(diagram)
 }
 
+/// The width of a diagram. All dimensions are in pixels.
 const WIDTH: f64 = 860.0;
-const LEFT: f64 = 58.0;
-const RIGHT: f64 = 22.0;
-const TOP: f64 = 30.0;
-const ROW: f64 = 96.0;
+const LEFT_MARGIN: f64 = 58.0;
+const RIGHT_MARGIN: f64 = 22.0;
+const TOP_MARGIN: f64 = 30.0;
+const LANE_HEIGHT: f64 = 96.0;
 
 /// Estimates the maximum width of `text` in pixels, for any font.
 fn text_width(text: &str) -> f64 {
@@ -200,6 +221,8 @@ fn staggered<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<Arrow<'a>> 
 type Label = (f64, f64, f64);
 
 impl<'a> Diagram<'a> {
+    /// Selects the messages of `scene` that were sent in the period. `client` gets a lane above the
+    /// servers.
     fn of(
         recording: &'a Recording,
         scene: Scene,
@@ -253,8 +276,8 @@ impl<'a> Diagram<'a> {
         let gap = |since: Time, until: Time| 1.0 + (1.0 + until.since(since) as f64 / 50.0).ln();
         let gaps = times.windows(2).map(|pair| gap(pair[0], pair[1]));
         let all: f64 = gaps.clone().sum::<f64>().max(1.0);
-        let available_width = WIDTH - LEFT - RIGHT - 40.0;
-        let mut x = LEFT + 12.0;
+        let available_width = WIDTH - LEFT_MARGIN - RIGHT_MARGIN - 40.0;
+        let mut x = LEFT_MARGIN + 12.0;
         let mut positions = BTreeMap::new();
         let gaps = gaps.map(|gap| gap / all * available_width).chain([0.0]);
         for (at, gap) in times.iter().zip(gaps) {
@@ -264,32 +287,33 @@ impl<'a> Diagram<'a> {
         positions
     }
 
-    fn middle(&self, lane: Lane) -> f64 {
+    /// Returns the y coordinate of a lane's center.
+    fn lane_y(&self, lane: Lane) -> f64 {
         let index = self.lanes.iter().position(|other| *other == lane);
-        TOP + ROW * (index.unwrap_or(0) as f64 + 0.5)
+        TOP_MARGIN + LANE_HEIGHT * (index.unwrap_or(0) as f64 + 0.5)
     }
 
     fn svg(&self) -> Markup {
         let positions = self.positions();
-        let height = TOP + ROW * self.lanes.len() as f64;
+        let height = TOP_MARGIN + LANE_HEIGHT * self.lanes.len() as f64;
         let x = |at: Time| {
             let upto = positions.range(..=at).next_back();
-            upto.map_or(LEFT, |(_, x)| *x)
+            upto.map_or(LEFT_MARGIN, |(_, x)| *x)
         };
         let mut labels = Vec::new();
         let lanes: Vec<Markup> = (self.lanes.iter())
             .map(|lane| self.render_lane(*lane, &positions, &mut labels))
             .collect();
         let arrows: Vec<Markup> = (self.messages.iter())
-            .map(|arrow| self.arrow(arrow, &x, &mut labels))
+            .map(|arrow| self.render_arrow(arrow, &x, &mut labels))
             .collect();
         html! {
             svg xmlns="http://www.w3.org/2000/svg" viewBox=(format!("0 0 {WIDTH} {height}")) role="img" {
                 style { (PreEscaped(STYLE)) }
                 rect.sheet x="0" y="0" width=(WIDTH) height=(height) rx="6" {}
-                (self.times(&positions, height))
+                (self.render_time_axis(&positions, height))
                 @for (lane, render_lane) in self.lanes.iter().zip(&lanes) {
-                    text.name x="12" y=(coordinate(self.middle(*lane) + 4.0)) { (lane) }
+                    text.name x="12" y=(coordinate(self.lane_y(*lane) + 4.0)) { (lane) }
                     (render_lane)
                 }
                 @for arrow in &arrows { (arrow) }
@@ -298,7 +322,7 @@ impl<'a> Diagram<'a> {
     }
 
     /// Renders the time axis, skipping labels that would overlap.
-    fn times(&self, positions: &BTreeMap<Time, f64>, height: f64) -> Markup {
+    fn render_time_axis(&self, positions: &BTreeMap<Time, f64>, height: f64) -> Markup {
         let (mut free, mut last) = (0.0, String::new());
         let shown = positions.iter().filter_map(|(at, x)| {
             let text = at.to_string();
@@ -324,11 +348,11 @@ impl<'a> Diagram<'a> {
         positions: &BTreeMap<Time, f64>,
         labels: &mut Vec<Label>,
     ) -> Markup {
-        let (y, end) = (self.middle(lane), WIDTH - RIGHT);
+        let (y, end) = (self.lane_y(lane), WIDTH - RIGHT_MARGIN);
         let Lane::Server(server) = lane else {
-            return html! { line.client x1=(coordinate(LEFT)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {} };
+            return html! { line.client x1=(coordinate(LEFT_MARGIN)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {} };
         };
-        let mut cursor = StateCursor::first(self.recording);
+        let mut cursor = StateCursor::new(self.recording);
         let mut parts: Vec<(String, u32, f64)> = Vec::new();
         for (at, x) in positions {
             cursor.advance_to(*at);
@@ -348,7 +372,7 @@ impl<'a> Diagram<'a> {
         let ends: Vec<f64> = ends.collect();
         let mut diagram = Vec::new();
         for (index, ((word, epoch, x), end)) in parts.iter().zip(ends).enumerate() {
-            let from = if index == 0 { LEFT } else { *x };
+            let from = if index == 0 { LEFT_MARGIN } else { *x };
             let caption = match word.as_str() {
                 "leading" => format!("leads epoch {epoch}"),
                 "elected" => "is elected".to_string(),
@@ -383,28 +407,40 @@ impl<'a> Diagram<'a> {
     }
 
     /// Renders a message arrow, with its label at the position that overlaps least.
-    fn arrow(&self, arrow: &Arrow<'_>, x: &dyn Fn(Time) -> f64, labels: &mut Vec<Label>) -> Markup {
+    fn render_arrow(
+        &self,
+        arrow: &Arrow<'_>,
+        x: &dyn Fn(Time) -> f64,
+        labels: &mut Vec<Label>,
+    ) -> Markup {
         let message = arrow.message;
-        let (from, to) = (self.middle(message.from), self.middle(message.to));
+        let (from, to) = (self.lane_y(message.from), self.lane_y(message.to));
         let down = (to - from).signum();
         let (x1, y1) = (x(arrow.sent), from + down * 11.0);
         let (x2, y2) = (x(arrow.received), to - down * 11.0);
-        let name = name(message);
+        let name = message_label(message);
         let half = text_width(&name) / 2.0;
         let at = |share: f64| {
             let (x, y) = (x1 + (x2 - x1) * share, y1 + (y2 - y1) * share);
-            (x.clamp(LEFT + half, WIDTH - RIGHT - half), y + 4.0, half)
+            (
+                x.clamp(LEFT_MARGIN + half, WIDTH - RIGHT_MARGIN - half),
+                y + 4.0,
+                half,
+            )
         };
-        let covered = |(x, y, half): &Label| {
+        let overlap_cost = |(x, y, half): &Label| {
             let others = labels.iter().filter(|(other, at, wide)| {
                 (y - at).abs() < 13.0 && (x - other).abs() < half + wide + 4.0
             });
             let lanes = self.lanes.iter();
-            let lanes = lanes.filter(|lane| (self.middle(**lane) - (y - 4.0)).abs() < 16.0);
+            let lanes = lanes.filter(|lane| (self.lane_y(**lane) - (y - 4.0)).abs() < 16.0);
             others.count() * 3 + lanes.count() * 2
         };
         let shares = [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map(at);
-        let label = shares.into_iter().min_by_key(covered).unwrap_or(at(0.5));
+        let label = shares
+            .into_iter()
+            .min_by_key(overlap_cost)
+            .unwrap_or(at(0.5));
         labels.push(label);
         let (angle, head) = ((y2 - y1).atan2(x2 - x1), 8.0);
         let arrowhead_corner = |side: f64| {
@@ -423,7 +459,7 @@ impl<'a> Diagram<'a> {
 }
 
 /// Returns a message's label, including its vote, epoch or zxid where relevant.
-fn name(message: &Message) -> String {
+fn message_label(message: &Message) -> String {
     let kind = message.kind.as_ref();
     match (kind, message.zxid) {
         ("NOTIFICATION", _) => {

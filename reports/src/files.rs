@@ -61,16 +61,16 @@ pub struct Saved<'a> {
 }
 
 /// The names of a saved run's files.
-const NAMES: [&str; 4] = ["run.json", "history.jsonl", "scenario.toml", "trace.txt"];
+const RUN_FILE_NAMES: [&str; 4] = ["run.json", "history.jsonl", "scenario.toml", "trace.txt"];
 
 /// Returns an error message if saving into `dir` would overwrite an unrelated file or a different
 /// run. A reproducible run with the same scenario and seed may be overwritten.
 pub fn obstacle(dir: &Path, scenario: &str, seed: &str) -> Option<String> {
-    let existing = NAMES.iter().map(|name| dir.join(name));
+    let existing = RUN_FILE_NAMES.iter().map(|name| dir.join(name));
     let existing: Vec<PathBuf> = existing.filter(|path| path.is_file()).collect();
     let first = existing.first()?.display();
     let dir = dir.display();
-    match earlier_run(&existing[0]) {
+    match read_earlier_run(&existing[0]) {
         None => Some(format!(
             "{first} already exists and is not part of a saved run"
         )),
@@ -93,7 +93,8 @@ struct EarlierRun {
     has_clients: bool,
 }
 
-fn earlier_run(file: &Path) -> Option<EarlierRun> {
+/// Returns `None` if `file` cannot be read as a `run.json`.
+fn read_earlier_run(file: &Path) -> Option<EarlierRun> {
     let run: serde_json::Value = serde_json::from_reader(File::open(file).ok()?).ok()?;
     run.get("schema")?.as_u64()?;
     let text = |key: &str| run.get(key)?.as_str().map(String::from);
@@ -124,6 +125,7 @@ pub fn save_with(
     save_bounded(dir, run, more, RUN_BYTES_MAX)
 }
 
+/// Like [`save_with`], with an explicit size limit for `run.json`.
 fn save_bounded(
     dir: &Path,
     run: &Saved<'_>,
@@ -131,21 +133,21 @@ fn save_bounded(
     run_bytes_max: u64,
 ) -> Result<Vec<PathBuf>, SaveError> {
     let created = missing_directories(dir);
-    let mut parts = StagedFiles::default();
+    let mut staged = StagedFiles::default();
     let saved = fs::create_dir_all(dir)
         .map_err(|source| SaveError {
             path: dir.into(),
             source,
         })
-        .and_then(|()| write_all(dir, run, more, run_bytes_max, &mut parts))
-        .and_then(|()| parts.put_in_place());
+        .and_then(|()| stage_all_files(dir, run, more, run_bytes_max, &mut staged))
+        .and_then(|()| staged.put_in_place());
     match saved {
         Ok(()) => {
-            parts.remove_backups();
-            Ok(parts.files.into_iter().map(|file| file.path).collect())
+            staged.remove_backups();
+            Ok(staged.files.into_iter().map(|file| file.path).collect())
         }
         Err(error) => {
-            parts.undo();
+            staged.undo();
             for dir in &created {
                 let _ = fs::remove_dir(dir);
             }
@@ -154,7 +156,7 @@ fn save_bounded(
     }
 }
 
-/// The directory and those above it that do not exist yet, the deepest first.
+/// Returns the directories that must be created for `dir` to exist, deepest first.
 fn missing_directories(dir: &Path) -> Vec<PathBuf> {
     let ancestors = dir.ancestors().take_while(|path| !path.exists());
     ancestors
@@ -178,6 +180,7 @@ struct StagedFile {
     part: PathBuf,
     /// The backup path of the file that is replaced.
     earlier: PathBuf,
+    /// Whether `part` has been renamed to `path`.
     in_place: bool,
     backed_up: bool,
 }
@@ -218,12 +221,12 @@ impl StagedFile {
 
     /// Restores the previous file. Ignores errors, because the caller reports the original one.
     fn undo(&self) {
-        let ours = if self.in_place {
+        let written = if self.in_place {
             &self.path
         } else {
             &self.part
         };
-        let _ = fs::remove_file(ours);
+        let _ = fs::remove_file(written);
         if self.backed_up {
             let _ = fs::rename(&self.earlier, &self.path);
         }
@@ -251,14 +254,14 @@ impl StagedFiles {
     }
 }
 
-fn write_all(
+fn stage_all_files(
     dir: &Path,
     run: &Saved<'_>,
     more: &[MoreFile<'_>],
     run_bytes_max: u64,
-    parts: &mut StagedFiles,
+    staged: &mut StagedFiles,
 ) -> Result<(), SaveError> {
-    write_part(dir, "run.json", parts, |out| {
+    stage_file(dir, "run.json", staged, |out| {
         serde_json::to_writer_pretty(&mut *out, run.report)?;
         out.write_all(b"\n")?;
         let bytes = out.stream_position()?;
@@ -269,38 +272,39 @@ fn write_all(
         }
         Ok(())
     })?;
-    write_part(dir, "history.jsonl", parts, |out| (run.history)(out))?;
-    write_part(dir, "scenario.toml", parts, |out| {
+    stage_file(dir, "history.jsonl", staged, |out| (run.history)(out))?;
+    stage_file(dir, "scenario.toml", staged, |out| {
         out.write_all(run.scenario.as_bytes())
     })?;
     for (name, bytes) in run.left {
-        write_part(dir, name, parts, |out| out.write_all(bytes))?;
+        stage_file(dir, name, staged, |out| out.write_all(bytes))?;
     }
     for (name, write) in more {
-        write_part(dir, name, parts, |out| write(out))?;
+        stage_file(dir, name, staged, |out| write(out))?;
     }
     match run.trace {
-        Some(trace) => write_part(dir, "trace.txt", parts, |out| {
+        Some(trace) => stage_file(dir, "trace.txt", staged, |out| {
             out.write_all(trace.as_bytes())
         }),
         None => {
             // Remove an earlier run's trace, which would be mistaken for this one's.
-            parts.outdated.push(StagedFile::new(dir, "trace.txt"));
+            staged.outdated.push(StagedFile::new(dir, "trace.txt"));
             Ok(())
         }
     }
 }
 
-fn write_part(
+/// Writes one file under its temporary name and syncs it. `fill` writes the contents.
+fn stage_file(
     dir: &Path,
     name: &str,
-    parts: &mut StagedFiles,
+    staged: &mut StagedFiles,
     fill: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), SaveError> {
     let part = StagedFile::new(dir, name);
     let file = File::create(&part.part).map_err(|source| part.error(source))?;
     let path = part.path.clone();
-    parts.files.push(part);
+    staged.files.push(part);
     let mut out = BufWriter::new(file);
     fill(&mut out)
         .and_then(|()| out.into_inner().map_err(|e| e.into_error()))
@@ -313,7 +317,7 @@ mod tests {
     use super::*;
     use crate::text::tests::report;
 
-    static NOTHING: BTreeMap<String, Vec<u8>> = BTreeMap::new();
+    static NO_PROGRAM_FILES: BTreeMap<String, Vec<u8>> = BTreeMap::new();
 
     fn saved(report: &RunReport) -> Saved<'_> {
         Saved {
@@ -321,7 +325,7 @@ mod tests {
             history: &|out| out.write_all(b"{}\n"),
             scenario: "name = \"x\"\n",
             trace: None,
-            left: &NOTHING,
+            left: &NO_PROGRAM_FILES,
         }
     }
 

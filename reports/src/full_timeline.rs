@@ -21,10 +21,10 @@ type Columns = [String; 7];
 pub(crate) fn full_timeline(entries: &[TimelineEntry], recording: &Recording) -> Vec<String> {
     let names = ["time", "who", "role", "epoch", "synced", "applied", "event"];
     let mut lines = vec![names.map(String::from)];
-    let mut cursor = StateCursor::first(recording);
+    let mut cursor = StateCursor::new(recording);
     for entry in entries {
         cursor.advance_to(entry.at);
-        lines.push(columns(entry, &cursor, recording));
+        lines.push(entry_columns(entry, &cursor, recording));
     }
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max();
     let widths: Vec<usize> = (0..7).map(|column| width(column).unwrap_or(0)).collect();
@@ -44,21 +44,25 @@ pub(crate) fn full_timeline(entries: &[TimelineEntry], recording: &Recording) ->
     lines.iter().map(aligned).collect()
 }
 
-fn columns(entry: &TimelineEntry, cursor: &StateCursor<'_>, recording: &Recording) -> Columns {
+fn entry_columns(
+    entry: &TimelineEntry,
+    cursor: &StateCursor<'_>,
+    recording: &Recording,
+) -> Columns {
     let number = |prefix| {
         entry
             .who
             .strip_prefix(prefix)
             .and_then(|id: &str| id.parse::<u32>().ok())
     };
-    let of_server = number('s').and_then(|id| cursor.servers.get(&ServerId(id as u8)));
+    let server_status = number('s').and_then(|id| cursor.servers.get(&ServerId(id as u8)));
     let who = match entry.topic {
         Topic::Fault | Topic::FaultOver | Topic::Refused => "fault",
         Topic::Mark => "script",
         _ => entry.who.as_str(),
     };
     let nothing = String::new;
-    let [role, epoch, synced, applied] = match of_server {
+    let [role, epoch, synced, applied] = match server_status {
         Some(status) => [
             status.state_name().to_string(),
             status.state.current_epoch.to_string(),
@@ -66,17 +70,17 @@ fn columns(entry: &TimelineEntry, cursor: &StateCursor<'_>, recording: &Recordin
             status.state.applied.to_string(),
         ],
         None => {
-            let is_it = |program: &&ProgramLane| program.name == entry.who;
+            let is_subject = |program: &&ProgramLane| program.name == entry.who;
             let clients = match number('c') {
                 Some(id) => vec![ProcessId(id)],
                 // For a program, use its latest connected session.
-                None => (recording.programs.iter().find(is_it))
+                None => (recording.programs.iter().find(is_subject))
                     .map_or_else(Vec::new, |program| program.clients.clone()),
             };
             let location = clients
                 .iter()
                 .rev()
-                .find_map(|client| connected(&recording.connections, *client, entry.at));
+                .find_map(|client| connection_at(&recording.connections, *client, entry.at));
             let location = location.map(|connection| format!("at {}", connection.server));
             [
                 location.unwrap_or_default(),
@@ -97,7 +101,9 @@ fn columns(entry: &TimelineEntry, cursor: &StateCursor<'_>, recording: &Recordin
     ]
 }
 
-fn connected(all: &[Connection], client: ProcessId, at: Time) -> Option<&Connection> {
+/// Returns the connection that `client` had at time `at`, if any. `all` must be sorted by start
+/// time.
+fn connection_at(all: &[Connection], client: ProcessId, at: Time) -> Option<&Connection> {
     let begun = &all[..all.partition_point(|connection| connection.since <= at)];
     let last = begun
         .iter()

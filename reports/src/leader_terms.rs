@@ -36,8 +36,8 @@ pub(crate) fn terms(recording: &Recording) -> Vec<Term> {
         }
         let mut later = (index + 1..recording.roles.len())
             .filter(|later| recording.roles[*later].server == role.server);
-        let left = later.find(|later| !leads(*later));
-        let left = left.map(|left| recording.roles[left].at);
+        let step_down = later.find(|later| !leads(*later));
+        let step_down = step_down.map(|step_down| recording.roles[step_down].at);
         let mut liveness_spans = recording.lives.iter();
         let crash = liveness_spans.find(|liveness| {
             liveness.lane == Lane::Server(role.server)
@@ -49,8 +49,9 @@ pub(crate) fn terms(recording: &Recording) -> Vec<Term> {
             server: role.server,
             epoch: role.epoch,
             since: role.at,
-            until: left.into_iter().chain(crash).min(),
-            crashed: crash.is_some_and(|crash| left.is_none_or(|left| crash <= left)),
+            until: step_down.into_iter().chain(crash).min(),
+            crashed: crash
+                .is_some_and(|crash| step_down.is_none_or(|step_down| crash <= step_down)),
         });
     }
     terms.sort_by_key(|term| term.since);
@@ -102,11 +103,11 @@ fn skipped_epochs(last: u32, next: u32, recording: &Recording) -> Option<String>
     let between = (recording.roles.iter())
         .filter(|role| role.state == "leading" && last < role.epoch && role.epoch < next);
     // Count only an epoch's first leader. Later candidates may still have that epoch on disk.
-    let mut begun = BTreeMap::new();
+    let mut first_leaders = BTreeMap::new();
     between.for_each(|role| {
-        begun.entry(role.epoch).or_insert(role.server);
+        first_leaders.entry(role.epoch).or_insert(role.server);
     });
-    let servers: BTreeSet<ServerId> = begun.into_values().collect();
+    let servers: BTreeSet<ServerId> = first_leaders.into_values().collect();
     let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
     Some(match servers.as_slice() {
         [] => format!("{epochs}: no leader"),

@@ -6,11 +6,11 @@
 //! | --- | --- |
 //! | Terminal | `text`, `timeline`, `full_timeline`, `explain`, `campaign` |
 //! | Browser | `page` (a run), `campaign/page`, `history`, `failover` |
-//! | Other programs | `files` (a saved run), `chrome`, `shiviz`, `sqlite` |
+//! | Other programs | `files` (a saved run), `campaign/junit`, `chrome`, `shiviz`, `sqlite` |
 //!
 //! - A saved run has no events. The caller reproduces it to get a recording, and falls back to the
 //!   stored files if the run diverges.
-//! - Campaign measurements are counted by their first two digits
+//! - Campaign measurements are counted in buckets of two significant digits
 //!   (`zabsim_types::campaign::Spread`), so merging shards gives the same result in any order.
 //! - Recovery time is measured at the clients, from a fault until a write issued after it is
 //!   acknowledged. No single server's state shows whether the ensemble is available.

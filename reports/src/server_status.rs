@@ -6,7 +6,8 @@ use zabsim_types::recording::{
 };
 use zabsim_types::{ServerId, Time};
 
-/// A cursor that moves forward through a recording.
+/// A cursor that moves forward through a recording. Its slices hold the changes that it has not
+/// applied yet.
 pub(crate) struct StateCursor<'a> {
     roles: &'a [RoleChange],
     lives: &'a [Life],
@@ -28,7 +29,7 @@ pub(crate) struct ServerStatus<'a> {
 
 impl<'a> StateCursor<'a> {
     /// Returns a cursor at the start of the run.
-    pub(crate) fn first(recording: &'a Recording) -> StateCursor<'a> {
+    pub(crate) fn new(recording: &'a Recording) -> StateCursor<'a> {
         StateCursor {
             roles: &recording.roles,
             lives: &recording.lives,

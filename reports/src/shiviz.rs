@@ -35,10 +35,10 @@ pub fn shiviz(recording: &Recording) -> String {
         .violation
         .as_ref()
         .map_or(recording.end, |violation| {
-            // A violation records only its millisecond, so include all of it.
+            // A violation's time is rounded down, so include its whole millisecond.
             Time::from_ms(violation.at_ms + 1)
         });
-    let mut events = events(recording);
+    let mut events = server_events(recording);
     events.retain(|event| event.at <= until);
     let events = events.split_off(events.len().saturating_sub(EVENTS_MAX));
     let mut out = format!("{SHIVIZ_PARSER}\n\n");
@@ -71,7 +71,7 @@ pub fn shiviz(recording: &Recording) -> String {
 }
 
 /// Returns the server events in time order.
-fn events(recording: &Recording) -> Vec<Event> {
+fn server_events(recording: &Recording) -> Vec<Event> {
     let mut events = message_events(recording);
     let local = |at, lane, what| Event {
         at,
@@ -80,13 +80,13 @@ fn events(recording: &Recording) -> Vec<Event> {
         step: None,
     };
     events.extend(recording.roles.iter().map(|role| {
-        let lead = if role.established {
+        let suffix = if role.established {
             ", established"
         } else {
             ""
         };
         let what = format!(
-            "is {} in epoch {} ({}{lead})",
+            "is {} in epoch {} ({}{suffix})",
             role.state, role.epoch, role.phase
         );
         local(role.at, Lane::Server(role.server), what)
@@ -116,12 +116,12 @@ fn events(recording: &Recording) -> Vec<Event> {
 /// Returns the steps that sent or received a message between servers.
 fn message_events(recording: &Recording) -> Vec<Event> {
     let mut sends: BTreeMap<usize, Vec<String>> = BTreeMap::new();
-    let between = recording.messages.iter().filter(|message| {
+    let server_messages = recording.messages.iter().filter(|message| {
         is_server(message.from)
             && is_server(message.to)
             && !HEARTBEATS.contains(&message.kind.as_ref())
     });
-    for message in between {
+    for message in server_messages {
         if let Some(step) = message.sent {
             let text = format!("{} to {}", message.kind, message.to);
             sends.entry(step as usize).or_default().push(text);

@@ -34,11 +34,11 @@ fn is_word(text: &str) -> bool {
 
 /// Formats a violation's message with client names and without call IDs.
 pub fn simplify(message: &str) -> String {
-    by_name(&without_calls(message))
+    by_name(&without_call_ids(message))
 }
 
 /// Removes call IDs, so that `call 7 of client 1 ({ get = "/a" })` becomes `client 1: get /a`.
-pub(crate) fn without_calls(message: &str) -> String {
+pub(crate) fn without_call_ids(message: &str) -> String {
     let mut out = String::new();
     let mut rest = message;
     while let Some((before, call)) = rest.split_once(CALL) {
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_names_clients_and_not_their_calls() {
+    fn call_ids_are_removed_from_messages() {
         assert_eq!(
             simplify(
                 "transaction ⟨1,68⟩ (call 1099511627795 of client 1 ({ set = \"/r\", version = 0 })): the model says so; one call too many"

@@ -76,13 +76,13 @@ pub fn sqlite(
     let tables = Tables {
         db: connection.transaction().map_err(sqlite_error)?,
     };
-    tables.define().map_err(sqlite_error)?;
+    tables.create_schema().map_err(sqlite_error)?;
     fill(&tables)?;
     tables.db.commit().map_err(sqlite_error)
 }
 
 impl Tables<'_> {
-    fn define(&self) -> rusqlite::Result<()> {
+    fn create_schema(&self) -> rusqlite::Result<()> {
         self.db.execute_batch(include_str!("sqlite/schema.sql"))?;
         for (name, query) in QUERIES {
             self.db
@@ -93,15 +93,15 @@ impl Tables<'_> {
 
     /// Adds a run with its violation, coverage marks and recovery times.
     pub fn add_run(&self, run: &RunRow) -> Result<RunId, String> {
-        self.run(run).map_err(sqlite_error)
+        self.insert_run(run).map_err(sqlite_error)
     }
 
     /// Adds a run's recorded operations, znodes and events.
     pub fn add_picture(&self, run: RunId, recording: &Recording) -> Result<(), String> {
-        let operations = self.operations(run, &recording.operations);
+        let operations = self.insert_operations(run, &recording.operations);
         operations
-            .and_then(|()| self.znodes(run, &recording.znodes))
-            .and_then(|()| self.events(run, recording))
+            .and_then(|()| self.insert_znodes(run, &recording.znodes))
+            .and_then(|()| self.insert_events(run, recording))
             .map_err(sqlite_error)
     }
 
@@ -112,7 +112,7 @@ impl Tables<'_> {
         self.db.execute(sql, row).map(drop).map_err(sqlite_error)
     }
 
-    fn run(&self, run: &RunRow) -> rusqlite::Result<RunId> {
+    fn insert_run(&self, run: &RunRow) -> rusqlite::Result<RunId> {
         let sql = "INSERT INTO runs VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
         self.db.prepare_cached(sql)?.execute(params![
             run.scenario,
@@ -153,7 +153,7 @@ impl Tables<'_> {
         Ok(RunId(id))
     }
 
-    fn operations(&self, run: RunId, operations: &[Operation]) -> rusqlite::Result<()> {
+    fn insert_operations(&self, run: RunId, operations: &[Operation]) -> rusqlite::Result<()> {
         let sql = "INSERT INTO operations VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
         let mut insert = self.db.prepare_cached(sql)?;
         for operation in operations {
@@ -181,7 +181,7 @@ impl Tables<'_> {
         Ok(())
     }
 
-    fn znodes(&self, run: RunId, znodes: &[Znode]) -> rusqlite::Result<()> {
+    fn insert_znodes(&self, run: RunId, znodes: &[Znode]) -> rusqlite::Result<()> {
         let sql = "INSERT INTO znodes VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
         let mut insert = self.db.prepare_cached(sql)?;
         for znode in znodes {
@@ -204,7 +204,8 @@ impl Tables<'_> {
         Ok(())
     }
 
-    fn events(&self, run: RunId, recording: &Recording) -> rusqlite::Result<()> {
+    /// Inserts the steps, role changes and faults, and sets the time and step of the violation.
+    fn insert_events(&self, run: RunId, recording: &Recording) -> rusqlite::Result<()> {
         if let Some(violation) = &recording.violation {
             let sql = "UPDATE violations SET at_ms = ?, step = ? WHERE run = ?";
             let at_ms = violation.at_ms as i64;
@@ -231,27 +232,28 @@ impl Tables<'_> {
                 step.cause,
             ])?;
         }
-        let mut other = |at: i64, who: String, kind: &str, name: &str, detail: &str| {
-            let nothing = None::<i64>;
-            insert.execute(params![
-                run.0, nothing, at, who, kind, name, detail, nothing, nothing, nothing, nothing
-            ])
-        };
+        let mut insert_without_step =
+            |at: i64, who: String, kind: &str, name: &str, detail: &str| {
+                let null = None::<i64>;
+                insert.execute(params![
+                    run.0, null, at, who, kind, name, detail, null, null, null, null
+                ])
+            };
         for role in &recording.roles {
-            let lead = if role.established {
+            let suffix = if role.established {
                 ", established"
             } else {
                 ""
             };
-            let detail = format!("epoch {}, {}{lead}", role.epoch, role.phase);
+            let detail = format!("epoch {}, {}{suffix}", role.epoch, role.phase);
             let (at, who) = (role.at.0 as i64, role.server.to_string());
-            other(at, who, "role", &role.state, &detail)?;
+            insert_without_step(at, who, "role", &role.state, &detail)?;
         }
         for fault in &recording.faults {
             // Add a row for the simulator and one per target, so that filtering by server works.
             let simulator = std::iter::once("--".to_string());
             for who in simulator.chain(fault.lanes.iter().map(ToString::to_string)) {
-                other(fault.since.0 as i64, who, "fault", &fault.kind, &fault.what)?;
+                insert_without_step(fault.since.0 as i64, who, "fault", &fault.kind, &fault.what)?;
             }
         }
         Ok(())
@@ -291,7 +293,9 @@ struct EventRow {
     kind: &'static str,
     name: String,
     detail: String,
+    /// The sender, if the step received a message.
     peer: Option<String>,
+    /// The time at which the step's message was sent or its disk operation was submitted.
     sent_us: Option<i64>,
     zxid: Option<i64>,
 }

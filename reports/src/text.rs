@@ -11,7 +11,8 @@ use zabsim_types::run::{
 };
 use zabsim_types::{Time, phrases};
 
-/// The check name of a served run that was not fully checked because it was not fully recorded.
+/// The check name of a `zabsim serve` run whose recording was incomplete, so that only part of the
+/// run was checked.
 pub const RECORD: &str = "record";
 
 /// The check name of a run in which a user's program failed.
@@ -36,18 +37,19 @@ pub fn render_without_hints(report: &RunReport) -> String {
     render_with(report, Detail::Short, false)
 }
 
+/// Renders the report. If `hints` is set, it mentions `-v` where it omits something.
 fn render_with(report: &RunReport, detail: Detail<'_>, hints: bool) -> String {
     let mut out = String::new();
-    heading(report, &mut out);
-    outcome(report, &mut out);
-    timeline(report, detail, hints, &mut out);
+    write_heading(report, &mut out);
+    write_outcome(report, &mut out);
+    write_timeline(report, detail, hints, &mut out);
     if matches!(detail, Detail::Full(_)) {
         if !report.reached.is_empty() {
-            list_coverage(report, &mut out);
+            write_coverage(report, &mut out);
         }
-        checks(report, &mut out);
+        write_checks(report, &mut out);
     }
-    summary(report, detail, hints, &mut out);
+    write_summary(report, detail, hints, &mut out);
     visible(&out)
 }
 
@@ -57,7 +59,7 @@ macro_rules! line {
     ($out:expr, $($arg:tt)*) => {{ let _ = writeln!($out, $($arg)*); }};
 }
 
-fn heading(report: &RunReport, out: &mut String) {
+fn write_heading(report: &RunReport, out: &mut String) {
     line!(out, "{}, seed {}", report.scenario, seed(&report.seed));
     if !report.about.is_empty() {
         line!(out, "  {}", report.about);
@@ -67,12 +69,12 @@ fn heading(report: &RunReport, out: &mut String) {
         "  {}, {}, {} of virtual time",
         counted(report.servers.into(), "server"),
         counted(report.clients.into(), "client"),
-        seconds(report.virtual_ms)
+        format_seconds(report.virtual_ms)
     );
     line!(out);
 }
 
-fn timeline(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
+fn write_timeline(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
     if report.timeline.is_empty() {
         return;
     }
@@ -83,7 +85,7 @@ fn timeline(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut Strin
     line!(out);
 }
 
-fn list_coverage(report: &RunReport, out: &mut String) {
+fn write_coverage(report: &RunReport, out: &mut String) {
     line!(out, "Coverage marks");
     let width = report
         .reached
@@ -97,17 +99,17 @@ fn list_coverage(report: &RunReport, out: &mut String) {
     line!(out);
 }
 
-fn checks(report: &RunReport, out: &mut String) {
+fn write_checks(report: &RunReport, out: &mut String) {
     line!(out, "Checks");
     let all = &report.checks;
     let width = all.iter().map(|check| check.name.len()).max().unwrap_or(0);
-    let marked = |check: &CheckReport| match (check.ok, check.examined) {
+    let status_of = |check: &CheckReport| match (check.ok, check.examined) {
         (false, _) => "FAILED",
         (true, 0) => "idle",
         (true, _) => "ok",
     };
     for mark in ["FAILED", "ok", "idle"] {
-        for check in all.iter().filter(|check| marked(check) == mark) {
+        for check in all.iter().filter(|check| status_of(check) == mark) {
             let examined = grouped(check.examined);
             line!(
                 out,
@@ -144,7 +146,7 @@ pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out:
     }
 }
 
-fn summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
+fn write_summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
     line!(out, "Checked    {}", check_summary(report, hints));
     for refused in skipped_faults(report) {
         line!(out, "Skipped    {refused}");
@@ -173,7 +175,7 @@ fn summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String
             report.trace_hash,
             grouped(report.events)
         );
-        line!(out, "Speed      {}", speed(report));
+        line!(out, "Speed      {}", describe_speed(report));
     }
     line!(out, "Reproduce  {}", typed(&report.reproduce));
 }
@@ -201,8 +203,8 @@ fn check_summary(report: &RunReport, hints: bool) -> String {
 }
 
 /// Appends the verdict and its reasons, which precede the timeline.
-fn outcome(report: &RunReport, out: &mut String) {
-    line!(out, "Verdict    {}", verdict(report));
+fn write_outcome(report: &RunReport, out: &mut String) {
+    line!(out, "Verdict    {}", describe_verdict(report));
     match &report.violation {
         Some(violation) if report.verdict == Verdict::Stuck => {
             if let Some(timed_out) = timed_out(report) {
@@ -276,8 +278,8 @@ fn last_output(report: &RunReport) -> Vec<&TimelineEntry> {
     let name = failed_process(report, violation);
     let last = |topic| {
         let entries = report.timeline.iter().rev().filter(|entry| {
-            let is_its_own = name.as_ref() == Some(&entry.who);
-            entry.topic == topic && is_its_own && entry.at.as_ms() <= violation.at_ms
+            let is_from_program = name.as_ref() == Some(&entry.who);
+            entry.topic == topic && is_from_program && entry.at.as_ms() <= violation.at_ms
         });
         entries.take(LAST_LINES_MAX).collect::<Vec<_>>()
     };
@@ -329,7 +331,7 @@ fn warnings(report: &RunReport) -> Vec<String> {
 }
 
 /// The maximum number of skipped faults that are listed individually.
-const REFUSED_MAX: usize = 5;
+const SKIPPED_FAULTS_MAX: usize = 5;
 
 /// Describes the scripted faults that the simulator skipped, with the reasons.
 fn skipped_faults(report: &RunReport) -> Vec<String> {
@@ -344,8 +346,8 @@ fn skipped_faults(report: &RunReport) -> Vec<String> {
             )
         })
         .collect();
-    if lines.len() > REFUSED_MAX {
-        let more = lines.split_off(REFUSED_MAX).len();
+    if lines.len() > SKIPPED_FAULTS_MAX {
+        let more = lines.split_off(SKIPPED_FAULTS_MAX).len();
         lines.push(format!("and {more} more"));
     }
     lines
@@ -357,7 +359,7 @@ fn unmet(report: &RunReport) -> impl Iterator<Item = &String> {
     report.unmet.iter().skip(usize::from(is_unexpected))
 }
 
-fn verdict(report: &RunReport) -> String {
+fn describe_verdict(report: &RunReport) -> String {
     let liveness = report.checks.iter().find(|check| check.name == "liveness");
     let unchecked = liveness.filter(|check| report.verdict == Verdict::Pass && check.examined == 0);
     let is_program =
@@ -403,19 +405,19 @@ fn verdict(report: &RunReport) -> String {
 }
 
 /// Describes the simulation speed, the only output that differs between two runs of a seed.
-fn speed(report: &RunReport) -> String {
+fn describe_speed(report: &RunReport) -> String {
     let wall_ms = report.wall_ms.max(0.001);
     format!(
         "{:.1} ms for {}: {:.0} times real time, {:.0} events/s, {:.0} % in checks",
         report.wall_ms,
-        seconds(report.virtual_ms),
+        format_seconds(report.virtual_ms),
         report.virtual_ms as f64 / wall_ms,
         report.events as f64 / wall_ms * 1_000.0,
         report.checks_share * 100.0
     )
 }
 
-fn seconds(ms: u64) -> String {
+fn format_seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1_000, ms % 1_000 / 100)
 }
 
@@ -426,6 +428,8 @@ pub(crate) mod tests {
     use zabsim_types::recording::Recording;
     use zabsim_types::run::*;
 
+    /// Returns the report of a failed run with 60 timeline entries, one skipped fault and one
+    /// untriggered fault.
     pub(crate) fn report() -> RunReport {
         RunReport {
             schema: RUN_SCHEMA,
@@ -527,7 +531,7 @@ pub(crate) mod tests {
         report.inputs = Some(3);
         assert!(has_warning(&report));
         report.checks[1].name = "one-holder".into();
-        assert!(has_warning(&report), "it examined nothing");
+        assert!(has_warning(&report), "one-holder examined no claim");
         report.checks[1].examined = 1;
         assert!(!has_warning(&report));
     }

@@ -37,7 +37,7 @@ pub(crate) fn lines(report: &RunReport, detail: Detail<'_>, hints: bool) -> Vec<
         Detail::Full(recording) => return full_timeline(&report.timeline, recording),
         Detail::Short => brief(report),
     };
-    let mut lines = aligned(&lines);
+    let mut lines = align_columns(&lines);
     lines.extend(remarks.iter().map(|remark| format!("  {remark}")));
     if !hidden.is_empty() {
         let hint = if hints { "; -v shows all" } else { "" };
@@ -89,7 +89,7 @@ pub(crate) fn brief(report: &RunReport) -> Brief {
         entries.iter().position(is_end)
     });
     let (entries, later) = entries.split_at(end.map_or(entries.len(), |end| end + 1));
-    let mut items = ranked(entries);
+    let mut items = rank_entries(entries);
     let fenced_writes = hide_frequent_fenced_writes(&mut items);
     hide_quick_elections(&mut items);
     rank_connection_losses(&mut items);
@@ -117,7 +117,8 @@ pub(crate) fn brief(report: &RunReport) -> Brief {
     builder.into_brief(report)
 }
 
-fn ranked(entries: &[TimelineEntry]) -> Vec<Item<'_>> {
+/// Decodes each entry's event and assigns its initial rank.
+fn rank_entries(entries: &[TimelineEntry]) -> Vec<Item<'_>> {
     let item = |index: usize| {
         let entry = &entries[index];
         let event = entry.event();
@@ -137,7 +138,8 @@ fn ranked(entries: &[TimelineEntry]) -> Vec<Item<'_>> {
     (0..entries.len()).map(item).collect()
 }
 
-/// Fenced writes are routine under faults. Returns their number if there are too many to list.
+/// Hides the fenced writes if there are too many to list, because they are routine under faults.
+/// Returns their number, or `None` if they stay visible.
 fn hide_frequent_fenced_writes(items: &mut [Item<'_>]) -> Option<usize> {
     let fenced = items
         .iter_mut()
@@ -166,9 +168,9 @@ fn hide_quick_elections(items: &mut [Item<'_>]) {
     }
 }
 
-/// Promotes the connection losses from which a client never recovers. Hides the other losses that
-/// a lone check causes: workloads send such checks on purpose, and just before a violation the
-/// loss would look like its cause.
+/// Promotes the connection losses from which a client never recovers. Hides a temporary loss if a
+/// `check` request outside a multi caused it. Workloads send those requests on purpose, and the
+/// loss could be mistaken for the cause of a violation.
 fn rank_connection_losses(items: &mut [Item<'_>]) {
     let mut disconnected: BTreeMap<&str, usize> = BTreeMap::new();
     for index in 0..items.len() {
@@ -288,10 +290,11 @@ fn rank(topic: Topic) -> u8 {
     }
 }
 
+/// The rank of the least important topic.
 const RANK_MAX: u8 = 5;
 
 /// Formats a count of omitted events with this topic.
-fn of_kind(topic: Topic, count: usize) -> String {
+fn format_omitted_count(topic: Topic, count: usize) -> String {
     let [one, many] = match topic {
         Topic::Phase => ["phase change", "phase changes"],
         Topic::Violation => ["violation", "violations"],
@@ -321,6 +324,7 @@ fn of_kind(topic: Topic, count: usize) -> String {
 #[derive(Default)]
 struct Builder {
     lines: Vec<Line>,
+    /// The number of omitted events, by topic.
     hidden: BTreeMap<Topic, usize>,
     /// Notes about omitted events.
     remarks: Vec<String>,
@@ -340,6 +344,7 @@ impl Builder {
         builder
     }
 
+    /// Merges `new` into a recent similar line, or appends it.
     fn add(&mut self, mut new: Line) {
         // Skip the search, because a program can print thousands of lines at the same virtual time.
         if !new.can_merge() {
@@ -352,15 +357,16 @@ impl Builder {
             !matches!(line.topic, Topic::Fault | Topic::Phase | Topic::Leader)
                 && new.at.since(line.at) <= MERGE_WINDOW_US
         });
-        let last = recent.find(|line| line.is_like(&new) || line.who.contains(&new.who[0]));
-        match last.filter(|line| line.is_like(&new)) {
+        let last = recent.find(|line| line.can_absorb(&new) || line.who.contains(&new.who[0]));
+        match last.filter(|line| line.can_absorb(&new)) {
             Some(line) => line.merge(new),
             None => self.lines.push(new),
         }
     }
 
-    /// A shared line shows only the time of the first connection loss, which would contradict how
-    /// long the other clients were disconnected.
+    /// Removes the downtime from a reconnect if the client's connection loss was merged into
+    /// another client's line. That line shows only the time of the first loss, so the times would
+    /// not add up.
     fn drop_misleading_duration(&self, new: &mut Line) {
         let (
             who,
@@ -380,6 +386,7 @@ impl Builder {
         }
     }
 
+    /// Renders the lines. If there are still too many, omits those in the middle.
     fn into_brief(mut self, report: &RunReport) -> Brief {
         if self.lines.len() > LINES_MAX {
             let middle = LINES_MAX / 2..self.lines.len() - LINES_MAX / 2;
@@ -390,7 +397,7 @@ impl Builder {
         let hidden: Vec<String> = self
             .hidden
             .iter()
-            .map(|(&topic, &count)| of_kind(topic, count))
+            .map(|(&topic, &count)| format_omitted_count(topic, count))
             .collect();
         let lines = self.lines.iter().map(|line| BriefLine {
             at: line.at,
@@ -406,7 +413,7 @@ impl Builder {
     }
 }
 
-fn aligned(lines: &[BriefLine]) -> Vec<String> {
+fn align_columns(lines: &[BriefLine]) -> Vec<String> {
     let width = lines.iter().map(|line| line.who.chars().count());
     let width = width.max().unwrap_or(0).min(SUBJECT_MAX);
     lines

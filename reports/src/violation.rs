@@ -19,13 +19,14 @@ pub(crate) fn sentence(report: &RunReport, violation: &Violation) -> String {
     summary.unwrap_or_else(|| simplify(&violation.message))
 }
 
-/// Whether [`sentence`] is a full explanation, which makes the history checker's redundant.
+/// Whether [`sentence`] explains the violation fully. If so, reports omit the history checker's
+/// explanation.
 pub(crate) fn is_self_explanatory(report: &RunReport) -> bool {
     cause(report).presentation().summary.is_some()
 }
 
-/// Returns the name of the process that violated the `program` check. If the cause does not
-/// record it, it is the first word of the message.
+/// Returns the name of the process that violated the `program` check. Falls back to the first word
+/// of the message if the cause names no process.
 pub(crate) fn failed_process(report: &RunReport, violation: &Violation) -> Option<String> {
     let recorded = cause(report).context.remove("process");
     recorded.or_else(|| violation.message.split(' ').next().map(String::from))
@@ -52,7 +53,8 @@ pub(crate) fn timed_out(report: &RunReport) -> Option<String> {
     Some(format!("at {at}, {timeout_s} s after the last fault"))
 }
 
-/// Formats a message of any release whose report is not available.
+/// Formats a violation's message when the run's report is not available. It accepts the wording of
+/// every release.
 pub(crate) fn format_message(message: &str) -> String {
     stored::summary(message).unwrap_or_else(|| simplify(message))
 }

@@ -32,14 +32,14 @@ impl Unit {
 
 /// The histogram's bin edges within each power of ten. They have two significant digits, like the
 /// values of a [`Spread`], so rounding never moves a value to another bin.
-const STEPS: [u64; 6] = [10, 15, 20, 30, 50, 70];
+const EDGES_PER_DECADE: [u64; 6] = [10, 15, 20, 30, 50, 70];
 
 /// Returns the edges of the bins that cover `first..=last`.
 fn bin_edges(first: u64, last: u64) -> Vec<u64> {
     let mut edges = vec![0, 1, 2, 3, 5, 7];
     let mut unit = 1;
     while edges.last().is_some_and(|edge| *edge <= last) {
-        edges.extend(STEPS.map(|step| step * unit));
+        edges.extend(EDGES_PER_DECADE.map(|step| step * unit));
         unit *= 10;
     }
     let from = edges.partition_point(|edge| *edge <= first) - 1;
@@ -47,7 +47,7 @@ fn bin_edges(first: u64, last: u64) -> Vec<u64> {
     edges.drain(from..=to).collect()
 }
 
-/// The width and the height of a histogram, without its labels.
+/// The width and the height of a histogram without its labels, in SVG units.
 const WIDTH: f64 = 420.0;
 const HEIGHT: f64 = 110.0;
 
@@ -64,25 +64,25 @@ pub(super) fn histogram(spread: &Spread, unit: Unit) -> Markup {
         .map(|pair| spread.0.range(pair[0]..pair[1]).map(|(_, n)| n).sum())
         .collect();
     let max_count = counts.iter().copied().max().unwrap_or(1).max(1) as f64;
-    let wide = WIDTH / counts.len() as f64;
+    let bar_width = WIDTH / counts.len() as f64;
     let median = spread.percentile(50).unwrap_or(0);
     let middle = edges.partition_point(|edge| *edge <= median) as f64 - 0.5;
     // Show at most eight labels, so that they do not overlap.
-    let every = edges.len().div_ceil(8);
+    let label_interval = edges.len().div_ceil(8);
     html! {
         svg viewBox=(format!("0 -16 {WIDTH} {}", HEIGHT + 36.0)) role="img" aria-label=(describe(spread, unit)) {
             @for (at, (count, pair)) in counts.iter().zip(edges.windows(2)).enumerate() {
-                @let high = (*count as f64 / max_count * HEIGHT).max(if *count > 0 { 1.5 } else { 0.0 });
-                rect.bar x=(coordinate(at as f64 * wide + 1.0)) y=(coordinate(HEIGHT - high)) width=(coordinate((wide - 2.0).max(1.0)))
-                    height=(coordinate(high)) rx="1.5" {
+                @let bar_height = (*count as f64 / max_count * HEIGHT).max(if *count > 0 { 1.5 } else { 0.0 });
+                rect.bar x=(coordinate(at as f64 * bar_width + 1.0)) y=(coordinate(HEIGHT - bar_height)) width=(coordinate((bar_width - 2.0).max(1.0)))
+                    height=(coordinate(bar_height)) rx="1.5" {
                     title { (unit.format(pair[0])) " to " (unit.format(pair[1])) ": " (grouped(*count)) }
                 }
             }
             line.axis x1="0" x2=(WIDTH) y1=(HEIGHT + 0.5) y2=(HEIGHT + 0.5) {}
-            line.middle x1=(coordinate(middle * wide)) x2=(coordinate(middle * wide)) y1="0" y2=(HEIGHT) {}
-            text x=(coordinate((middle * wide).clamp(45.0, WIDTH - 45.0))) y="-5" text-anchor="middle" { "median " (unit.format(median)) }
-            @for (at, edge) in edges.iter().enumerate().step_by(every) {
-                text x=(coordinate(at as f64 * wide)) y=(HEIGHT + 15.0) text-anchor="middle" { (unit.format(*edge)) }
+            line.middle x1=(coordinate(middle * bar_width)) x2=(coordinate(middle * bar_width)) y1="0" y2=(HEIGHT) {}
+            text x=(coordinate((middle * bar_width).clamp(45.0, WIDTH - 45.0))) y="-5" text-anchor="middle" { "median " (unit.format(median)) }
+            @for (at, edge) in edges.iter().enumerate().step_by(label_interval) {
+                text x=(coordinate(at as f64 * bar_width)) y=(HEIGHT + 15.0) text-anchor="middle" { (unit.format(*edge)) }
             }
         }
     }
@@ -106,7 +106,8 @@ pub(super) struct Scale {
     longest_ms: u64,
 }
 
-const ROW: f64 = 300.0;
+/// The width of a percentile band's chart, in SVG units.
+const BAND_WIDTH: f64 = 300.0;
 
 impl Scale {
     /// Returns a scale that covers all of `spreads`.
@@ -117,18 +118,19 @@ impl Scale {
         }
     }
 
+    /// Returns the x coordinate of a duration.
     fn position(self, ms: u64) -> f64 {
         let share = (ms.max(1) as f64).ln() / (self.longest_ms as f64).ln();
-        4.0 + share * (ROW - 8.0)
+        4.0 + share * (BAND_WIDTH - 8.0)
     }
 
     /// Renders the axis labels, one per power of ten.
     pub(super) fn axis(self) -> Markup {
         let marks = (0..=6).map(|power| 10_u64.pow(power));
         html! {
-            svg viewBox=(format!("0 0 {ROW} 14")) aria-hidden="true" {
+            svg viewBox=(format!("0 0 {BAND_WIDTH} 14")) aria-hidden="true" {
                 @for ms in marks.filter(|ms| *ms <= self.longest_ms) {
-                    text x=(coordinate(self.position(ms).min(ROW - 24.0))) y="11" text-anchor=(if ms == 1 { "start" } else { "middle" }) {
+                    text x=(coordinate(self.position(ms).min(BAND_WIDTH - 24.0))) y="11" text-anchor=(if ms == 1 { "start" } else { "middle" }) {
                         (Unit::Ms.format(ms))
                     }
                 }
@@ -140,9 +142,9 @@ impl Scale {
     pub(super) fn percentile_band(self, spread: &Spread) -> Markup {
         let at = |percent| coordinate(self.position(spread.percentile(percent).unwrap_or(0)));
         html! {
-            svg viewBox=(format!("0 0 {ROW} 16")) role="img" aria-label=(describe(spread, Unit::Ms)) {
+            svg viewBox=(format!("0 0 {BAND_WIDTH} 16")) role="img" aria-label=(describe(spread, Unit::Ms)) {
                 title { (describe(spread, Unit::Ms)) }
-                line.axis x1="0" x2=(ROW) y1="8" y2="8" {}
+                line.axis x1="0" x2=(BAND_WIDTH) y1="8" y2="8" {}
                 line.reach x1=(at(10)) x2=(at(90)) y1="8" y2="8" {}
                 circle.median cx=(at(50)) cy="8" r="4" {}
             }
@@ -154,12 +156,12 @@ impl Scale {
 pub(super) fn trend(values: &[Option<f64>]) -> Markup {
     let (width, height) = (110.0, 28.0);
     let known = values.iter().flatten();
-    let max_count = known.clone().copied().fold(f64::MIN, f64::max);
-    let least = known.copied().fold(f64::MAX, f64::min);
+    let max_value = known.clone().copied().fold(f64::MIN, f64::max);
+    let min_value = known.copied().fold(f64::MAX, f64::min);
     let position = |(at, value): (usize, &Option<f64>)| {
         let x = 4.0 + at as f64 / (values.len() - 1).max(1) as f64 * (width - 8.0);
-        let share = ((*value)? - least) / (max_count - least).max(f64::EPSILON);
-        let y = match max_count > least {
+        let share = ((*value)? - min_value) / (max_value - min_value).max(f64::EPSILON);
+        let y = match max_value > min_value {
             true => height - 4.0 - share * (height - 8.0),
             false => height / 2.0,
         };
@@ -185,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_number_has_a_bar() {
+    fn bin_edges_cover_the_whole_range() {
         for (first, last, edges) in [
             (0, 0, &[0, 1][..]),
             (4, 9, &[3, 5, 7, 10]),

@@ -136,13 +136,14 @@ fn conflict_list(bars: &[Bar]) -> Markup {
     }
 }
 
-const LANE: usize = 46;
-const TOP: usize = 30;
+const LANE_HEIGHT: usize = 46;
+const TOP_MARGIN: usize = 30;
 /// The approximate width of a character, in pixels.
 const CHAR_WIDTH: usize = 8;
 
 /// The dimensions of a diagram for one screen size, in pixels.
 struct Size {
+    /// The CSS class that shows the diagram only at this screen size.
     class: &'static str,
     /// The width of the column of client names.
     left: usize,
@@ -172,7 +173,7 @@ const SIZES: [Size; 2] = [
     },
 ];
 
-/// Renders the diagram once per screen size.
+/// Renders the diagram once per screen size. `hidden` is the number of omitted operations.
 fn diagrams(bars: &[Bar], hidden: usize) -> Markup {
     html! {
         @if !bars.is_empty() {
@@ -208,54 +209,59 @@ fn label(bar: &Bar, number: usize) -> String {
 
 /// The x coordinates of all endpoints. Spacing depends on order and label width, not on duration.
 struct Scale {
-    ends: Vec<u64>,
+    /// The distinct invocation and completion times, sorted.
+    endpoints: Vec<u64>,
+    /// The x coordinate of each entry of `endpoints`, in pixels.
     positions: Vec<usize>,
-    wide: usize,
+    total_width: usize,
 }
 
 impl Scale {
-    /// Returns the scale with the widest labels that fits without scrolling, if any does.
+    /// Returns the scale with the widest labels that needs no scrolling. If every scale needs
+    /// scrolling, limits the labels to `size.label`.
     fn new(bars: &[Bar], size: &Size) -> Scale {
         let widths = (size.label..size.all).step_by(40).rev();
         let mut scales = widths.map(|widest| Scale::with_labels(bars, size, widest));
         scales
-            .find(|scale| scale.wide <= size.all)
+            .find(|scale| scale.total_width <= size.all)
             .unwrap_or_else(|| Scale::with_labels(bars, size, size.label))
     }
 
+    /// Spaces the endpoints so that each bar fits its label, up to `widest` pixels.
     fn with_labels(bars: &[Bar], size: &Size, widest: usize) -> Scale {
-        let ends: BTreeSet<u64> = (bars.iter())
+        let endpoints: BTreeSet<u64> = (bars.iter())
             .flat_map(|bar| [Some(bar.call), bar.end])
             .flatten()
             .collect();
-        let ends: Vec<u64> = ends.into_iter().collect();
-        let place = |at: u64| ends.partition_point(|end| *end < at);
-        let mut positions: Vec<usize> = Vec::with_capacity(ends.len());
-        let needs = |bar: &Bar| (label(bar, 1).chars().count() * CHAR_WIDTH + 8).min(widest);
+        let endpoints: Vec<u64> = endpoints.into_iter().collect();
+        let place = |at: u64| endpoints.partition_point(|end| *end < at);
+        let mut positions: Vec<usize> = Vec::with_capacity(endpoints.len());
+        let label_width = |bar: &Bar| (label(bar, 1).chars().count() * CHAR_WIDTH + 8).min(widest);
         let room = |positions: &[usize], end: Option<u64>| {
             let ending = bars.iter().filter(|bar| bar.end == end);
-            let right = ending.map(|bar| positions.get(place(bar.call)).unwrap_or(&0) + needs(bar));
+            let right =
+                ending.map(|bar| positions.get(place(bar.call)).unwrap_or(&0) + label_width(bar));
             right.max().unwrap_or(0)
         };
-        for end in &ends {
+        for end in &endpoints {
             let next = positions.last().map_or(0, |last| last + size.gap);
             positions.push(next.max(room(&positions, Some(*end))));
         }
-        let behind = positions.last().map_or(0, |last| last + size.gap);
-        let all = behind.max(room(&positions, None)).max(1);
+        let after_last = positions.last().map_or(0, |last| last + size.gap);
+        let all = after_last.max(room(&positions, None)).max(1);
         // Stretch a short diagram to the available width, but at most by a factor of two.
-        let given = (size.all - size.left).clamp(all, 2 * all);
+        let stretched_width = (size.all - size.left).clamp(all, 2 * all);
         Scale {
             positions: (positions.into_iter())
-                .map(|place| size.left + place * given / all)
+                .map(|place| size.left + place * stretched_width / all)
                 .collect(),
-            wide: size.left + given,
-            ends,
+            total_width: size.left + stretched_width,
+            endpoints,
         }
     }
 
     fn x(&self, at: u64) -> usize {
-        self.positions[self.ends.partition_point(|end| *end < at)]
+        self.positions[self.endpoints.partition_point(|end| *end < at)]
     }
 }
 
@@ -269,14 +275,14 @@ fn diagram(bars: &[Bar], size: &Size) -> Markup {
             clients.push(&bar.client);
         }
     }
-    let wide = scale.wide;
-    let high = TOP + clients.len() * LANE + 10;
+    let total_width = scale.total_width;
+    let total_height = TOP_MARGIN + clients.len() * LANE_HEIGHT + 10;
     let mut number = 0;
     let rendered = bars.iter().map(|bar| {
         let lane = clients.iter().position(|client| *client == bar.client).unwrap_or(0);
         let from = scale.x(bar.call);
-        let to = bar.end.map_or(wide, |end| scale.x(end));
-        let y = TOP + lane * LANE + 8;
+        let to = bar.end.map_or(total_width, |end| scale.x(end));
+        let y = TOP_MARGIN + lane * LANE_HEIGHT + 8;
         number += usize::from(bar.is_marked);
         let label = label(bar, number);
         let room = (to.max(from + 6) - from - 6) / CHAR_WIDTH;
@@ -305,12 +311,12 @@ fn diagram(bars: &[Bar], size: &Size) -> Markup {
     // Paint the conflicting operations last, so that other bars do not cover their labels.
     let (marked, others): (Vec<_>, Vec<_>) = rendered.zip(bars).partition(|(_, bar)| bar.is_marked);
     html! {
-                svg width=(wide) height=(high) viewBox=(format!("0 0 {wide} {high}")) role="img"
+                svg width=(total_width) height=(total_height) viewBox=(format!("0 0 {total_width} {total_height}")) role="img"
                     aria-label="The operations of each client, from invocation to response" {
                     text.axis x=(left) y="16" { "time →" }
                     @for (at, client) in clients.iter().enumerate() {
-                        @let y = TOP + at * LANE + 21;
-                        line x1=(left) x2=(wide) y1=(y) y2=(y) {}
+                        @let y = TOP_MARGIN + at * LANE_HEIGHT + 21;
+                        line x1=(left) x2=(total_width) y1=(y) y2=(y) {}
                         text.client x="0" y=(y + 5) { (visible(client)) }
                     }
                     @for (rendered, _) in others.iter().chain(&marked) { (rendered) }

@@ -13,18 +13,18 @@ use zabsim_types::recording::{
 use zabsim_types::{ServerId, Time, Zxid, text};
 
 /// Returns the recording's columns and string table as JSON.
-pub(super) fn of(recording: &Recording) -> Value {
-    let numbering = Numbering::of(&recording.states);
+pub(super) fn encode_recording(recording: &Recording) -> Value {
+    let numbering = ZxidNumbering::of(&recording.states);
     let mut encoder = Encoder {
         numbering,
         servers: u32::from(recording.servers),
         clients: recording.clients,
         ..Encoder::default()
     };
-    let steps = steps(&recording.steps, &mut encoder);
-    let messages = messages(&recording.messages, &mut encoder);
-    let disk = disk(&recording.disk, &mut encoder);
-    let operations = operations(&recording.operations, &mut encoder);
+    let steps = encode_steps(&recording.steps, &mut encoder);
+    let messages = encode_messages(&recording.messages, &mut encoder);
+    let disk = encode_disk_operations(&recording.disk, &mut encoder);
+    let operations = encode_operations(&recording.operations, &mut encoder);
     let roles: Vec<Value> = (recording.roles.iter())
         .map(|role| encode_role(role, &mut encoder))
         .collect();
@@ -90,7 +90,7 @@ pub(super) fn of(recording: &Recording) -> Value {
         "messages": messages,
         "disk": disk,
         "operations": operations,
-        "states": states(&recording.states, numbering),
+        "states": encode_states(&recording.states, numbering),
         "roles": roles,
         "lives": liveness_spans.collect::<Vec<_>>(),
         "faults": faults.collect::<Vec<_>>(),
@@ -101,17 +101,18 @@ pub(super) fn of(recording: &Recording) -> Value {
         "evidence": evidence.collect::<Vec<_>>(),
         "writes": writes,
         "znodes": recording.znodes.iter().map(|znode| encode_znode(znode, numbering)).collect::<Vec<_>>(),
-        "words": encoder.words,
+        "words": encoder.strings,
     })
 }
 
 /// Assigns numbers to strings, lanes and zxids.
 #[derive(Default)]
 struct Encoder {
-    numbering: Numbering,
+    numbering: ZxidNumbering,
     servers: u32,
     clients: u32,
-    words: Vec<String>,
+    strings: Vec<String>,
+    /// The position of each string in `strings`.
     indices: BTreeMap<String, u32>,
 }
 
@@ -120,8 +121,8 @@ impl Encoder {
         if let Some(index) = self.indices.get(word) {
             return *index;
         }
-        let index = self.words.len() as u32;
-        self.words.push(word.to_string());
+        let index = self.strings.len() as u32;
+        self.strings.push(word.to_string());
         self.indices.insert(word.to_string(), index);
         index
     }
@@ -140,15 +141,15 @@ impl Encoder {
 /// Maps zxids to JavaScript numbers, which are exact up to 2⁵³ (two million epochs). If a run
 /// starts at a high epoch, the earlier epochs are subtracted.
 #[derive(Clone, Copy, Default)]
-struct Numbering {
+struct ZxidNumbering {
     skipped_epochs: u32,
 }
 
-impl Numbering {
-    fn of(states: &[StateChange]) -> Numbering {
+impl ZxidNumbering {
+    fn of(states: &[StateChange]) -> ZxidNumbering {
         let epochs = states.iter().map(|change| change.state.accepted_epoch);
         let first = epochs.filter(|epoch| *epoch > 0).min();
-        Numbering {
+        ZxidNumbering {
             skipped_epochs: first
                 .filter(|first| *first > 1 << 20)
                 .map_or(0, |first| first - 1),
@@ -187,12 +188,12 @@ fn duration_us(since: Time, until: Option<Time>) -> i64 {
     until.map_or(-1, |until| until.since(since) as i64)
 }
 
-/// Encodes `step` as one plus its distance before `from`, or as 0 if it is `None`.
+/// Encodes an earlier step relative to the index `from`, as `from - step + 1`. `None` becomes 0.
 fn step_offset(from: usize, step: Option<u32>) -> i64 {
     step.map_or(0, |step| from as i64 - i64::from(step) + 1)
 }
 
-fn steps(steps: &[Step], encoder: &mut Encoder) -> Value {
+fn encode_steps(steps: &[Step], encoder: &mut Encoder) -> Value {
     let mut at = Deltas::default();
     let (mut lanes, mut kinds) = (Vec::new(), Vec::new());
     let (mut about, mut causes) = (Vec::new(), Vec::new());
@@ -215,7 +216,7 @@ fn steps(steps: &[Step], encoder: &mut Encoder) -> Value {
     json!({ "at": at.list, "lane": lanes, "kind": kinds, "about": about, "cause": causes })
 }
 
-fn messages(messages: &[Message], encoder: &mut Encoder) -> Value {
+fn encode_messages(messages: &[Message], encoder: &mut Encoder) -> Value {
     let (mut at, mut sent) = (Deltas::default(), Deltas::default());
     let (mut took_us, mut received) = (Vec::new(), Vec::new());
     let (mut from, mut to) = (Vec::new(), Vec::new());
@@ -246,7 +247,7 @@ fn messages(messages: &[Message], encoder: &mut Encoder) -> Value {
     })
 }
 
-fn disk(disk: &[DiskWork], encoder: &mut Encoder) -> Value {
+fn encode_disk_operations(disk: &[DiskWork], encoder: &mut Encoder) -> Value {
     let (mut at, mut requested) = (Deltas::default(), Deltas::default());
     let (mut servers, mut kinds, mut files) = (Vec::new(), Vec::new(), Vec::new());
     let (mut took_us, mut failed) = (Vec::new(), Vec::new());
@@ -265,7 +266,7 @@ fn disk(disk: &[DiskWork], encoder: &mut Encoder) -> Value {
     })
 }
 
-fn operations(operations: &[Operation], encoder: &mut Encoder) -> Value {
+fn encode_operations(operations: &[Operation], encoder: &mut Encoder) -> Value {
     let (mut at, mut zxids) = (Deltas::default(), Deltas::default());
     let (mut clients, mut took_us, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
     let (mut texts, mut responses) = (Vec::new(), Vec::new());
@@ -301,7 +302,7 @@ fn operations(operations: &[Operation], encoder: &mut Encoder) -> Value {
 }
 
 /// Encodes each state as a delta from the same server's previous state.
-fn states(states: &[StateChange], numbering: Numbering) -> Value {
+fn encode_states(states: &[StateChange], numbering: ZxidNumbering) -> Value {
     let mut before: BTreeMap<ServerId, ServerState> = BTreeMap::new();
     let (mut at, mut servers) = (Deltas::default(), Vec::new());
     let mut columns: [Vec<i64>; 6] = Default::default();
@@ -310,8 +311,8 @@ fn states(states: &[StateChange], numbering: Numbering) -> Value {
         servers.push(change.server.0);
         let before = before.insert(change.server, change.state);
         let (now, before) = (
-            values(&change.state, numbering),
-            values(&before.unwrap_or_default(), numbering),
+            state_values(&change.state, numbering),
+            state_values(&before.unwrap_or_default(), numbering),
         );
         for (column, (now, before)) in columns.iter_mut().zip(now.iter().zip(before)) {
             column.push(now - before);
@@ -320,7 +321,7 @@ fn states(states: &[StateChange], numbering: Numbering) -> Value {
     json!({ "at": at.list, "server": servers, "values": columns })
 }
 
-fn values(state: &ServerState, numbering: Numbering) -> [i64; 6] {
+fn state_values(state: &ServerState, numbering: ZxidNumbering) -> [i64; 6] {
     [
         numbering.number(state.logged),
         numbering.number(state.synced),
@@ -332,7 +333,7 @@ fn values(state: &ServerState, numbering: Numbering) -> [i64; 6] {
 }
 
 /// Encodes a znode as its path, owner and deletion zxid, followed by alternating zxids and values.
-fn encode_znode(znode: &Znode, numbering: Numbering) -> Value {
+fn encode_znode(znode: &Znode, numbering: ZxidNumbering) -> Value {
     let mut columns = vec![
         json!(&*znode.path),
         json!(znode.owner.map(|session| session.to_string())),

@@ -27,6 +27,8 @@ pub fn trim_recording(recording: &mut Recording, window: &RangeInclusive<Time>) 
     });
 }
 
+/// Keeps the operations that overlap the window or that the violation refers to, and updates the
+/// evidence's indexes.
 fn trim_operations(recording: &mut Recording, overlaps: impl Fn(Time, Option<Time>) -> bool) {
     let operations = recording.operations.iter();
     let mut keep: Vec<bool> = operations.map(|op| overlaps(op.since, op.until)).collect();

@@ -60,7 +60,7 @@ pub fn run_page(page: &RunPage<'_>) -> io::Result<String> {
     partial_run_page(page, &(Time::ZERO..=Time(u64::MAX)), None)
 }
 
-/// The HTML report of a run whose recording covers only `window`. `notice` appears at the top.
+/// Renders the report of a run whose recording covers only `window`. `notice` appears at the top.
 pub fn partial_run_page(
     page: &RunPage<'_>,
     window: &RangeInclusive<Time>,
@@ -74,7 +74,7 @@ pub fn partial_run_page(
     // `json!` would copy these large values.
     data["run"] = report_metadata(page.report, window);
     data["run"]["notice"] = json!(notice);
-    data["picture"] = columns::of(page.picture);
+    data["picture"] = columns::encode_recording(page.picture);
     let mut compressed = ZlibEncoder::new(Vec::new(), Compression::best());
     // Write once, because the encoder clears its whole buffer on each write.
     compressed.write_all(data.to_string().as_bytes())?;
@@ -88,8 +88,8 @@ pub fn partial_run_page(
     );
     let policy = format!(
         "default-src 'none'; script-src '{}'; style-src '{}'; base-uri 'none'; form-action 'none'",
-        hash(&script),
-        hash(&style)
+        csp_hash(&script),
+        csp_hash(&style)
     );
     let parts = [
         ("{{policy}}", policy.as_str()),
@@ -120,7 +120,7 @@ fn fill_template(template: &str, parts: &[(&str, &str)]) -> String {
 }
 
 /// Returns the hash of `text` in the syntax of a content security policy.
-fn hash(text: &str) -> String {
+fn csp_hash(text: &str) -> String {
     format!("sha256-{}", STANDARD.encode(Sha256::digest(text)))
 }
 
@@ -235,7 +235,7 @@ mod tests {
             contradiction: Some(seen.to_string()),
             ..Recording::default()
         };
-        let text = &columns::of(&recording)["contradiction"];
+        let text = &columns::encode_recording(&recording)["contradiction"];
         assert_eq!(
             text,
             "c5 and c1 hold /l concurrently, and both sessions are alive"
@@ -253,11 +253,11 @@ mod tests {
             writes: &[],
             minimal: Some("<b>"),
         };
-        let page = run_page(&page).expect("a page");
+        let page = run_page(&page).expect("the report renders");
         assert!(!page.contains("alert(1)"));
         assert_eq!(page.matches("<script").count(), 2);
         let parts: Vec<&str> = page.split("<script>").collect();
         let script = parts[1].split("</script>").next().expect("a closing tag");
-        assert!(page.contains(&format!("script-src '{}'", hash(script))));
+        assert!(page.contains(&format!("script-src '{}'", csp_hash(script))));
     }
 }

@@ -1,5 +1,5 @@
-//! Parses the messages of runs stored by earlier releases, which have no cause. The wording here
-//! is frozen and does not follow current messages.
+//! Parses the messages of runs stored by earlier releases, which did not record a typed `Cause`.
+//! The wording here is frozen and does not change with current messages.
 
 pub(crate) mod stuck;
 mod summary;
@@ -9,7 +9,8 @@ pub(crate) use summary::summary;
 use zabsim_types::cause::Cause;
 use zabsim_types::run::{RunReport, Verdict};
 
-/// Follows the number of processed queue elements in the detail of `at-least-once`.
+/// The text after the number of processed queue elements, in the detail of the `at-least-once`
+/// check.
 pub(crate) const PROCESSED: &str = " worked on";
 
 /// Reconstructs the parts of a cause that reports use.

@@ -48,8 +48,8 @@ pub(crate) fn waits(message: &str) -> Vec<String> {
 const STORED_PHRASES: [(&str, &str); 10] = [
     (" has not come to its end ", NOT_DONE),
     ("the world healed", FAULTS_ENDED),
-    ("the servers do not come to agree", DISAGREE),
-    (" waits for itself since ", ITSELF),
+    ("the servers do not come to agree", NOT_CONVERGED),
+    (" waits for itself since ", WAITS_FOR_ITSELF),
     (", for it missed an answer", " after a lost response"),
     (": before its node ", ": its node "),
     (" stands /", " is queued behind its own node /"),
@@ -70,13 +70,15 @@ fn normalized(message: &str) -> String {
 const FAULTS_ENDED: &str = "all faults ended";
 
 /// The phrase for a client that is deadlocked on its own node.
-const ITSELF: &str = " has been waiting for itself since ";
+const WAITS_FOR_ITSELF: &str = " has been waiting for itself since ";
 
 /// If a client is deadlocked on its own node, returns its name and a two-line explanation.
 pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
     let message = normalized(message);
     let clause = message.split("; ").next()?;
-    let (client, rest) = clause.strip_prefix("client ")?.split_once(ITSELF)?;
+    let (client, rest) = clause
+        .strip_prefix("client ")?
+        .split_once(WAITS_FOR_ITSELF)?;
     let (since, rest) = rest.split_once(": its node ")?;
     let since = since.split(' ').next()?;
     let (own, rest) = rest.split_once(" is queued behind its own node ")?;
@@ -95,12 +97,12 @@ pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
     Some((format!("c{client}"), [waits, reason]))
 }
 
-/// Splits a message into its general and client clauses, and its server clauses. The latter are
-/// empty if all servers are serving.
+/// Splits a message into two lists: the clauses about the run and its clients, and the clauses
+/// about servers. The second list is empty if all servers are serving.
 fn split_clauses(message: &str) -> (Vec<String>, Vec<String>) {
     let message = normalized(message);
     let (what, servers) = split_at_servers(&message);
-    let what = without_span(what);
+    let what = without_duration(what);
     let mut lines: Vec<String> = Vec::new();
     for part in what.replacen(": it has ", ": \nit has ", 1).split('\n') {
         lines.extend(part.split("; ").map(|part| part.trim_end().to_string()));
@@ -119,7 +121,7 @@ fn split_clauses(message: &str) -> (Vec<String>, Vec<String>) {
 }
 
 /// Removes the duration from a "no leader" clause, because reports show it separately.
-fn without_span(what: &str) -> String {
+fn without_duration(what: &str) -> String {
     let spans = what.strip_prefix(NO_LEADER).and_then(|rest| {
         let (span, reason) = rest
             .strip_prefix(", ")?
@@ -166,7 +168,7 @@ fn without_idle_queues(who: &str) -> String {
 /// Whether the message says that the run reached its deadline.
 pub(crate) fn is_timeout(message: &str) -> bool {
     let message = normalized(message);
-    message.contains(FAULTS_ENDED) || message.contains(DISAGREE)
+    message.contains(FAULTS_ENDED) || message.contains(NOT_CONVERGED)
 }
 
 /// Whether the message has a phrase that only earlier releases wrote.
@@ -175,7 +177,7 @@ pub(crate) fn has_stored_wording(message: &str) -> bool {
 }
 
 /// The phrase for a run in which only the servers have not finished.
-const DISAGREE: &str = "the servers did not converge";
+const NOT_CONVERGED: &str = "the servers did not converge";
 
 /// Returns the waiting clients that `message` mentions.
 pub(crate) fn clients(message: &str) -> Vec<WaitingClient> {
@@ -226,6 +228,7 @@ fn parse_since(text: &str) -> Option<Time> {
 mod tests {
     use super::*;
 
+    /// Returns each waiting client's name, the start of its wait in milliseconds, and the reason.
     fn waiters(message: &str) -> Vec<(String, Option<u64>, String)> {
         let output = clients(message).into_iter();
         output
@@ -252,21 +255,22 @@ mod tests {
         assert!(output[1].2.starts_with("has asked for "), "{output:?}");
     }
 
-    const LOCK: &str = "c5 has not come to its end since the world healed at 20.000s: it has waited to hold /l since 8.547s; \
+    const LOCK_MESSAGE: &str = "c5 has not come to its end since the world healed at 20.000s: it has waited to hold /l since 8.547s; \
                         c1 has had it since 7.295s and is dead, and nobody else gives it up; it is connected to s3 and has had 176 answers since; \
                         the servers: s1 waits for nothing: it serves (apply queue 0)";
 
     #[test]
     fn each_line_names_its_subject() {
         assert_eq!(
-            waits(LOCK),
+            waits(LOCK_MESSAGE),
             [
                 "c5 has waited to hold /l since 8.547s",
                 "c1 has had it since 7.295s and is dead, and nobody else gives it up",
                 "c5 is connected to s3 and has had 176 answers since all faults ended at 20.000s",
             ]
         );
-        let program = LOCK.replace("it has waited to hold /l since 8.547s", "its program waits");
+        let program =
+            LOCK_MESSAGE.replace("it has waited to hold /l since 8.547s", "its program waits");
         assert_eq!(waits(&program)[0], "c5: its program waits");
     }
 
@@ -304,8 +308,9 @@ mod tests {
     #[test]
     fn a_self_deadlock_is_explained() {
         let message = "client 5 waits for itself since 10.010s: before its node /l/n-1 stands /l/n-0, which is its own";
-        let lost =
-            format!("{message}, made by op-2 at 3.000s, of which it never heard back; {LOCK}");
+        let lost = format!(
+            "{message}, made by op-2 at 3.000s, of which it never heard back; {LOCK_MESSAGE}"
+        );
         assert_eq!(
             waits(&lost),
             [
@@ -320,7 +325,7 @@ mod tests {
             its node /l/n-1 is queued behind its own node /l/n-0, created by op-2 at 3.000s, \
             whose response was lost; c5 has not finished since all faults ended at 20.000s";
         assert_eq!(waits(current), waits(&lost));
-        let known = waits(&format!("{message}; {LOCK}"));
+        let known = waits(&format!("{message}; {LOCK_MESSAGE}"));
         assert_eq!(
             known[1],
             "its other node, /l/n-1, is queued behind that one"

@@ -1,10 +1,10 @@
 //! Summarizes the `k-exclusion` and stale-write messages of earlier releases.
 
-use crate::simplify::without_calls;
+use crate::simplify::without_call_ids;
 
 /// Returns a complete explanation, if the message has one of the known forms.
 pub(crate) fn summary(message: &str) -> Option<String> {
-    too_many_holders(message).or_else(|| stale_write(&without_calls(message)))
+    too_many_holders(message).or_else(|| stale_write(&without_call_ids(message)))
 }
 
 /// Returns the client numbers, the resource and the limit in a `k-exclusion` message.
@@ -45,18 +45,19 @@ fn stale_write(message: &str) -> Option<String> {
         .strip_prefix("transaction ")?
         .split_once(" (client ")?;
     let (client, write) = write.split_once(": set ")?;
-    let (write, left) =
+    let (write, new_version) =
         write.split_once("): the model says BadVersion, but it was set, version ")?;
-    let (write, wanted) = write.rsplit_once(", version = ")?;
+    let (write, expected_version) = write.rsplit_once(", version = ")?;
     let path = write
         .split_once(", data = ")
         .map_or(write, |(path, _)| path);
-    let (wanted, left): (i64, i64) = (wanted.parse().ok()?, left.parse().ok()?);
-    let had = left - 1;
-    (had != wanted).then(|| {
+    let (expected_version, new_version): (i64, i64) =
+        (expected_version.parse().ok()?, new_version.parse().ok()?);
+    let old_version = new_version - 1;
+    (old_version != expected_version).then(|| {
         format!(
-            "c{client} set {path} with expected version {wanted}, but the version was {had}. \
-             The write succeeded instead of returning BadVersion"
+            "c{client} set {path} with expected version {expected_version}, but the version was \
+             {old_version}. The write succeeded instead of returning BadVersion"
         )
     })
 }

@@ -10,12 +10,13 @@ use zabsim_types::{SessionId, Time};
 pub(super) struct Line {
     pub(super) at: Time,
     pub(super) topic: Topic,
-    /// The subjects. Never empty.
+    /// The names of the processes that the events concern. Never empty.
     pub(super) who: Vec<String>,
     /// The events, in order. Never empty.
     pub(super) events: Vec<TimelineEvent>,
     /// Text that replaces the event's own.
     text: Option<String>,
+    /// Whether the line is about new sessions that follow a mass expiry.
     is_reconnect: bool,
 }
 
@@ -32,6 +33,7 @@ impl Line {
         }
     }
 
+    /// Whether this type of event can share a line with others.
     pub(super) fn can_merge(&self) -> bool {
         use Topic::{Connection, Death, Expiry, RecipeLoss, Role, Session};
         let is_topic = matches!(
@@ -42,13 +44,15 @@ impl Line {
     }
 
     /// Whether `new`, which has one subject, can be merged into this line.
-    pub(super) fn is_like(&self, new: &Line) -> bool {
+    pub(super) fn can_absorb(&self, new: &Line) -> bool {
         let is_same_subject = self.who.contains(&new.who[0]);
         match (
             expired_owner(&self.events[0]),
             expired_owner(&new.events[0]),
         ) {
-            (Some((_, ours)), Some((_, theirs))) => is_same_subject && ours == theirs,
+            (Some((_, is_superseded)), Some((_, is_new_superseded))) => {
+                is_same_subject && is_superseded == is_new_superseded
+            }
             _ if is_same_subject || !self.can_merge() => false,
             _ if self.is_reconnect || new.is_reconnect => self.is_reconnect == new.is_reconnect,
             _ => common_part(&self.events[0]) == common_part(&new.events[0]),
@@ -71,16 +75,17 @@ impl Line {
         let owners: Vec<String> = owners.map(|(owner, _)| owner.to_string()).collect();
         if !owners.is_empty() {
             let (owners, names) = format_subjects(&owners, report);
-            return first.expiry_of(&owners, true) + &in_brackets(names);
+            return first.expiry_of(&owners, true) + &in_parentheses(names);
         }
         let description = match self.is_reconnect {
             true => "open new sessions".to_string(),
             false => first.headline(true) + &self.shared_details(),
         };
-        description + &in_brackets(format_subjects(&self.who, report).1)
+        description + &in_parentheses(format_subjects(&self.who, report).1)
     }
 
-    /// Adds up in-flight requests. Other details are shown only if all events have the same.
+    /// Returns the details of a merged line, with the total of in-flight requests. Returns an empty
+    /// string if the events differ in any other detail.
     fn shared_details(&self) -> String {
         let mut events = self.events.clone();
         let total = events
@@ -97,6 +102,7 @@ impl Line {
         if is_shared { details } else { String::new() }
     }
 
+    /// Returns the text of the subject column.
     pub(super) fn subject(&self, report: &RunReport) -> String {
         match self.topic {
             Topic::Fault | Topic::FaultOver | Topic::Refused => "fault".to_string(),
@@ -114,11 +120,12 @@ fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String
     let all = names.iter().map(Name::to_string).collect::<Vec<_>>();
     let all = all.join(" ");
     let fits = |text: &String| text.chars().count() <= SUBJECT_MAX;
-    if names.len() <= NAMED_ALWAYS || fits(&all) {
+    if names.len() <= ALWAYS_NAMED_MAX || fits(&all) {
         return (all, None);
     }
-    let are = |kind| (names.iter()).all(|name| name.kind == kind && name.number.is_some());
-    let (what, kind, total) = match (are("s"), are("c")) {
+    let all_have_prefix =
+        |kind| (names.iter()).all(|name| name.kind == kind && name.number.is_some());
+    let (what, kind, total) = match (all_have_prefix("s"), all_have_prefix("c")) {
         (true, _) => ("servers", "s", report.servers),
         (_, true) => ("clients", "c", report.clients),
         _ => ("programs", "", 0),
@@ -127,11 +134,11 @@ fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String
     let numbers = (1..=total).map(Some);
     let others = numbers.map(|number| Name { kind, number });
     let others: Vec<Name<'_>> = others.filter(|other| !names.contains(other)).collect();
-    let mut candidates = vec![in_ranges(&names)];
+    let mut candidates = vec![join_as_ranges(&names)];
     if total > 0 {
         match others.is_empty() {
             true => return (format!("all {count}"), None),
-            false => candidates.push(format!("all but {}", in_ranges(&others))),
+            false => candidates.push(format!("all but {}", join_as_ranges(&others))),
         }
     }
     candidates.sort_by_key(String::len);
@@ -165,7 +172,7 @@ impl Name<'_> {
         }
     }
 
-    fn is_before(&self, next: &Name<'_>) -> bool {
+    fn directly_precedes(&self, next: &Name<'_>) -> bool {
         let number = self.number.map(|number| number + 1);
         self.kind == next.kind && number.is_some() && number == next.number
     }
@@ -179,8 +186,8 @@ impl fmt::Display for Name<'_> {
 }
 
 /// Joins sorted names, with a range for three or more consecutive ones: `c1 to c4, c7`.
-fn in_ranges(names: &[Name<'_>]) -> String {
-    let rows = names.chunk_by(Name::is_before);
+fn join_as_ranges(names: &[Name<'_>]) -> String {
+    let rows = names.chunk_by(Name::directly_precedes);
     let rows: Vec<String> = rows
         .flat_map(|row| match row {
             [first, _, .., last] => vec![format!("{first} to {last}")],
@@ -191,7 +198,7 @@ fn in_ranges(names: &[Name<'_>]) -> String {
     rows.join(if has_range { ", " } else { " " })
 }
 
-fn in_brackets(names: Option<String>) -> String {
+fn in_parentheses(names: Option<String>) -> String {
     names.map_or(String::new(), |names| format!(" ({names})"))
 }
 
@@ -199,12 +206,13 @@ fn in_brackets(names: Option<String>) -> String {
 pub(super) const SUBJECT_MAX: usize = 14;
 
 /// Up to this number of subjects are always named, regardless of width.
-const NAMED_ALWAYS: usize = 3;
+const ALWAYS_NAMED_MAX: usize = 3;
 
 /// The maximum length of the names that follow an event.
 const NAMES_MAX: usize = 60;
 
-/// The client whose session a leader expires, and whether it already had a newer one.
+/// If a leader expires a session in `event`, returns the session's client and whether that client
+/// already had a newer session.
 fn expired_owner(event: &TimelineEvent) -> Option<(&str, bool)> {
     match event {
         TimelineEvent::LeaderExpiredSession {
@@ -214,6 +222,7 @@ fn expired_owner(event: &TimelineEvent) -> Option<(&str, bool)> {
     }
 }
 
+/// Returns the event's count of in-flight requests, if it has one.
 fn in_flight(event: &mut TimelineEvent) -> Option<&mut u32> {
     match event {
         TimelineEvent::Crashed { in_flight, .. }

@@ -1,4 +1,5 @@
-//! The entries here have the text of older stored runs, so these tests also cover its parser.
+//! Tests of the timeline. The entries use the wording of older stored runs, so these tests also
+//! cover the parser for that wording.
 
 use super::*;
 use zabsim_types::recording::Recording;
@@ -105,7 +106,10 @@ fn counted_subjects_are_named_after_the_event() {
             ..crate::text::tests::report()
         };
         let line = super::lines(&report, Detail::Short, true).remove(0);
-        line.split_once("s  ").expect("a time").1.to_string()
+        line.split_once("s  ")
+            .expect("the line starts with a time")
+            .1
+            .to_string()
     };
     assert_eq!(
         shown(8, &[1, 2, 3, 4, 6, 7, 8]),
@@ -188,7 +192,8 @@ fn skipped_epochs_are_mentioned() {
     );
 }
 
-/// Such a connection loss can precede a violation by chance, and would look like its cause.
+/// A `check` outside a multi closes the connection. If that happened just before a violation, it
+/// would look like the cause.
 #[test]
 fn a_disconnect_from_a_standalone_check_is_hidden() {
     let mut entries = Vec::new();
@@ -215,7 +220,7 @@ fn a_disconnect_from_a_standalone_check_is_hidden() {
 }
 
 #[test]
-fn a_server_ends_sessions_in_one_line() {
+fn session_expiries_by_one_leader_share_a_line() {
     let expires = |n, who: &str| {
         let what = format!("expires the session of {who}; 0x300000f44d10001");
         entry(n, "s3", Topic::Session, &what)
@@ -285,7 +290,7 @@ fn merged_crashes_use_the_plural() {
 fn the_full_form_has_every_line() {
     let entries = sample_timeline();
     let full = lines(&entries, Detail::Full(&Recording::default()), None);
-    assert_eq!(full.len(), entries.len() + 1, "the columns have names");
+    assert_eq!(full.len(), entries.len() + 1, "one line is the header");
     for (line, entry) in full[1..].iter().zip(&entries) {
         assert!(line.contains(&entry.at.to_string()), "{line}");
         assert!(line.ends_with(&entry.text()), "{line}");
@@ -294,7 +299,7 @@ fn the_full_form_has_every_line() {
 
 /// Routine events are omitted first, then role changes, and faults last.
 #[test]
-fn a_long_run_fits_and_keeps_its_turning_points() {
+fn a_long_timeline_omits_the_least_important_events_first() {
     let mut entries = Vec::new();
     for n in 0..30 {
         let at = n * 2_000;
