@@ -2,7 +2,7 @@
 //!
 //! Three workers increment a shared counter while the leader crashes. Each has a request timeout
 //! and retries with a random backoff. zabsim seeds madsim from the run and advances its clock with
-//! virtual time, so each seed gives a different interleaving and always the same one.
+//! virtual time, so each seed gives its own reproducible interleaving.
 //!
 //! In this repository, run `cargo run -p zabsim --example madsim`. In your own project, depend on
 //! `madsim` and set `RUSTFLAGS="--cfg madsim"`.

@@ -83,10 +83,10 @@
 //!
 //! zabsim::ensemble(5).check(1..=2, |sim| async move {
 //!     let (admin, app) = (sim.connect().await, sim.connect().await);
-//!     admin.create("/config", "v1", CreateMode::Persistent).await.expect("creates");
+//!     admin.create("/config", "v1", CreateMode::Persistent).await.expect("create succeeds");
 //!     app.sync("/config", Default::default()).await.expect("reaches the leader");
 //!
-//!     let ((data, _), changed) = app.get_data_watch("/config").await.expect("reads");
+//!     let ((data, _), changed) = app.get_data_watch("/config").await.expect("the read succeeds");
 //!     assert_eq!(data.as_deref(), Some(&b"v1"[..]));
 //!
 //!     sim.partition(&[&[1, 2], &[3, 4, 5]]).await;
@@ -96,7 +96,7 @@
 //!     admin.set_data("/config", "v2", -1).await.expect("a quorum is back");
 //!
 //!     changed.await;
-//!     let (data, _) = app.get_data("/config").await.expect("reads");
+//!     let (data, _) = app.get_data("/config").await.expect("the read succeeds");
 //!     assert_eq!(data.as_deref(), Some(&b"v2"[..]), "the read follows the event");
 //! });
 //! ```
@@ -152,6 +152,7 @@ pub fn ensemble(voters: u8) -> Setup {
 #[derive(Clone, Debug)]
 pub struct Setup {
     plan: Plan,
+    /// The name of the profile of random faults.
     profile: String,
 }
 
@@ -169,8 +170,8 @@ impl Setup {
         self
     }
 
-    /// Sets how often the leader removes empty containers and expired TTL nodes. The default is 60
-    /// s.
+    /// Sets how often the leader removes empty containers and expired TTL nodes. The default is one
+    /// minute.
     pub fn sweep_interval(mut self, interval: Duration) -> Setup {
         self.plan.ensemble.sweep_interval_ms = millis(interval);
         self
@@ -247,6 +248,7 @@ impl Setup {
         self.run(seed, Directed::by(test), false)
     }
 
+    /// Executes one seed. If `record` is set, the outcome includes a recording for the HTML report.
     fn run(&self, seed: u64, test: Directed, record: bool) -> RunOutcome {
         let mut plan = self.plan.clone();
         plan.faults = crate::draw_faults(seed, &self.profile, &plan);
@@ -269,20 +271,20 @@ mod tests {
     use zabsim_simulator::panics;
     use zabsim_types::{Acl, CreateMode, Op, Perms};
 
-    fn failure(act: impl FnOnce()) -> String {
-        panics::caught(AssertUnwindSafe(act)).expect_err("it fails")
+    fn panic_message(act: impl FnOnce()) -> String {
+        panics::caught(AssertUnwindSafe(act)).expect_err("the test panics")
     }
 
     #[test]
     fn a_failure_names_the_seed_and_the_command() {
-        let message = failure(|| {
+        let message = panic_message(|| {
             check([42], |sim| async move {
                 let client = sim.connect().await;
                 client
                     .create("/a", "x", CreateMode::Persistent)
                     .await
-                    .expect("creates");
-                let (data, _) = client.get_data("/a").await.expect("reads");
+                    .expect("create succeeds");
+                let (data, _) = client.get_data("/a").await.expect("the read succeeds");
                 assert_eq!(data.as_deref(), Some(&b"y"[..]), "the data");
             });
         });
@@ -293,23 +295,23 @@ mod tests {
         let saved = message
             .lines()
             .find_map(|line| line.split_once("zabsim explain "));
-        let (_, saved_path) = saved.expect("it is saved");
+        let (_, saved_path) = saved.expect("the message names the saved run");
         let file = std::path::Path::new(saved_path).join("run.json");
-        let run = std::fs::read_to_string(&file).expect("the report");
+        let run = std::fs::read_to_string(&file).expect("run.json was saved");
         assert!(run.contains("ZABSIM_SEED=42 cargo test"), "{run}");
     }
 
-    /// Otherwise a reversed range or an empty filter would make any test pass.
+    /// Without this check, a reversed range or an empty filter would make any test pass.
     #[test]
     fn a_test_without_seeds_fails() {
         let none: Vec<u64> = Vec::new();
-        let message = failure(|| check(none, |_| async { unreachable!("there is no seed") }));
+        let message = panic_message(|| check(none, |_| async { unreachable!("there is no seed") }));
         assert!(message.contains("no seeds"), "{message}");
     }
 
     #[test]
     fn a_stuck_test_reports_what_each_server_waits_for() {
-        let message = failure(|| {
+        let message = panic_message(|| {
             check([1], |sim| async move {
                 sim.leader().await;
                 sim.crash(1).await;
@@ -326,7 +328,7 @@ mod tests {
 
     #[test]
     fn a_stuck_test_names_the_waiter_and_the_holder() {
-        let message = failure(|| {
+        let message = panic_message(|| {
             check([1], |sim| async move {
                 let (one, two) = (sim.connect().await, sim.connect().await);
                 let held = Lock::new(&one, "/ledger").acquire().await;
@@ -334,7 +336,10 @@ mod tests {
                 let _ = Lock::new(&two, "/ledger").acquire().await;
             });
         });
-        let why = message.lines().nth(1).expect("a reason");
+        let why = message
+            .lines()
+            .nth(1)
+            .expect("the second line has the reason");
         assert!(
             why.contains("; c2 has waited for the lock /ledger since "),
             "{message}"
@@ -343,54 +348,60 @@ mod tests {
         assert!(!why.contains("s1"), "{message}");
     }
 
-    /// The client stops its heartbeats, although it could reconnect in time.
+    /// After `close`, the client sends no heartbeats. Its session expires even though it could have
+    /// reconnected in time.
     #[test]
     fn a_session_ends_although_its_close_was_lost() {
         check(1..=3, |sim| async move {
             let (one, two) = (sim.connect().await, sim.connect().await);
-            let made = one.create("/one", "", CreateMode::Ephemeral).await;
-            made.expect("creates");
+            let created = one.create("/one", "", CreateMode::Ephemeral).await;
+            created.expect("create succeeds");
             // Longer than the client's read timeout, but shorter than its session timeout.
             sim.cut_client(&one, Duration::from_secs(4)).await;
             let closed = one.close().await;
             assert_eq!(closed, Err(ClientError::ConnectionLoss { sent: true }));
-            assert!(two.exists("/one").await.expect("reads").is_some());
+            assert!(
+                two.exists("/one")
+                    .await
+                    .expect("the read succeeds")
+                    .is_some()
+            );
             one.open().await;
-            assert_eq!(two.exists("/one").await.expect("reads"), None);
+            assert_eq!(two.exists("/one").await.expect("the read succeeds"), None);
         });
     }
 
     #[test]
     fn a_panic_in_a_spawned_task_fails_the_test() {
-        let message = failure(|| {
+        let message = panic_message(|| {
             check([1], |sim| async move {
-                let beside = sim.spawn(async { panic!("beside") });
-                let () = beside.await;
+                let task = sim.spawn(async { panic!("from the task") });
+                let () = task.await;
             });
         });
-        assert!(message.contains("beside"), "{message}");
+        assert!(message.contains("from the task"), "{message}");
     }
 
     /// A naive lock: the creator of the node holds it, and keeps acting after its session expires.
     #[test]
     fn a_client_that_acts_after_its_session_expired_is_caught() {
-        let elect = |gives_up: bool| {
+        let elect = |releases_on_disconnect: bool| {
             ensemble(3).outcome(7, move |sim| async move {
                 let (one, two) = (sim.connect().await, sim.connect().await);
-                let take = |client: Client| async move {
+                let acquire = |client: Client| async move {
                     let mode = CreateMode::Ephemeral;
                     while client.create("/office", "", mode).await.is_err() {
                         client.sleep(Duration::from_millis(100)).await;
                     }
                 };
-                take(one.clone()).await;
+                acquire(one.clone()).await;
                 let mut first = Some(one.claim("office"));
                 sim.cut_client(&one, Duration::from_secs(20)).await;
-                if gives_up {
+                if releases_on_disconnect {
                     one.until(|state| !state.is_connected()).await;
                     first = None;
                 }
-                take(two.clone()).await;
+                acquire(two.clone()).await;
                 let second = two.claim("office");
                 sim.sleep(Duration::from_secs(1)).await;
                 drop((first, second));
@@ -441,8 +452,8 @@ mod tests {
         check(1..=3, |sim| async move {
             let (one, two) = (sim.connect().await, sim.connect().await);
             for (client, path) in [(&one, "/one"), (&two, "/two")] {
-                let made = client.create(path, "", CreateMode::Ephemeral).await;
-                made.expect("creates");
+                let created = client.create(path, "", CreateMode::Ephemeral).await;
+                created.expect("create succeeds");
             }
             let began = sim.now();
             sim.pause_client(&one, Duration::from_secs(2)).await;
@@ -454,12 +465,12 @@ mod tests {
             sim.expire_session(&one).await;
             one.until(|state| state == crate::client::SessionState::Expired)
                 .await;
-            assert_eq!(two.exists("/one").await.expect("reads"), None);
+            assert_eq!(two.exists("/one").await.expect("the read succeeds"), None);
 
             sim.crash_client(&two).await;
             sim.sleep(Duration::from_secs(10)).await;
             let three = sim.connect().await;
-            assert_eq!(three.exists("/two").await.expect("reads"), None);
+            assert_eq!(three.exists("/two").await.expect("the read succeeds"), None);
         });
     }
 
@@ -468,21 +479,24 @@ mod tests {
     fn an_acl_can_name_an_ip_address() {
         check([1], |sim| async move {
             let client = sim.connect().await;
-            let made = client.submit(Op::Create {
+            let created = client.submit(Op::Create {
                 path: "/mine".into(),
                 data: None,
                 mode: CreateMode::Persistent,
                 with_stat: false,
                 acl: Acl::one(Perms::ALL, "ip", "127.0.0.1"),
             });
-            made.await;
-            client.set_data("/mine", "x", -1).await.expect("sets");
-            client.get_data("/mine").await.expect("reads");
+            created.await;
+            client
+                .set_data("/mine", "x", -1)
+                .await
+                .expect("setData succeeds");
+            client.get_data("/mine").await.expect("the read succeeds");
         });
     }
 
     #[test]
-    fn servers_can_be_crashed_paused_split_and_started() {
+    fn servers_can_be_crashed_paused_partitioned_and_restarted() {
         ensemble(5).observers(1).check(1..=3, |sim| async move {
             let client = sim.connect().await;
             let leader = sim.crash_leader().await;
@@ -499,7 +513,7 @@ mod tests {
             client
                 .create("/a", "x", CreateMode::Persistent)
                 .await
-                .expect("creates");
+                .expect("create succeeds");
         });
     }
 }

@@ -50,7 +50,7 @@ mod tests {
                 let client = sim.connect().await;
                 let _held = claims.then(|| client.claim("office"));
                 let made = client.create("/a", "", CreateMode::Persistent).await;
-                made.expect("creates");
+                made.expect("create succeeds");
             });
             outcome.history
         };

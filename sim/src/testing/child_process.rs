@@ -1,7 +1,7 @@
 //! Child processes that run a test's own code. Each one executes the test binary again, and reports
 //! its claims on stdout.
 
-use super::seeds::variable;
+use super::seeds::env_var;
 use std::cell::Cell;
 use std::error::Error;
 use std::future::Future;
@@ -74,12 +74,12 @@ pub struct Process(());
 impl Process {
     /// Returns the connection string, such as `s1:2181,s2:2181,s3:2181`.
     pub fn servers(&self) -> String {
-        variable(SERVERS).unwrap_or_default()
+        env_var(SERVERS).unwrap_or_default()
     }
 
     /// Returns the name of this process, such as `process-1`.
     pub fn name(&self) -> String {
-        variable(NAME).unwrap_or_default()
+        env_var(NAME).unwrap_or_default()
     }
 
     /// Claims `what` until the result is dropped. The test fails if two processes hold the same

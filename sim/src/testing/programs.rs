@@ -8,7 +8,7 @@ mod properties;
 
 use super::reporter::Reporter;
 use super::search::search;
-use super::seeds::{Seeds, choose_seeds, variable};
+use super::seeds::{Seeds, choose_seeds, env_var};
 use super::{Setup, ensemble};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -75,6 +75,7 @@ impl Setup {
 pub struct Programs {
     setup: Setup,
     specs: Vec<ProgramSpec>,
+    /// The resources that must have a holder after the faults end.
     held: Vec<HeldInCalm>,
     patterns: PatternBudget,
     seeds: Vec<u64>,
@@ -145,7 +146,7 @@ impl Programs {
         Fut: Future<Output = Result<(), Box<dyn Error + Send + Sync>>>,
     {
         let call_index = CALL_COUNT.replace(CALL_COUNT.get() + 1);
-        if variable(PROCESS).is_some_and(|mine| mine == call_index.to_string()) {
+        if env_var(PROCESS).is_some_and(|mine| mine == call_index.to_string()) {
             run_process(code);
         }
         let claims = ClaimSpec {
@@ -165,6 +166,7 @@ impl Programs {
         programs
     }
 
+    /// Returns the program that was added last.
     fn last(&mut self) -> &mut ProgramSpec {
         let last = self.specs.last_mut();
         last.expect("no program to configure: call `start` or `processes` first")
@@ -235,6 +237,7 @@ impl Programs {
         self.lapse(Lapse::WithSession)
     }
 
+    /// Sets the condition that ends the last claim without a release.
     fn lapse(mut self, lapse: Lapse) -> Programs {
         let claim = self.last().claims.last_mut();
         claim
@@ -270,18 +273,18 @@ impl Programs {
     ///
     /// # Panics
     /// If a run does not pass. The message has the first failing seed, its last events and the
-    /// command that reproduces it. Also if there are several runs and no output line in any of them
-    /// matches a pattern of [`claims`](Self::claims), or a property examines nothing in any of
-    /// them.
+    /// command that reproduces it. With several seeds, it also panics if a pattern of
+    /// [`claims`](Self::claims) never matches or a property never examines anything.
     #[track_caller]
     pub fn run(self) {
         // A child process passes here on its way to a later `processes` call in the same test.
-        if variable(PROCESS).is_some() {
+        if env_var(PROCESS).is_some() {
             return;
         }
         self.run_seeds(choose_seeds(self.seeds.iter().copied()));
     }
 
+    /// Validates the configuration and runs the seeds. Panics in the same cases as [`Self::run`].
     #[track_caller]
     fn run_seeds(&self, wanted: Seeds) {
         assert!(
@@ -293,8 +296,8 @@ impl Programs {
             names.len() <= PROCESSES_MAX,
             "the programs and their copies exceed the limit of {PROCESSES_MAX} processes"
         );
-        for (call_index, name) in names.iter().enumerate() {
-            let is_new = !names[..call_index].contains(name);
+        for (index, name) in names.iter().enumerate() {
+            let is_new = !names[..index].contains(name);
             assert!(
                 is_new,
                 "duplicate program name \"{name}\"\nhint: rename one with `named`"
@@ -351,9 +354,9 @@ impl Programs {
     /// Runs the test with one seed, and returns the outcome instead of panicking on a failure.
     pub fn outcome(&self, seed: u64) -> RunOutcome {
         let (profile, mut plan) = (&self.setup.profile, self.setup.plan.clone());
-        let of_programs = draw_host_faults(seed, profile, &plan, &self.specs);
+        let program_faults = draw_host_faults(seed, profile, &plan, &self.specs);
         plan.faults.extend(crate::draw_faults(seed, profile, &plan));
-        plan.faults.extend(of_programs);
+        plan.faults.extend(program_faults);
         let options = RunOptions::default();
         let specs = self.specs.clone();
         let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held);
@@ -376,8 +379,8 @@ impl Programs {
             for _ in 0..threads.min(seeds.len()) {
                 scope.spawn(|| {
                     loop {
-                        let call_index = next.fetch_add(1, Ordering::Relaxed);
-                        let Some(seed) = seeds.get(call_index) else {
+                        let index = next.fetch_add(1, Ordering::Relaxed);
+                        let Some(seed) = seeds.get(index) else {
                             return;
                         };
                         let outcome = reporter.run_with_hosts(*seed, || self.outcome(*seed));
@@ -391,8 +394,8 @@ impl Programs {
                         // Later seeds no longer matter, and the earlier ones have already started.
                         next.store(seeds.len(), Ordering::Relaxed);
                         let mut failed = failed.lock().expect("the mutex is not poisoned");
-                        let first = failed.take().filter(|(first, ..)| *first < call_index);
-                        *failed = first.or(Some((call_index, *seed, Box::new(outcome))));
+                        let first = failed.take().filter(|(first, ..)| *first < index);
+                        *failed = first.or(Some((index, *seed, Box::new(outcome))));
                         return;
                     }
                 });
@@ -407,11 +410,12 @@ impl Programs {
 struct Unexercised {
     claims: Unclaimed,
     properties: Vec<PropertyCheck>,
-    /// The total hits of each coverage mark. Only those of SDK assertions can have none.
+    /// The total hits of each coverage mark. Only the mark of an SDK assertion can have zero hits.
     marks: BTreeMap<String, u64>,
 }
 
 impl Unexercised {
+    /// Removes the claims and properties that this run exercised, and counts its marks.
     fn see(&mut self, outcome: &RunOutcome) {
         for reached in &outcome.report.reached {
             *self.marks.entry(reached.mark.clone()).or_default() += reached.count;
@@ -421,6 +425,7 @@ impl Unexercised {
             .retain(|check| check.is_idle(&outcome.report));
     }
 
+    /// Describes the first unexercised claim or property, if there is one.
     fn complaint(&self) -> Option<String> {
         let of_property = || self.properties.first().map(PropertyCheck::complaint);
         self.claims.complaint().or_else(of_property)
@@ -431,11 +436,11 @@ impl Unexercised {
 fn is_relevant(names: &[String], report: &RunReport, line: &TimelineEntry) -> bool {
     let end_ms = report.violation.as_ref().map(|found| found.at_ms);
     let is_before = end_ms.is_none_or(|end_ms| line.at.as_ms() <= end_ms);
-    let is_of_harness = ["prints: ", "prints: running 1 test"]
+    let is_harness_output = ["prints: ", "prints: running 1 test"]
         .iter()
         .any(|suffix| line.what.ends_with(suffix));
     let is_about = |name: &String| line.who == *name || line.text().contains(name.as_str());
-    is_before && line.topic != Topic::Turn && !is_of_harness && names.iter().any(is_about)
+    is_before && line.topic != Topic::Turn && !is_harness_output && names.iter().any(is_about)
 }
 
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
@@ -445,8 +450,8 @@ mod tests {
     use std::thread::sleep;
     use zabsim_simulator::panics;
 
-    /// Each process waits for its number of seconds in `begin`, then holds the claim for two
-    /// seconds.
+    /// Returns a test of two processes. Each sleeps for its entry of `begin`, in seconds, and then
+    /// holds the claim for two seconds.
     fn claim_leadership(begin: [u64; 2]) -> Programs {
         programs()
             .faults("calm", Duration::from_secs(10))
@@ -536,7 +541,8 @@ mod tests {
         };
         let failure = |test: Programs| panics::caught(AssertUnwindSafe(|| test.run()));
         shell("exit 0").run();
-        let message = failure(shell("echo no luck; exit 3")).expect_err("it has failed");
+        let message =
+            failure(shell("echo no luck; exit 3")).expect_err("a nonzero exit code fails the test");
         assert!(
             message.contains("worker failed with exit code 3"),
             "{message}"

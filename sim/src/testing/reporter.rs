@@ -1,7 +1,7 @@
 //! A test's output: failure messages, saved runs, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
-use super::seeds::{SEED, variable};
+use super::seeds::{SEED_VARIABLE, env_var};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -142,7 +142,7 @@ impl Reporter {
     pub(super) fn run_with_hosts(&self, seed: u64, run: impl FnOnce() -> RunOutcome) -> RunOutcome {
         let (outcome, captured) = Capture::default().host_activity().during(run);
         let activity = captured.host_activity;
-        if variable(SEED).is_some()
+        if env_var(SEED_VARIABLE).is_some()
             && let Some(why) = self.explain_divergence(seed, &outcome.report, &activity)
         {
             self.warn(why.trim_end());
@@ -357,7 +357,7 @@ mod tests {
     #[test]
     #[ignore = "runs as a child process of the next test"]
     fn a_program_searches_its_input() {
-        let input = variable("INPUT").expect("the parent sets INPUT");
+        let input = env_var("INPUT").expect("the parent sets INPUT");
         crate::programs()
             .without_zookeeper()
             .faults("calm", std::time::Duration::from_secs(1))
@@ -375,7 +375,7 @@ mod tests {
             fs::write(&input, contents).expect("the directory is writable");
             let output = std::process::Command::new(&program)
                 .args(["--exact", "--ignored", test])
-                .env(SEED, "1")
+                .env(SEED_VARIABLE, "1")
                 .env("INPUT", &input)
                 .output()
                 .expect("the test starts");

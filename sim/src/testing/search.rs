@@ -16,15 +16,16 @@ use zabsim_types::run::Verdict;
 /// A prepared run that any worker thread can execute.
 pub(super) type Job<'a> = Box<dyn FnOnce() -> RunOutcome + Send + 'a>;
 
-/// The results so far. `kinds` has the number of runs and the lowest failing seed of each
-/// fingerprint.
+/// The results of the runs that have finished.
 #[derive(Default)]
-struct Found {
+struct SearchResults {
     runs: u64,
+    /// For each fingerprint, the number of failed runs and the failure with the lowest seed.
     kinds: Lookup<Fingerprint, (u64, Failure)>,
 }
 
-/// Executes the runs, which `begin` prepares in the order of their seeds. Returns their number.
+/// Executes the job that `prepare_job` returns for each seed, until the seeds or the wall-clock
+/// `time` run out. Returns the number of runs.
 ///
 /// # Panics
 /// If a run fails. The message has one line for each distinct failure, then the first in full.
@@ -32,17 +33,17 @@ pub(super) fn search<'a>(
     seeds: RangeInclusive<u64>,
     time: Option<Duration>,
     reporter: &Reporter,
-    mut begin: impl FnMut(u64) -> Job<'a>,
+    mut prepare_job: impl FnMut(u64) -> Job<'a>,
 ) -> u64 {
     let started = wall::now();
-    let found = Mutex::new(Found::default());
+    let results = Mutex::new(SearchResults::default());
     let workers = std::thread::available_parallelism().map_or(1, |cores| cores.get());
     std::thread::scope(|scope| {
         // Idle workers pull jobs from a shared channel, so a slow run delays no other.
         let (sender, receiver) = sync_channel::<(u64, Job<'a>)>(0);
         let receiver = std::sync::Arc::new(Mutex::new(receiver));
         for _ in 0..workers {
-            let (receiver, found) = (receiver.clone(), &found);
+            let (receiver, results) = (receiver.clone(), &results);
             scope.spawn(move || {
                 loop {
                     let next = receiver
@@ -52,8 +53,8 @@ pub(super) fn search<'a>(
                     let Ok((seed, job)) = next else { return };
                     // Run before locking, or the runs would be serialized.
                     let outcome = job();
-                    let mut found = found.lock().unwrap_or_else(PoisonError::into_inner);
-                    found.take(seed, &outcome, reporter);
+                    let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
+                    results.add_run(seed, &outcome, reporter);
                     // A repeated failure is not saved, so free its activity here.
                     reporter.take_activity(seed);
                 }
@@ -62,19 +63,19 @@ pub(super) fn search<'a>(
         for (index, seed) in seeds.enumerate() {
             // The first seed always runs, because a test without runs could not fail.
             let is_over = index > 0 && time.is_some_and(|time| started.elapsed() >= time);
-            if is_over || sender.send((seed, begin(seed))).is_err() {
+            if is_over || sender.send((seed, prepare_job(seed))).is_err() {
                 break;
             }
         }
     });
-    found
+    results
         .into_inner()
         .unwrap_or_else(PoisonError::into_inner)
         .conclude(reporter)
 }
 
-impl Found {
-    fn take(&mut self, seed: u64, outcome: &RunOutcome, reporter: &Reporter) {
+impl SearchResults {
+    fn add_run(&mut self, seed: u64, outcome: &RunOutcome, reporter: &Reporter) {
         self.runs += 1;
         if outcome.report.verdict == Verdict::Pass {
             reporter.warn_once(outcome);
@@ -105,6 +106,7 @@ impl Found {
         }
     }
 
+    /// Returns the number of runs if all passed, and panics with the failures otherwise.
     fn conclude(self, reporter: &Reporter) -> u64 {
         let mut kinds: Vec<(u64, Failure)> =
             self.kinds.into_order().map(|(_, kind)| kind).collect();
@@ -142,18 +144,21 @@ mod tests {
     /// Multiples of three fail in one way, and multiples of five in another.
     async fn test(seed: u64, sim: Sim) {
         let client = sim.connect().await;
-        let made = client.create("/a", "", CreateMode::Persistent).await;
-        made.expect("creates");
+        let created = client.create("/a", "", CreateMode::Persistent).await;
+        created.expect("create succeeds");
         assert!(!seed.is_multiple_of(3), "a multiple of three");
         assert!(!seed.is_multiple_of(5), "one of five");
     }
 
-    fn searched(seeds: RangeInclusive<u64>) -> Result<(), String> {
+    fn run_search(seeds: RangeInclusive<u64>) -> Result<(), String> {
         let reporter = Reporter::of_this_test(|_, _| true);
-        let begin = |seed| -> Job<'static> {
+        let prepare_job = |seed| -> Job<'static> {
             Box::new(move || ensemble(1).outcome(seed, move |sim| test(seed, sim)))
         };
-        panics::caught(AssertUnwindSafe(|| search(seeds, None, &reporter, begin))).map(drop)
+        panics::caught(AssertUnwindSafe(|| {
+            search(seeds, None, &reporter, prepare_job)
+        }))
+        .map(drop)
     }
 
     #[test]
@@ -167,8 +172,8 @@ mod tests {
 
     #[test]
     fn each_distinct_failure_is_reported_once() {
-        assert_eq!(searched(1..=2), Ok(()));
-        let message = searched(1..=10).expect_err("multiples are among them");
+        assert_eq!(run_search(1..=2), Ok(()));
+        let message = run_search(1..=10).expect_err("multiples of three and five fail");
         assert!(
             message.contains("2 distinct failures in 10 runs:\nseed 3: the test panicked: "),
             "{message}"
@@ -195,8 +200,8 @@ mod tests {
                 let mut count = begun.lock().expect("the mutex is not poisoned");
                 *count += 1;
                 changed.notify_all();
-                let patience = Duration::from_secs(60);
-                let waited = changed.wait_timeout_while(count, patience, |count| *count < 2);
+                let timeout = Duration::from_secs(60);
+                let waited = changed.wait_timeout_while(count, timeout, |count| *count < 2);
                 let (count, _) = waited.expect("the mutex is not poisoned");
                 assert_eq!(*count, 2, "the other run has not started");
                 drop(count);

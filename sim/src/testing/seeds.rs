@@ -6,12 +6,13 @@ use zabsim_simulator::{parse_seed, parse_seeds};
 use zabsim_types::text::parse_duration;
 
 /// Selects a single seed.
-pub(super) const SEED: &str = "ZABSIM_SEED";
+pub(super) const SEED_VARIABLE: &str = "ZABSIM_SEED";
 /// Selects a range of seeds to search.
-const SEEDS: &str = "ZABSIM_SEEDS";
+const SEEDS_VARIABLE: &str = "ZABSIM_SEEDS";
 /// Limits the wall-clock duration of a search.
-const FOR: &str = "ZABSIM_FOR";
+const DURATION_VARIABLE: &str = "ZABSIM_FOR";
 
+/// The seeds that a test runs.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) enum Seeds {
     /// Run these seeds, and stop at the first failure.
@@ -28,7 +29,11 @@ pub(super) enum Seeds {
 /// # Panics
 /// If there are no seeds, or a variable has an invalid value.
 pub(super) fn choose_seeds(own: impl IntoIterator<Item = u64>) -> Seeds {
-    match parse_overrides(variable(SEED), variable(SEEDS), variable(FOR)) {
+    match parse_overrides(
+        env_var(SEED_VARIABLE),
+        env_var(SEEDS_VARIABLE),
+        env_var(DURATION_VARIABLE),
+    ) {
         Ok(Some(seeds)) => seeds,
         Err(why) => panic!("{why}"),
         Ok(None) => {
@@ -43,20 +48,21 @@ pub(super) fn choose_seeds(own: impl IntoIterator<Item = u64>) -> Seeds {
     }
 }
 
+/// Parses the values of the three environment variables. Returns `None` if none is set.
 fn parse_overrides(
     seed: Option<String>,
     seeds: Option<String>,
     time: Option<String>,
 ) -> Result<Option<Seeds>, String> {
     if let Some(text) = seed {
-        let seed = parse_seed(&text).map_err(|why| format!("{SEED}: {why}"))?;
+        let seed = parse_seed(&text).map_err(|why| format!("{SEED_VARIABLE}: {why}"))?;
         return Ok(Some(Seeds::List(vec![seed])));
     }
     if seeds.is_none() && time.is_none() {
         return Ok(None);
     }
     let seeds = match seeds {
-        Some(text) => parse_seeds(&text).map_err(|why| format!("{SEEDS}: {why}"))?,
+        Some(text) => parse_seeds(&text).map_err(|why| format!("{SEEDS_VARIABLE}: {why}"))?,
         None => 1..=u64::MAX,
     };
     let time = match time {
@@ -64,7 +70,7 @@ fn parse_overrides(
             Some(us @ 1..) => Some(Duration::from_micros(us)),
             _ => {
                 return Err(format!(
-                    "{FOR}: invalid duration \"{text}\"\n\
+                    "{DURATION_VARIABLE}: invalid duration \"{text}\"\n\
                      hint: use a positive integer and a unit (ms, s, m or h), as in 8h"
                 ));
             }
@@ -78,7 +84,7 @@ fn parse_overrides(
     clippy::disallowed_methods,
     reason = "the environment is read before a run, never during one"
 )]
-pub(super) fn variable(name: &str) -> Option<String> {
+pub(super) fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 

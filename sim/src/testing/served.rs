@@ -33,7 +33,7 @@ pub fn serve() -> Served {
 /// # Panics
 /// If `zabsim serve` cannot be started.
 pub fn serve_with(options: &[&str]) -> Served {
-    let program = program();
+    let program = zabsim_command();
     let dir = unused_dir();
     let started = Command::new(&program)
         .args(["serve", "--port", "0", "--json", "--until-stdin-closes"])
@@ -82,7 +82,7 @@ const PROGRAM: &str = "ZABSIM";
     clippy::disallowed_methods,
     reason = "the environment is read before a run, never during one"
 )]
-fn program() -> PathBuf {
+fn zabsim_command() -> PathBuf {
     std::env::var(PROGRAM).map_or_else(|_| "zabsim".into(), PathBuf::from)
 }
 
@@ -100,7 +100,9 @@ fn unused_dir() -> PathBuf {
 pub struct Served {
     process: Child,
     dir: PathBuf,
+    /// The connection string for clients.
     connect: String,
+    /// The address of the control API.
     control: String,
     /// Whether the ensemble started, and so has a verdict to request on drop.
     is_started: bool,
@@ -133,6 +135,7 @@ impl Served {
         self.control(&format!("release {what} {who}"));
     }
 
+    /// Posts a command to the control API and returns the JSON response.
     fn request(&self, command: &str) -> Value {
         let send = || {
             let mut socket = TcpStream::connect(&self.control)?;

@@ -31,6 +31,7 @@ struct Clients<'a, 'w> {
 }
 
 impl<'a, 'w> Clients<'a, 'w> {
+    /// Advances virtual time until all servers are serving.
     fn new(live: &'a mut Live<'w>) -> Clients<'a, 'w> {
         while !live.all_serve() {
             let next = live.next_at().expect("there is an election");
@@ -43,7 +44,8 @@ impl<'a, 'w> Clients<'a, 'w> {
         }
     }
 
-    fn wait(&mut self, ms: u64) {
+    /// Advances virtual time, and collects the frames and closed connections.
+    fn advance_ms(&mut self, ms: u64) {
         let until = self.live.now().plus(ms * 1_000);
         self.live.advance(until);
         let mut outputs = Vec::new();
@@ -66,19 +68,20 @@ impl<'a, 'w> Clients<'a, 'w> {
 
     /// Waits 100 ms and returns the frames that a connection received since the previous call.
     fn receive(&mut self, id: ConnectionId) -> Vec<ServerFrame> {
-        self.wait(100);
+        self.advance_ms(100);
         self.received.remove(&id).unwrap_or_default()
     }
 
+    /// Sends a request and returns its result.
     fn call(&mut self, id: ConnectionId, xid: i32, op: Op) -> Result<Reply, ErrorCode> {
         self.send_frame(id, request(xid, op));
         match self.receive(id).pop() {
             Some(ServerFrame::Reply {
-                xid: answered,
+                xid: reply_xid,
                 result,
                 ..
             }) => {
-                assert_eq!(answered, Xid(xid), "the reply has the client's xid");
+                assert_eq!(reply_xid, Xid(xid), "the reply has the client's xid");
                 result
             }
             other => panic!("expected a reply, found {other:?}"),
@@ -92,7 +95,7 @@ impl<'a, 'w> Clients<'a, 'w> {
         session: Option<&ConnectReply>,
     ) -> (ConnectionId, ConnectReply) {
         let id = self.live.open(Time::ZERO, ServerId(server));
-        self.send_frame(id, connect(session));
+        self.send_frame(id, connect_frame(session));
         match self.receive(id).pop() {
             Some(ServerFrame::Connected(reply)) => (id, reply),
             other => panic!("expected a reply, found {other:?}"),
@@ -100,7 +103,7 @@ impl<'a, 'w> Clients<'a, 'w> {
     }
 }
 
-fn connect(session: Option<&ConnectReply>) -> ClientFrame {
+fn connect_frame(session: Option<&ConnectReply>) -> ClientFrame {
     ClientFrame::Connect(ConnectRequest {
         last_zxid_seen: Zxid::ZERO,
         timeout_ms: 10_000,
@@ -139,8 +142,8 @@ fn write(path: &str) -> Op {
     }
 }
 
-/// Runs the clients of `drive`, then replays the run from its recorded inputs.
-fn served(drive: impl FnOnce(&mut Clients<'_, '_>) + Send + 'static) -> RunOutcome {
+/// Runs the clients of `drive`, and asserts that replaying the recorded inputs gives the same run.
+fn run_and_replay(drive: impl FnOnce(&mut Clients<'_, '_>) + Send + 'static) -> RunOutcome {
     let (plan, options) = (Plan::of(3, 0), RunOptions::default());
     let outcome = run_live(
         &plan,
@@ -163,11 +166,12 @@ fn served(drive: impl FnOnce(&mut Clients<'_, '_>) + Send + 'static) -> RunOutco
     outcome
 }
 
-fn passes(outcome: &RunOutcome) {
+fn assert_passes(outcome: &RunOutcome) {
     let report = &outcome.report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.violation);
 }
 
+/// Returns the number of items that a check examined.
 fn examined(outcome: &RunOutcome, check: &str) -> u64 {
     let mut checks = outcome.report.checks.iter();
     checks
@@ -178,7 +182,7 @@ fn examined(outcome: &RunOutcome, check: &str) -> u64 {
 /// The basic case: two clients and a watch, verified by the history checks.
 #[test]
 fn external_clients_are_checked_and_replayed() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (one, _) = clients.connect(1, None);
         let (two, _) = clients.connect(2, None);
         let created = clients.call(one, 1, create("/a", CreateMode::Persistent));
@@ -198,10 +202,10 @@ fn external_clients_are_checked_and_replayed() {
         );
         let closed = clients.call(one, 3, Op::CloseSession);
         assert_eq!(closed, Ok(Reply::Closed));
-        clients.wait(1);
+        clients.advance_ms(1);
         assert_eq!(clients.closed, [one]);
     });
-    passes(&outcome);
+    assert_passes(&outcome);
     assert_eq!(outcome.report.client_ops.ok, 4);
     for check in [
         "linearizable-writes",
@@ -215,7 +219,7 @@ fn external_clients_are_checked_and_replayed() {
 
 #[test]
 fn server_clocks_start_at_the_configured_time() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (one, _) = clients.connect(1, None);
         clients
             .call(one, 1, create("/a", CreateMode::Persistent))
@@ -227,12 +231,12 @@ fn server_clocks_start_at_the_configured_time() {
         let since_ms = stat.ctime - 1_700_000_000_000;
         assert!((-1_000..10_000).contains(&since_ms), "{since_ms} ms");
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 #[test]
 fn invalid_faults_are_rejected_before_injection() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let target = |server| Target::Server(ServerId(server));
         let flap = |us| Action::Flap {
             between: target(1),
@@ -243,21 +247,21 @@ fn invalid_faults_are_rejected_before_injection() {
         let pause = |server| Action::Pause {
             target: target(server),
         };
-        let reported = |action, lasts| clients.live.validate(&action, lasts);
-        assert_eq!(reported(pause(3), Some(Duration::from_secs(1))), Ok(()));
-        assert_eq!(reported(flap(1_000), None), Ok(()));
-        assert!(reported(pause(9), None).is_err_and(|why| why.contains("s9")));
-        assert!(reported(flap(0), None).is_err());
-        assert!(reported(pause(1), Some(Duration::ZERO)).is_err());
+        let validate = |action, lasts| clients.live.validate(&action, lasts);
+        assert_eq!(validate(pause(3), Some(Duration::from_secs(1))), Ok(()));
+        assert_eq!(validate(flap(1_000), None), Ok(()));
+        assert!(validate(pause(9), None).is_err_and(|why| why.contains("s9")));
+        assert!(validate(flap(0), None).is_err());
+        assert!(validate(pause(1), Some(Duration::ZERO)).is_err());
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 #[test]
 fn a_run_without_external_clients_is_unchanged() {
     let mut plan = Plan::of(3, 0);
     plan.safety_us = 5_000_000;
-    let alone = run(&plan, 7, Vec::new(), RunOptions::default());
+    let plain = run(&plan, 7, Vec::new(), RunOptions::default());
     let settings = ExternalSettings {
         link_us: (0, 0),
         session_timeout_ms: None,
@@ -265,7 +269,7 @@ fn a_run_without_external_clients_is_unchanged() {
         first_configuration: None,
         record_bytes_max: 1 << 20,
     };
-    let parallel = run_live(
+    let live_run = run_live(
         &plan,
         7,
         Vec::new(),
@@ -275,16 +279,16 @@ fn a_run_without_external_clients_is_unchanged() {
             live.advance(Time(5_000_000));
         },
     );
-    assert_eq!(alone.report.trace_hash, parallel.report.trace_hash);
-    assert!(alone.inputs.is_none() && parallel.inputs.is_some());
+    assert_eq!(plain.report.trace_hash, live_run.report.trace_hash);
+    assert!(plain.inputs.is_none() && live_run.inputs.is_some());
 }
 
-/// The Java client sends such early requests when it uses Netty.
+/// With Netty, the Java client sends requests before the handshake has completed.
 #[test]
 fn early_requests_wait_for_the_session() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let id = clients.live.open(Time::ZERO, ServerId(1));
-        clients.send_frame(id, connect(None));
+        clients.send_frame(id, connect_frame(None));
         clients.send_frame(id, request(1, create("/a", CreateMode::Ephemeral)));
         clients.send_frame(id, ClientFrame::Ping);
         let received = clients.receive(id);
@@ -300,31 +304,33 @@ fn early_requests_wait_for_the_session() {
             "{received:?}"
         );
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 /// Watches survive a reconnect only if the client sends them again, which kazoo does not.
 #[test]
 fn watches_survive_if_the_client_restores_them() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (other, _) = clients.connect(1, None);
         clients
             .call(other, 1, create("/a", CreateMode::Persistent))
-            .expect("creates");
+            .expect("create succeeds");
         clients
             .call(other, 2, create("/b", CreateMode::Persistent))
-            .expect("creates");
-        let (names, named) = clients.connect(2, None);
-        let (forgets, forgot) = clients.connect(2, None);
-        for id in [names, forgets] {
-            clients.call(id, 1, read("/a")).expect("reads");
-            clients.call(id, 2, read("/b")).expect("reads");
+            .expect("create succeeds");
+        let (restoring, restoring_session) = clients.connect(2, None);
+        let (not_restoring, not_restoring_session) = clients.connect(2, None);
+        for id in [restoring, not_restoring] {
+            clients.call(id, 1, read("/a")).expect("the read succeeds");
+            clients.call(id, 2, read("/b")).expect("the read succeeds");
             clients.live.input(Time::ZERO, ExternalInput::Close(id));
         }
-        clients.call(other, 3, write("/a")).expect("sets");
-        let (names, _) = clients.connect(3, Some(&named));
+        clients
+            .call(other, 3, write("/a"))
+            .expect("setData succeeds");
+        let (restoring, _) = clients.connect(3, Some(&restoring_session));
         clients.send_frame(
-            names,
+            restoring,
             ClientFrame::SetWatches {
                 relative: Zxid::new(1, 5),
                 data: vec!["/a".into(), "/b".into()],
@@ -334,7 +340,7 @@ fn watches_survive_if_the_client_restores_them() {
                 recursive: Vec::new(),
             },
         );
-        let received = clients.receive(names);
+        let received = clients.receive(restoring);
         assert!(
             matches!(
                 &received[..],
@@ -343,13 +349,17 @@ fn watches_survive_if_the_client_restores_them() {
             ),
             "{received:?}"
         );
-        let (forgets, _) = clients.connect(3, Some(&forgot));
-        clients.call(forgets, 1, read("/a")).expect("reads");
-        clients.call(other, 4, write("/b")).expect("sets");
-        assert_eq!(clients.receive(names).len(), 1, "the watch on /b fires");
-        assert_eq!(clients.receive(forgets), [], "no watch fires");
+        let (not_restoring, _) = clients.connect(3, Some(&not_restoring_session));
+        clients
+            .call(not_restoring, 1, read("/a"))
+            .expect("the read succeeds");
+        clients
+            .call(other, 4, write("/b"))
+            .expect("setData succeeds");
+        assert_eq!(clients.receive(restoring).len(), 1, "the watch on /b fires");
+        assert_eq!(clients.receive(not_restoring), [], "no watch fires");
     });
-    passes(&outcome);
+    assert_passes(&outcome);
     let reattached = |event: &&HistoryEvent| {
         matches!(
             event.kind,
@@ -368,35 +378,35 @@ fn watches_survive_if_the_client_restores_them() {
 /// Credentials belong to a connection, so a client must authenticate again after a reconnect.
 #[test]
 fn credentials_do_not_survive_a_reconnect() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (id, session) = clients.connect(1, None);
-        let prove = || Op::AddAuth {
+        let add_auth = || Op::AddAuth {
             scheme: "digest".into(),
             auth: "me:secret".into(),
         };
-        clients.call(id, -4, prove()).expect("it is accepted");
+        clients.call(id, -4, add_auth()).expect("addAuth succeeds");
         let mut guarded = create("/mine", CreateMode::Persistent);
         if let Op::Create { acl, .. } = &mut guarded {
             *acl = Acl::one(Perms::ALL, "auth", "");
         }
-        clients.call(id, 1, guarded).expect("creates");
+        clients.call(id, 1, guarded).expect("create succeeds");
         clients
             .call(id, 2, read("/mine"))
             .expect("access is granted");
         clients.live.input(Time::ZERO, ExternalInput::Close(id));
         let (id, _) = clients.connect(1, Some(&session));
         assert_eq!(clients.call(id, 1, read("/mine")), Err(ErrorCode::NoAuth));
-        clients.call(id, -4, prove()).expect("it is accepted");
+        clients.call(id, -4, add_auth()).expect("addAuth succeeds");
         clients
             .call(id, 2, read("/mine"))
             .expect("access is granted again");
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 #[test]
 fn an_unknown_session_is_rejected_without_a_violation() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (_, session) = clients.connect(1, None);
         let of_another_run = ConnectReply {
             session: SessionId(0x7777),
@@ -409,23 +419,23 @@ fn an_unknown_session_is_rejected_without_a_violation() {
         for session in [of_another_run, wrong_password] {
             let (id, refused) = clients.connect(2, Some(&session));
             assert_eq!((refused.timeout_ms, refused.session), (0, SessionId::NONE));
-            clients.wait(1);
+            clients.advance_ms(1);
             assert!(clients.closed.contains(&id));
         }
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 /// If a session resumes on a second connection, writes on the first no longer succeed.
 #[test]
 fn a_session_on_two_connections_belongs_to_the_newer_one() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (old, session) = clients.connect(1, None);
         clients
             .call(old, 1, create("/a", CreateMode::Ephemeral))
-            .expect("creates");
+            .expect("create succeeds");
         let (new, _) = clients.connect(2, Some(&session));
-        clients.call(new, 1, write("/a")).expect("sets");
+        clients.call(new, 1, write("/a")).expect("setData succeeds");
         assert!(
             clients.call(old, 2, read("/a")).is_ok(),
             "reads still succeed"
@@ -439,27 +449,27 @@ fn a_session_on_two_connections_belongs_to_the_newer_one() {
         );
         clients
             .call(new, 2, Op::CloseSession)
-            .expect("it has the session");
+            .expect("the new connection owns the session");
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 /// An idle client's session expires, and the client is notified when it reconnects.
 #[test]
 fn an_idle_session_expires() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (id, session) = clients.connect(1, None);
         clients
             .call(id, 1, create("/e", CreateMode::Ephemeral))
-            .expect("creates");
-        clients.wait(12_000);
+            .expect("create succeeds");
+        clients.advance_ms(12_000);
         assert_eq!(clients.closed, [id]);
         let (_, reported) = clients.connect(2, Some(&session));
         assert_eq!(reported.timeout_ms, 0);
         let (other, _) = clients.connect(2, None);
         assert_eq!(clients.call(other, 1, read("/e")), Err(ErrorCode::NoNode));
     });
-    passes(&outcome);
+    assert_passes(&outcome);
     let expired = |event: &HistoryEvent| {
         let change = SessionChange::Expired;
         event.kind == HistoryKind::Session { change }
@@ -469,7 +479,7 @@ fn an_idle_session_expires() {
 
 #[test]
 fn a_requested_fault_is_part_of_the_run() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let leads_first = clients.live.leader() == Some(ServerId(1));
         let server = if leads_first { 2 } else { 1 };
         let (id, session) = clients.connect(server, None);
@@ -485,18 +495,20 @@ fn a_requested_fault_is_part_of_the_run() {
             reported.is_some_and(|reported| reported.is_ok_and(|did| did.contains("crashes"))),
             "the result describes the fault"
         );
-        clients.wait(5_000);
+        clients.advance_ms(5_000);
         assert_eq!(clients.closed, [id], "its server has lost the leader");
         let (id, _) = clients.connect(server, Some(&session));
         clients
             .call(id, 9, create("/after", CreateMode::Persistent))
             .expect("there is a new leader");
     });
-    passes(&outcome);
+    assert_passes(&outcome);
     assert_eq!(outcome.report.faults.len(), 1);
     assert_eq!(outcome.report.elections, 2);
 }
 
+/// Makes a claim, or releases it if `end` is `None`. Returns the simulator's confirmation, or
+/// `None` if it refused.
 fn claim(clients: &mut Clients<'_, '_>, who: &str, end: Option<ClaimEnd>) -> Option<String> {
     let claim = ExternalInput::Claim {
         what: "office".into(),
@@ -511,7 +523,7 @@ fn claim(clients: &mut Clients<'_, '_>, who: &str, end: Option<ClaimEnd>) -> Opt
 #[test]
 fn a_claim_gets_its_requested_grace_period() {
     let run = |grace_us| {
-        served(move |clients| {
+        run_and_replay(move |clients| {
             let (_, one) = clients.connect(1, None);
             let claim = |who: &str, end, grace_us| ExternalInput::Claim {
                 what: "office".into(),
@@ -524,28 +536,28 @@ fn a_claim_gets_its_requested_grace_period() {
             clients.live.input(Time::ZERO, first);
             let expire = ExternalInput::Expire(one.session);
             clients.live.input(Time::ZERO, expire);
-            clients.wait(200);
+            clients.advance_ms(200);
             clients.live.input(Time::ZERO, claim("two", by_word, None));
-            clients.wait(200);
+            clients.advance_ms(200);
             clients.live.input(Time::ZERO, claim("one", None, None));
         })
     };
     assert_eq!(
         run(None).report.verdict,
         Verdict::Fail,
-        "the 100 ms have passed"
+        "the default grace period of 100 ms has passed"
     );
-    passes(&run(Some(1_000_000)));
+    assert_passes(&run(Some(1_000_000)));
 }
 
 #[test]
 fn overlapping_claims_are_reported_with_their_times() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let done = claim(clients, "one", Some(ClaimEnd::ByWord));
         assert_eq!(done.as_deref(), Some("one holds \"office\""));
-        clients.wait(1_000);
+        clients.advance_ms(1_000);
         claim(clients, "two", Some(ClaimEnd::ByWord));
-        clients.wait(500);
+        clients.advance_ms(500);
         assert!(claim(clients, "one", None).is_some());
         assert_eq!(
             claim(clients, "one", None),
@@ -566,19 +578,23 @@ fn overlapping_claims_are_reported_with_their_times() {
 /// A claim ends with its session, even before the claimant is notified.
 #[test]
 fn a_claim_ends_with_its_session() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (_, one) = clients.connect(1, None);
         claim(clients, "one", Some(ClaimEnd::WithSession(one.session)));
         clients
             .live
             .input(Time::ZERO, ExternalInput::Expire(one.session));
-        clients.wait(200);
+        clients.advance_ms(200);
         claim(clients, "two", Some(ClaimEnd::After(1_000_000)));
-        clients.wait(1_001);
+        clients.advance_ms(1_001);
         claim(clients, "three", Some(ClaimEnd::ByWord));
-        assert_eq!(claim(clients, "one", None), None, "it ended by itself");
+        assert_eq!(
+            claim(clients, "one", None),
+            None,
+            "the claim ended with its session"
+        );
     });
-    passes(&outcome);
+    assert_passes(&outcome);
     let checks = &outcome.report.checks;
     let check = checks.iter().find(|check| check.name == "one-holder");
     assert_eq!(check.expect("the check ran").examined, 3);
@@ -587,19 +603,21 @@ fn a_claim_ends_with_its_session() {
 /// The cost of checking one test of a suite does not depend on the tests before it.
 #[test]
 fn finished_sessions_are_not_checked_again() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let mut examined = Vec::new();
         for turn in 1..=3 {
             let (id, _) = clients.connect(turn, None);
             let path = format!("/{turn}");
             clients
                 .call(id, 1, create(&path, CreateMode::Persistent))
-                .expect("creates");
-            clients.call(id, 2, read(&path)).expect("reads");
+                .expect("create succeeds");
+            clients.call(id, 2, read(&path)).expect("the read succeeds");
             let (reports, is_over) = clients.live.judge(Time::ZERO);
             assert!(!is_over, "a session is still open");
             examined.push(reports.iter().map(|report| report.examined).sum::<u64>());
-            clients.call(id, 3, Op::CloseSession).expect("closes");
+            clients
+                .call(id, 3, Op::CloseSession)
+                .expect("the session closes");
             let (reports, is_over) = clients.live.judge(Time::ZERO);
             assert!(
                 is_over && reports.iter().all(|report| report.ok()),
@@ -608,13 +626,14 @@ fn finished_sessions_are_not_checked_again() {
         }
         assert_eq!(examined, [examined[0]; 3]);
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
-/// The simulator recognizes the client by its session before the request reaches a server.
+/// The simulator identifies a reconnecting client by its session ID, before the connect request
+/// reaches a server.
 #[test]
 fn a_stall_survives_a_reconnect() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (_, session) = clients.connect(1, None);
         let stalled = vec![1];
         let stall = ExternalInput::Fault(Action::ClientStall { clients: stalled }, None);
@@ -624,7 +643,7 @@ fn a_stall_survives_a_reconnect() {
             Some(Ok("withholds responses from c1".to_string()))
         );
         let again = clients.live.open(Time::ZERO, ServerId(2));
-        clients.send_frame(again, connect(Some(&session)));
+        clients.send_frame(again, connect_frame(Some(&session)));
         assert_eq!(clients.receive(again), []);
         let (_, other) = clients.connect(2, None);
         assert_ne!(other.session, session.session);
@@ -635,13 +654,13 @@ fn a_stall_survives_a_reconnect() {
             [ServerFrame::Connected(_)]
         ));
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 /// A reconnecting client frees a slot. The next client to use it must count as a new client.
 #[test]
-fn a_fault_of_all_clients_affects_new_ones() {
-    let outcome = served(|clients| {
+fn a_fault_on_all_clients_also_affects_new_clients() {
+    let outcome = run_and_replay(|clients| {
         let (first, session) = clients.connect(1, None);
         clients.live.input(Time::ZERO, ExternalInput::Close(first));
         clients.connect(2, Some(&session));
@@ -654,37 +673,37 @@ fn a_fault_of_all_clients_affects_new_ones() {
             clients.live.input(Time::ZERO, fault);
             for server in [1, 3] {
                 let newcomer = clients.live.open(Time::ZERO, ServerId(server));
-                clients.send_frame(newcomer, connect(None));
-                clients.wait(500);
+                clients.send_frame(newcomer, connect_frame(None));
+                clients.advance_ms(500);
                 assert_eq!(clients.receive(newcomer), []);
             }
             let heal = ExternalInput::Fault(Action::Heal, None);
             clients.live.input(Time::ZERO, heal);
-            clients.wait(2_000);
+            clients.advance_ms(2_000);
             clients.connect(3, None);
         }
     });
-    passes(&outcome);
+    assert_passes(&outcome);
 }
 
 /// The recording grows until the run ends, so its size limit ends the run, even with requests in
 /// flight.
 #[test]
 fn a_full_recording_ends_the_run() {
-    let outcome = served(|clients| {
+    let outcome = run_and_replay(|clients| {
         let (id, _) = clients.connect(1, None);
         let mut large = create("/large", CreateMode::Persistent);
         if let Op::Create { data, .. } = &mut large {
             *data = Some(vec![7; 20_000].into());
         }
-        clients.call(id, 1, large).expect("creates");
+        clients.call(id, 1, large).expect("create succeeds");
         for xid in 2..100 {
             clients.send_frame(id, request(xid, read("/large")));
         }
         assert!(clients.receive(id).len() < 20, "most requests get no reply");
         assert!(clients.live.is_over());
     });
-    passes(&outcome);
+    assert_passes(&outcome);
     assert!(outcome.report.client_ops.unknown > 50);
     let mut timeline = outcome.report.timeline.iter();
     assert!(timeline.any(|line| line.what.contains("recording reaches its limit of 1 MiB")));
@@ -702,7 +721,7 @@ fn clients_can_be_served_after_the_recording_is_full() {
                 return;
             }
             clients.send_frame(id, request(xid, node(xid)));
-            clients.wait(10);
+            clients.advance_ms(10);
         }
         let replies = clients.receive(id);
         assert_eq!(replies.len(), 3_999, "every request gets a reply");
@@ -732,7 +751,7 @@ fn clients_can_be_served_after_the_recording_is_full() {
         ] {
             clients.live.input(Time::ZERO, input);
         }
-        clients.wait(100);
+        clients.advance_ms(100);
         let (other, _) = clients.connect(2, None);
         clients
             .live
@@ -741,10 +760,10 @@ fn clients_can_be_served_after_the_recording_is_full() {
         assert!(clients.live.open_sessions().len() == 1 && clients.live.is_calm());
     }
     let (full, record) = std::sync::mpsc::channel();
-    let run = |outlives: bool| {
+    let run = |continues_when_full: bool| {
         let full = full.clone();
         let drive = move |live: &mut Live<'_>| {
-            if outlives {
+            if continues_when_full {
                 live.outlive_record(move |recorded| {
                     full.send(recorded).expect("the receiver is alive")
                 });
@@ -754,14 +773,17 @@ fn clients_can_be_served_after_the_recording_is_full() {
         let options = RunOptions::default();
         run_live(&Plan::of(3, 0), 1, Vec::new(), options, SETTINGS, drive)
     };
-    let (outlived, ended) = (run(true), run(false));
-    assert!(outlived.report.violation.is_none());
+    let (continued, ended) = (run(true), run(false));
+    assert!(continued.report.violation.is_none());
     assert!(
-        outlived.history.len() < 10,
+        continued.history.len() < 10,
         "only the final events are recorded"
     );
     let recorded = record.try_recv().expect("the recording reached its limit");
-    assert!(record.try_recv().is_err(), "once");
+    assert!(
+        record.try_recv().is_err(),
+        "the limit is reported only once"
+    );
     assert_eq!(Some(&recorded), ended.inputs.as_ref());
     let again = run_recorded(
         &Plan::of(3, 0),
@@ -771,5 +793,5 @@ fn clients_can_be_served_after_the_recording_is_full() {
         recorded,
     );
     assert_eq!(again.report.trace_hash, ended.report.trace_hash);
-    passes(&again);
+    assert_passes(&again);
 }

@@ -26,7 +26,7 @@ fn plan(voters: u8, clients: u32) -> Plan {
     plan
 }
 
-/// Each client creates its own nodes and increments a shared counter.
+/// Returns programs that repeatedly create a new node and read it back.
 fn writers(clients: u32) -> Vec<Program> {
     (0..clients)
         .map(|_| {
@@ -53,7 +53,7 @@ fn writers(clients: u32) -> Vec<Program> {
         .collect()
 }
 
-fn show(outcome: &RunOutcome) -> String {
+fn describe_run(outcome: &RunOutcome) -> String {
     let report = &outcome.report;
     let timeline: Vec<String> = report
         .timeline
@@ -77,8 +77,13 @@ fn show(outcome: &RunOutcome) -> String {
 #[test]
 fn three_servers_elect_a_leader_and_serve() {
     let outcome = zabsim::run(&plan(3, 3), 1, writers(3), RunOptions::default());
-    println!("{}", show(&outcome));
-    assert_eq!(outcome.report.verdict, Verdict::Pass, "{}", show(&outcome));
+    println!("{}", describe_run(&outcome));
+    assert_eq!(
+        outcome.report.verdict,
+        Verdict::Pass,
+        "{}",
+        describe_run(&outcome)
+    );
     assert!(outcome.report.client_ops.ok > 500);
 }
 
@@ -126,7 +131,12 @@ fn locks_and_elections_hold_under_faults() {
             contenders(3),
             RunOptions::default(),
         );
-        assert_eq!(outcome.report.verdict, Verdict::Pass, "{}", show(&outcome));
+        assert_eq!(
+            outcome.report.verdict,
+            Verdict::Pass,
+            "{}",
+            describe_run(&outcome)
+        );
         for name in [
             "mutual-exclusion",
             "fencing",
@@ -150,7 +160,7 @@ fn plan_with_faults(seed: u64) -> Plan {
     plan
 }
 
-fn hash(seed: u64, runtime: Runtime) -> (String, u64) {
+fn trace_hash_and_events(seed: u64, runtime: Runtime) -> (String, u64) {
     let options = RunOptions {
         runtime,
         ..RunOptions::default()
@@ -163,22 +173,24 @@ fn hash(seed: u64, runtime: Runtime) -> (String, u64) {
 #[test]
 fn a_run_is_a_function_of_its_plan_and_its_seed() {
     let seeds = 1..=3;
-    let alone: Vec<_> = seeds
+    let sequential: Vec<_> = seeds
         .clone()
-        .map(|seed| hash(seed, Runtime::default()))
+        .map(|seed| trace_hash_and_events(seed, Runtime::default()))
         .collect();
-    assert_ne!(alone[0], alone[1]);
+    assert_ne!(sequential[0], sequential[1]);
     let parallel: Vec<_> = seeds
         .clone()
-        .map(|seed| std::thread::spawn(move || hash(seed, Runtime::default())))
+        .map(|seed| std::thread::spawn(move || trace_hash_and_events(seed, Runtime::default())))
         .collect();
     let parallel: Vec<_> = parallel
         .into_iter()
         .map(|thread| thread.join().expect("no panic"))
         .collect();
-    assert_eq!(alone, parallel);
-    let bare: Vec<_> = seeds.map(|seed| hash(seed, Runtime::Bare)).collect();
-    assert_eq!(alone, bare);
+    assert_eq!(sequential, parallel);
+    let bare: Vec<_> = seeds
+        .map(|seed| trace_hash_and_events(seed, Runtime::Bare))
+        .collect();
+    assert_eq!(sequential, bare);
 }
 
 /// Every kind of fault can be injected and reverted.
@@ -332,7 +344,7 @@ fn every_fault_fires_and_the_ensemble_recovers() {
             report.verdict,
             Verdict::Pass,
             "{action:?}\n{}",
-            show(&outcome)
+            describe_run(&outcome)
         );
         assert!(report.untriggered.is_empty(), "{action:?} never fired");
         // A mark is a step of the script and does not count as a fault.
@@ -341,9 +353,13 @@ fn every_fault_fires_and_the_ensemble_recovers() {
         assert!(
             report.faults.len() >= faults,
             "{action:?}\n{}",
-            show(&outcome)
+            describe_run(&outcome)
         );
-        assert!(report.client_ops.ok > 300, "{action:?}\n{}", show(&outcome));
+        assert!(
+            report.client_ops.ok > 300,
+            "{action:?}\n{}",
+            describe_run(&outcome)
+        );
     }
 }
 
@@ -375,14 +391,19 @@ fn a_script_waits_for_a_protocol_event() {
         ..RunOptions::default()
     };
     let outcome = zabsim::run(&plan, 1, writers(2), options);
-    assert_eq!(outcome.report.verdict, Verdict::Pass, "{}", show(&outcome));
+    assert_eq!(
+        outcome.report.verdict,
+        Verdict::Pass,
+        "{}",
+        describe_run(&outcome)
+    );
     assert!(outcome.report.untriggered.is_empty());
-    let lines = outcome.trace.expect("kept").lines;
+    let lines = outcome.trace.expect("keep_trace is set").lines;
     let at = |what: &str, from: usize| {
         from + lines[from..]
             .iter()
             .position(|line| line.what.contains(what))
-            .expect("in the trace")
+            .expect("the trace contains the event")
     };
     let fault_at = at("fault learner dies at NEWLEADER", 0);
     let crash_at = at("crashes", fault_at + 1);
@@ -394,7 +415,7 @@ fn a_script_waits_for_a_protocol_event() {
 
 /// Servers that stay unavailable after fault injection ends must not block the others.
 #[test]
-fn servers_left_broken_do_not_hold_the_others_up() {
+fn a_leader_that_stays_down_does_not_block_the_others() {
     let mut plan = plan(3, 2);
     plan.leave_broken = true;
     plan.safety_us = 5_000_000;
@@ -409,7 +430,12 @@ fn servers_left_broken_do_not_hold_the_others_up() {
         lasts_us: Some(60_000_000),
     }];
     let outcome = zabsim::run(&plan, 1, writers(2), RunOptions::default());
-    assert_eq!(outcome.report.verdict, Verdict::Pass, "{}", show(&outcome));
+    assert_eq!(
+        outcome.report.verdict,
+        Verdict::Pass,
+        "{}",
+        describe_run(&outcome)
+    );
     let stays = |entry: &TimelineEntry| entry.text() == "stays unavailable";
     assert!(outcome.report.timeline.iter().any(stays));
     assert_eq!(outcome.report.elections, 2);
@@ -426,7 +452,11 @@ fn a_program_that_panics_is_a_crash() {
     });
     let outcome = zabsim::run(&plan(3, 1), 1, vec![program], RunOptions::default());
     assert_eq!(outcome.report.verdict, Verdict::Crashed);
-    let message = outcome.report.violation.expect("a reason").message;
+    let message = outcome
+        .report
+        .violation
+        .expect("the run has a violation")
+        .message;
     assert!(
         message.contains("c1 panicked: the account does not add up"),
         "{message}"
@@ -442,7 +472,7 @@ fn fault_at(label: &str, at_ms: u64, action: Action) -> Fault {
     }
 }
 
-fn reported(outcome: &RunOutcome, words: &str) -> bool {
+fn timeline_contains(outcome: &RunOutcome, words: &str) -> bool {
     let mut timeline = outcome.report.timeline.iter();
     timeline.any(|line| line.text().contains(words))
 }
@@ -460,7 +490,7 @@ fn skipped_damage_does_not_count_as_applied() {
     ];
     let outcome = zabsim::run(&plan, 1, writers(1), RunOptions::default());
     let report = &outcome.report;
-    assert_eq!(report.verdict, Verdict::Pass, "{}", show(&outcome));
+    assert_eq!(report.verdict, Verdict::Pass, "{}", describe_run(&outcome));
     let applied: Vec<&str> = report.faults.iter().map(|f| f.what.as_str()).collect();
     assert_eq!(applied, ["wipes the disk of s1"]);
     assert_eq!(report.refused.len(), 1, "{:?}", report.refused);
@@ -471,7 +501,10 @@ fn skipped_damage_does_not_count_as_applied() {
             .reason
             .contains("would exceed the ensemble's fault tolerance")
     );
-    assert!(reported(&outcome, "two is skipped: s2: would exceed"));
+    assert!(timeline_contains(
+        &outcome,
+        "two is skipped: s2: would exceed"
+    ));
 }
 
 /// A fault without a target reports when it was due, and counts as untriggered.
@@ -494,17 +527,17 @@ fn a_fault_without_a_target_is_reported() {
     ];
     let outcome = zabsim::run(&plan, 1, writers(1), RunOptions::default());
     let report = &outcome.report;
-    assert_eq!(report.verdict, Verdict::Pass, "{}", show(&outcome));
+    assert_eq!(report.verdict, Verdict::Pass, "{}", describe_run(&outcome));
     assert!(
-        reported(&outcome, "(due at 0.100s, but had no target then)"),
+        timeline_contains(&outcome, "(due at 0.100s, but had no target then)"),
         "{}",
-        show(&outcome)
+        describe_run(&outcome)
     );
-    assert!(reported(
+    assert!(timeline_contains(
         &outcome,
         "nobody never found a target (due at 8.000s)"
     ));
-    assert!(reported(
+    assert!(timeline_contains(
         &outcome,
         "rot was not injected because s1 never went down"
     ));
@@ -512,9 +545,9 @@ fn a_fault_without_a_target_is_reported() {
     assert_eq!(report.faults.len(), 1, "{:?}", report.faults);
 }
 
-/// This includes servers that would otherwise restart automatically.
+/// With `leave_broken`, crashed servers stay down even if they were due to restart.
 #[test]
-fn a_minority_that_stays_down_does_not_hold_the_rest_up() {
+fn a_minority_that_stays_down_does_not_block_the_others() {
     let mut plan = plan(5, 3);
     plan.leave_broken = true;
     plan.safety_us = 5_000_000;
@@ -531,7 +564,12 @@ fn a_minority_that_stays_down_does_not_hold_the_rest_up() {
     plan.faults = vec![crash];
     for seed in 1..=3 {
         let outcome = zabsim::run(&plan, seed, writers(3), RunOptions::default());
-        assert_eq!(outcome.report.verdict, Verdict::Pass, "{}", show(&outcome));
+        assert_eq!(
+            outcome.report.verdict,
+            Verdict::Pass,
+            "{}",
+            describe_run(&outcome)
+        );
         let timeline = &outcome.report.timeline;
         let stays = |entry: &&TimelineEntry| entry.text() == "stays unavailable";
         let dead: Vec<&str> = timeline
@@ -539,12 +577,12 @@ fn a_minority_that_stays_down_does_not_hold_the_rest_up() {
             .filter(stays)
             .map(|e| e.who.as_str())
             .collect();
-        assert_eq!(dead.len(), 2, "{}", show(&outcome));
+        assert_eq!(dead.len(), 2, "{}", describe_run(&outcome));
         let late = timeline.iter().filter(|line| line.at > Time(4_000_000));
-        let back = late.filter(|line| {
+        let recoveries = late.filter(|line| {
             line.text().contains("recovers from disk") && dead.contains(&line.who.as_str())
         });
-        assert_eq!(back.count(), 0, "{}", show(&outcome));
+        assert_eq!(recoveries.count(), 0, "{}", describe_run(&outcome));
     }
 }
 
@@ -562,7 +600,7 @@ impl Future for BusyLoop {
 
 /// A program that prevents virtual time from advancing ends the run with an explanation.
 #[test]
-fn a_program_that_lets_no_time_pass_is_stuck() {
+fn a_program_that_never_blocks_is_stuck() {
     type Endless = fn(zabsim::ProgramContext) -> zabsim::BoxFuture;
     let cases: [(Endless, &str); 3] = [
         (
@@ -599,8 +637,17 @@ fn a_program_that_lets_no_time_pass_is_stuck() {
                 ..RunOptions::default()
             };
             let outcome = zabsim::run(&plan(3, 1), 1, vec![Box::new(program)], options);
-            assert_eq!(outcome.report.verdict, Verdict::Stuck, "{}", show(&outcome));
-            let message = outcome.report.violation.expect("a reason").message;
+            assert_eq!(
+                outcome.report.verdict,
+                Verdict::Stuck,
+                "{}",
+                describe_run(&outcome)
+            );
+            let message = outcome
+                .report
+                .violation
+                .expect("the run has a violation")
+                .message;
             assert!(message.contains(why), "{message}");
         }
     }

@@ -1,4 +1,4 @@
-//! User code that is built on `madsim::time`, `madsim::rand` and `madsim::task`.
+//! Tests of user code that is built on `madsim::time`, `madsim::rand` and `madsim::task`.
 #![allow(
     clippy::disallowed_methods,
     reason = "`Instant` reads madsim's clock here"
@@ -13,11 +13,12 @@ use zabsim::Sim;
 use zabsim::types::CreateMode;
 use zabsim::types::run::Verdict;
 
-/// What one run of [`observe`] depends on.
+/// The task order, delays and writes recorded by one run of [`observe`].
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Observed {
     /// The order in which tasks that were ready together first ran.
     start_order: Vec<u32>,
+    /// The random delay of each task, in `start_order`.
     delays_ms: Vec<u64>,
     /// For each write: the task, the node's name and the time on madsim's clock.
     writes: Vec<(u32, String, Duration)>,
@@ -68,6 +69,7 @@ fn randomness_and_scheduling_vary_by_seed() {
     assert_eq!((delays.len(), orders.len()), (4, 4));
 }
 
+/// Asserts that madsim's clock and virtual time measure each sleep alike, to about 1 ms.
 async fn compare_clocks(sim: Sim) {
     for ms in [1, 7, 333, 20_000] {
         let before = sim.now();

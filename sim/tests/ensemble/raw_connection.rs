@@ -8,24 +8,25 @@ use zabsim_types::{
     Zxid,
 };
 
-fn connect(of: Option<&ConnectReply>, password: [u8; 16]) -> ClientFrame {
+fn connect_frame(resumed: Option<&ConnectReply>, password: [u8; 16]) -> ClientFrame {
     ClientFrame::Connect(ConnectRequest {
         last_zxid_seen: Zxid::ZERO,
         timeout_ms: 5_000,
-        session: of.map_or(SessionId::NONE, |of| of.session),
+        session: resumed.map_or(SessionId::NONE, |resumed| resumed.session),
         password,
         read_only: false,
     })
 }
 
-/// Opens a session, sends a request, and then violates the protocol.
+/// Opens a session and sends a request. Then resumes the session, first with a wrong password and
+/// then with the right one.
 #[test]
 fn raw_frames_are_sent_and_received() {
     ensemble(3).check([1, 2], |sim| async move {
         // Wait until the followers also serve.
         sim.sleep(Duration::from_secs(1)).await;
         let connection = sim.raw_connection(1).await;
-        connection.send(connect(None, [0; 16]));
+        connection.send(connect_frame(None, [0; 16]));
         let Some(ServerFrame::Connected(session)) = connection.next().await else {
             panic!("the connection was not accepted");
         };
@@ -37,15 +38,15 @@ fn raw_frames_are_sent_and_received() {
         let absent = Err(ErrorCode::NoNode);
         assert!(matches!(&reply, Some(ServerFrame::Reply { result, .. }) if *result == absent));
 
-        let thief = sim.raw_connection(2).await;
-        thief.send(connect(Some(&session), [0; 16]));
-        let refused = thief.next().await;
+        let wrong_password = sim.raw_connection(2).await;
+        wrong_password.send(connect_frame(Some(&session), [0; 16]));
+        let refused = wrong_password.next().await;
         assert!(matches!(&refused, Some(ServerFrame::Connected(reply)) if reply.timeout_ms == 0));
-        assert!(thief.next().await.is_none() && thief.is_closed());
+        assert!(wrong_password.next().await.is_none() && wrong_password.is_closed());
         assert!(connection.try_next().is_none() && !connection.is_closed());
 
         let owner = sim.raw_connection(2).await;
-        owner.send(connect(Some(&session), session.password));
+        owner.send(connect_frame(Some(&session), session.password));
         assert!(matches!(
             owner.next().await,
             Some(ServerFrame::Connected(_))
@@ -69,11 +70,11 @@ fn a_raw_connection_disables_the_history_checks() {
     let outcome = ensemble(3).outcome(1, |sim| async move {
         sim.sleep(Duration::from_secs(1)).await;
         let connection = sim.raw_connection(1).await;
-        connection.send(connect(None, [0; 16]));
+        connection.send(connect_frame(None, [0; 16]));
         connection
             .next()
             .await
-            .expect("the connection was not accepted");
+            .expect("the server accepts the connection");
         let op = Op::Create {
             path: "/a".into(),
             data: None,

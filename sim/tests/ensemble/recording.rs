@@ -80,12 +80,9 @@ fn recording() -> Recording {
 
 #[test]
 fn recording_does_not_change_a_run() {
-    let (plain, run_with_recording) = (run_with_recording(false), run_with_recording(true));
+    let (plain, recorded) = (run_with_recording(false), run_with_recording(true));
     assert_eq!(plain.report.verdict, Verdict::Pass);
-    assert_eq!(
-        plain.report.trace_hash,
-        run_with_recording.report.trace_hash
-    );
+    assert_eq!(plain.report.trace_hash, recorded.report.trace_hash);
     assert!(plain.picture.is_none());
 }
 
@@ -93,24 +90,27 @@ fn recording_does_not_change_a_run() {
 fn causes_precede_their_effects() {
     let recording = recording();
     let mut caused = 0;
-    for (place, step) in recording.steps.iter().enumerate() {
+    for (index, step) in recording.steps.iter().enumerate() {
         if let Some(cause) = step.cause {
             caused += 1;
-            assert!((cause as usize) < place, "{place}: {step:?}");
+            assert!((cause as usize) < index, "{index}: {step:?}");
             let cause = &recording.steps[cause as usize];
             assert!(cause.at <= step.at);
             if let StepInput::Message(message) = step.input {
                 let message = &recording.messages[message as usize];
                 assert_eq!((cause.lane, step.lane), (message.from, message.to));
-                assert_eq!(message.received, Some(place as u32));
+                assert_eq!(message.received, Some(index as u32));
             }
         }
     }
-    let known = caused * 100 / recording.steps.len();
-    assert!(known >= 99, "only {known}% of the steps have a cause");
+    let percent_caused = caused * 100 / recording.steps.len();
+    assert!(
+        percent_caused >= 99,
+        "only {percent_caused}% of the steps have a cause"
+    );
 }
 
-/// Each received message matches a sent one in kind, recipient and content.
+/// The chain of causes leads from a write's reply, through the quorum, back to its request.
 #[test]
 fn a_write_can_be_followed_from_the_client_to_the_quorum_and_back() {
     let recording = recording();
@@ -123,12 +123,12 @@ fn a_write_can_be_followed_from_the_client_to_the_quorum_and_back() {
         .expect("a write succeeds");
     let mut step = write.ended;
     let mut received = Vec::new();
-    while let Some(place) = step {
-        let here = &recording.steps[place as usize];
+    while let Some(index) = step {
+        let here = &recording.steps[index as usize];
         if let StepInput::Message(message) = here.input {
             received.push(recording.messages[message as usize].kind.to_string());
         }
-        if Some(place) == write.asked {
+        if Some(index) == write.asked {
             break;
         }
         step = here.cause;
@@ -160,8 +160,8 @@ fn partitions_and_crashes_last_as_long_as_their_faults() {
     );
     // One server is cut off from two others, in both directions.
     assert_eq!(recording.cuts.len(), 4);
-    for way in &recording.cuts {
-        assert_eq!((way.since, way.until), (cut.since, cut.until));
+    for direction in &recording.cuts {
+        assert_eq!((direction.since, direction.until), (cut.since, cut.until));
     }
     let s2 = Lane::Server(ServerId(2));
     assert_eq!(crash.lanes, [s2]);

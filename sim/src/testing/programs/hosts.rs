@@ -74,8 +74,8 @@ impl Programs {
         self.host(|host| host.protected = true)
     }
 
-    /// Sets the level of these hints about the program's use of ZooKeeper. By default, they warn.
-    /// `hints(Hint::ALL, HintLevel::Error)` fails the test on any of them.
+    /// Sets the level of the given hints, which flag questionable uses of ZooKeeper. By default,
+    /// they warn. `hints(Hint::ALL, HintLevel::Error)` fails the test on any of them.
     pub fn hints(self, hints: &[Hint], level: HintLevel) -> Programs {
         self.host(|host| host.hints.extend(hints.iter().map(|hint| (*hint, level))))
     }
