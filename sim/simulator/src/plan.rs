@@ -65,7 +65,7 @@ pub struct Plan {
     /// Whether faults may destroy more data than any protocol can survive
     /// (`[expect] data_loss = true`).
     pub data_loss_allowed: bool,
-    /// Whether servers that are down or paused stay so after the heal, provided that a quorum
+    /// Whether servers stay down or paused after fault injection ends, provided that a quorum
     /// remains.
     pub leave_broken: bool,
     /// One-based numbers of the clients that accept a read-only server. Empty means all clients, if
@@ -265,7 +265,8 @@ pub struct ScriptedOp {
     pub op: Op,
 }
 
-/// The first call ID of scripted operations, far above the IDs that a program's port assigns.
+/// The first call ID of scripted operations. It is far above the IDs of a client program's own
+/// calls.
 pub(crate) const SCRIPTED: u64 = 1 << 32;
 
 /// Returns the client-local call ID of the operation at index `op` of [`Plan::ops`].
@@ -342,8 +343,9 @@ impl Plan {
         zabsim_server::first_configuration(&quorum_config(self))
     }
 
-    /// Replaces each operation's event trigger with a dependency on a new `Mark` fault that has
-    /// that trigger. The trigger is then counted, and reported if it never fires, like any other.
+    /// Moves each operation's event trigger to a new `Mark` fault, and makes the operation wait for
+    /// that fault. The code for faults then counts the events, and reports a trigger that never
+    /// fires.
     pub(crate) fn with_ops_marked(mut self) -> Plan {
         for (index, op) in self.ops.iter_mut().enumerate() {
             if let Trigger::On { .. } = op.at {

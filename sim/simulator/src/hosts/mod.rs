@@ -34,14 +34,16 @@ pub(crate) struct Hosts {
     /// The time of each host's event in the simulator's queue.
     pub(crate) scheduled: Vec<Option<Time>>,
     pub(crate) network: Network,
-    /// Timeouts that were reported just before their socket's connection attempt.
+    /// Timeout options by (host, socket number), held until the socket's connection attempt is
+    /// reported.
     pub(crate) early_timeouts: Lookup<(HostId, u32), Timeouts>,
-    /// The sockets whose imminent close is a reset.
+    /// The sockets whose next close sends a reset instead of a FIN.
     pub(crate) aborting: LookupSet<(HostId, u32)>,
     pub(crate) programs: programs::Programs,
-    /// What is known about the real servers. It has no servers if they are built in.
+    /// The observed state of the real servers. It is empty in a run with built-in servers.
     pub(crate) ensemble: zookeeper::Observer,
-    /// Declared last, so that it is removed after the processes are killed.
+    /// The parent of the hosts' directories. It is the last field, so that it is removed after the
+    /// processes are killed.
     pub(crate) directory: RunDirectory,
 }
 
@@ -65,6 +67,7 @@ impl Hosts {
         Ok(hosts)
     }
 
+    /// Adds a host, which gets the next ID.
     pub(crate) fn add(&mut self, name: String, address: Ipv4Addr, machine: Option<Host>) {
         self.network.add_host(address);
         self.names.push(name);

@@ -12,7 +12,7 @@ pub struct Row<T> {
     pub keys: &'static [&'static str],
     /// The lines of the fault's documentation.
     pub about: &'static [&'static str],
-    /// The fault's behavior.
+    /// Whether the fault can have a duration, and which servers support it.
     pub properties: Properties,
     /// The fault's kinds in reports, each with an example `[[fault]]` body.
     pub kinds: &'static [(&'static str, &'static str)],
@@ -20,7 +20,7 @@ pub struct Row<T> {
     pub blank: fn() -> T,
 }
 
-/// The behavior of a fault.
+/// Constraints on how a fault can be used.
 #[derive(Clone, Copy)]
 pub struct Properties {
     /// Whether the fault can have a duration, after which it is undone.
@@ -107,6 +107,7 @@ macro_rules! blank_by_default {
 }
 blank_by_default!(bool, u32, i32, u64, (u64, u64), String, Unsynced);
 
+/// Defines a fault enum with its rows and field accessors. `actions.rs` describes the row syntax.
 macro_rules! table {
     (
         $(#[doc = $doc:literal])+

@@ -16,7 +16,7 @@
 //! - Reports count faults by kind. A fault has its first kind unless `faults/kinds.rs` selects a
 //!   more specific one.
 //!
-//! The effects are in `simulator/faults`, and the random templates in `faults/draw`.
+//! The effects are in `simulator/faults`, and the random templates in `faults/generate`.
 
 use super::action_table::{Blank, KeyedField, LASTS, ONCE, Presence, Row, table};
 use super::fields::{Field, Unnamed};
@@ -368,7 +368,7 @@ table! {
 }
 
 table! {
-    /// A fault of unmodified programs. A scenario uses the key of the corresponding client fault,
+    /// A fault in unmodified programs. A scenario uses the key of the corresponding client fault,
     /// with program names instead of client numbers.
     ProgramFault:
 

@@ -16,7 +16,7 @@ pub struct HostOptions {
     pub setup: Vec<String>,
     /// The programs whose copies must all be ready before this one starts.
     pub after: Vec<String>,
-    /// The sign that the program is ready. With `None`, it is ready once it has started.
+    /// The readiness condition. With `None`, the program is ready once it has started.
     pub ready: Option<Readiness>,
     /// The time allowed for setup and startup, in microseconds. `None` means 120 s.
     pub start_timeout_us: Option<u64>,
@@ -38,8 +38,8 @@ pub struct HostOptions {
     pub user: Option<u32>,
     /// The memory that one process may use, in MiB. `None` means 4,096.
     pub memory_mib: Option<u32>,
-    /// The CPU time that a thread may use between two system calls, and the virtual time for which
-    /// the program may run without blocking, in microseconds. `None` means 2 s.
+    /// The watchdog limit, in microseconds. It bounds both a thread's CPU time between two system
+    /// calls and the virtual time that the program runs without blocking. `None` means 2 s.
     pub watchdog_us: Option<u64>,
     /// Files whose lines count as the program's output. Relative paths start in its directory.
     pub logs: Vec<String>,
@@ -63,7 +63,7 @@ pub enum FileSource {
     Copy(String),
 }
 
-/// The sign that a program has finished starting.
+/// The condition that shows that a program has finished starting.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Readiness {
@@ -121,7 +121,8 @@ impl HostOptions {
             && (self.ready.is_some() || !self.setup.is_empty() || !self.after.is_empty())
     }
 
-    /// Returns the first path of a file or volume that would leave the host's directory.
+    /// Finds the first file or volume whose path leaves the host's directory. Returns its scenario
+    /// key and the path.
     pub(super) fn invalid_path(&self) -> Option<(&'static str, &str)> {
         let is_inside = |path: &str| {
             let mut parts = Path::new(path).components();

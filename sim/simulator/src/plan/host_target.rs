@@ -9,7 +9,7 @@ use zabsim_types::ServerId;
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum HostTarget {
-    /// All copies of the program with this name, or the one copy that has it.
+    /// All copies of the named program, or a single copy if the name is a copy's, such as `db-1`.
     Program(String),
     /// One random copy of the program with this name.
     AnyCopy(String),
@@ -47,9 +47,10 @@ impl fmt::Display for HostTarget {
     }
 }
 
-/// `Target` was released as an exhaustive enum and cannot gain a variant. A host target is stored
-/// as a list of this otherwise invalid marker and the bytes of its text. Only `from` and
-/// `as_hosts` know this encoding.
+/// An otherwise invalid target that marks an encoded [`HostTarget`]. `Target` was released as an
+/// exhaustive enum and cannot gain a variant. A host target is therefore stored as a `Several`
+/// list: this marker, then one entry per byte of its text. Only `from` and `as_hosts` use this
+/// encoding.
 const MARKER: Target = Target::Random(0);
 
 impl From<HostTarget> for Target {

@@ -13,8 +13,9 @@ use zabsim_collections::Lookup;
 use zabsim_properties::Expectation;
 use zabsim_types::text::quoted;
 
-/// `ProgramSpec` was released with only public fields and cannot gain one. Its [`HostOptions`] are
-/// stored as JSON in `environment`, under this name, which no real variable can have.
+/// The key in `ProgramSpec::environment` under which [`HostOptions`] are stored as JSON. No real
+/// variable can have this name. `ProgramSpec` was released with only public fields, so it cannot
+/// gain a field for the options.
 const HOST_OPTIONS: &str = "=host";
 
 /// Maximum number of copies of one program.
@@ -55,8 +56,8 @@ impl ProgramSpec {
         }
         // Names such as `s1` and `c1` are reserved for servers and clients.
         let rest = name.trim_start_matches(|letter: char| letter.is_ascii_lowercase());
-        let is_taken = name.len() - rest.len() <= 1 && rest.chars().all(|c| c.is_ascii_digit());
-        match is_taken || ["fault", "script"].contains(&name) {
+        let is_reserved = name.len() - rest.len() <= 1 && rest.chars().all(|c| c.is_ascii_digit());
+        match is_reserved || ["fault", "script"].contains(&name) {
             true => {
                 let why = "that name is reserved; use a longer one, such as \"scheduler\"";
                 Err(why.to_string())
@@ -173,7 +174,7 @@ pub struct ClaimSpec {
 pub enum Lapse {
     /// A lease: the claim ends after this many microseconds unless it is renewed.
     AfterUs(u64),
-    /// The claim ends with the session that was the program's newest when it made the claim.
+    /// The claim ends with a session: the program's newest one at the time of the claim.
     WithSession,
 }
 
@@ -265,7 +266,7 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             } = expectation
                 && !indexes.contains_key(name.as_str())
             {
-                return Err(invalid("expect", unknown_program(name, programs)));
+                return Err(invalid("expect", unknown_program_message(name, programs)));
             }
         }
         let find = |name: &String| {
@@ -276,7 +277,7 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
                     format!("{name} is a check, which starts last\nhint: remove it from `after`"),
                 ));
             }
-            found.ok_or_else(|| invalid("after", unknown_program(name, programs)))
+            found.ok_or_else(|| invalid("after", unknown_program_message(name, programs)))
         };
         dependencies.push(host.after.iter().map(find).collect::<Result<Vec<_>, _>>()?);
     }
@@ -312,7 +313,7 @@ fn first_blocked(dependencies: &[Vec<usize>]) -> Option<usize> {
     missing.iter().position(|count| *count > 0)
 }
 
-fn unknown_program(name: &str, programs: &[ProgramSpec]) -> String {
+fn unknown_program_message(name: &str, programs: &[ProgramSpec]) -> String {
     let known: Vec<&str> = programs.iter().map(|program| &*program.name).collect();
     let hint = match known.is_empty() {
         true => "add a [[program]]".to_string(),
@@ -344,7 +345,7 @@ pub fn validate_host_targets(
     let problem = |target: &HostTarget| match target {
         HostTarget::Program(name) | HostTarget::AnyCopy(name) => {
             match programs.iter().find(|program| program.is_called(name)) {
-                None => Some(unknown_program(name, programs)),
+                None => Some(unknown_program_message(name, programs)),
                 Some(program) => (affects_machine && program.host().protected).then(|| {
                     format!("{name} is protected\nhint: use a network fault, or remove `protected`")
                 }),

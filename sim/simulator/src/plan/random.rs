@@ -56,7 +56,7 @@ impl Stream {
         (product >> 64) as u64
     }
 
-    /// Samples uniformly from `least..=most`. Consumes no randomness if the bounds are equal.
+    /// Samples uniformly from `min..=max`. Consumes no randomness if the bounds are equal.
     ///
     /// # Panics
     /// Panics if `min` is greater than `max`.
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn each_part_of_the_name_makes_another_stream() {
+    fn seed_purpose_and_index_each_change_the_stream() {
         let first = |seed, purpose, index| Stream::new(seed, purpose, index).next_u64();
         let names = [
             first(1, "disk", 1),
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_keep_within_their_range_and_reach_all_of_it() {
+    fn samples_are_in_range_and_roughly_uniform() {
         let mut stream = Stream::new(1, "test", 0);
         let mut seen = [0u32; 7];
         for _ in 0..7_000 {

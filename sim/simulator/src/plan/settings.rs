@@ -21,6 +21,8 @@ pub struct Setting {
     pub example: &'static [&'static str],
 }
 
+/// Builds a list of [`Setting`]s. Each row has a key, a field accessor, a description and an
+/// optional example after `like`.
 macro_rules! settings {
     ($($key:literal |$plan:ident| $field:ident($($part:expr),+), $about:literal $(like $example:literal)?;)+) => {
         &[$(Setting {
@@ -33,7 +35,7 @@ macro_rules! settings {
 }
 
 /// The upper bound of an otherwise unlimited count.
-const ANY: i64 = u32::MAX as i64;
+const COUNT_MAX: i64 = u32::MAX as i64;
 
 /// The top-level settings of a scenario.
 pub const SETTINGS: &[Setting] = settings! {
@@ -49,7 +51,7 @@ pub const SETTINGS: &[Setting] = settings! {
         "ticks that a learner may take to connect and synchronize";
     "sync_limit" |plan| Number(&mut plan.ensemble.sync_limit, 1..=10_000),
         "ticks without a message before a leader or learner disconnects";
-    "snap_count" |plan| Number(&mut plan.ensemble.snap_count, 2..=ANY),
+    "snap_count" |plan| Number(&mut plan.ensemble.snap_count, 2..=COUNT_MAX),
         "transactions between two snapshots";
     "snap_retain" |plan| Number(&mut plan.ensemble.snap_retain, 3..=1_000),
         "snapshots that a built-in server keeps with their logs (autopurge.snapRetainCount)";
@@ -57,7 +59,7 @@ pub const SETTINGS: &[Setting] = settings! {
         "committed transactions kept in memory, for a DIFF";
     "disk_diff_bytes_max" |plan| Number(&mut plan.ensemble.disk_diff_bytes_max, 0..=1 << 40),
         "maximum bytes of log that a DIFF reads from disk; 0 disables such reads";
-    "counter_max" |plan| Number(&mut plan.ensemble.counter_max, 2..=ANY),
+    "counter_max" |plan| Number(&mut plan.ensemble.counter_max, 2..=COUNT_MAX),
         "transactions per epoch before the zxid counter rolls over";
     "snapshot_chunk_nodes" |plan| Number(&mut plan.ensemble.snapshot_chunk_nodes, 1..=1_000_000),
         "nodes per snapshot chunk";
@@ -72,9 +74,9 @@ pub const SETTINGS: &[Setting] = settings! {
         "epoch of the first leader; from 2147483648, zxids are negative as signed integers";
     "frame_bytes_max" |plan| Number(&mut plan.ensemble.rules.frame_bytes_max, 1_000..=1 << 30),
         "maximum bytes in a request or reply (jute.maxbuffer); a larger one closes the connection";
-    "connections_max" |plan| Number(&mut plan.ensemble.rules.connections_max, 0..=ANY),
+    "connections_max" |plan| Number(&mut plan.ensemble.rules.connections_max, 0..=COUNT_MAX),
         "maximum client connections per server (maxClientCnxns); 0 means unlimited";
-    "outstanding_max" |plan| Number(&mut plan.ensemble.rules.outstanding_max, 1..=ANY),
+    "outstanding_max" |plan| Number(&mut plan.ensemble.rules.outstanding_max, 1..=COUNT_MAX),
         "pending requests at which a server stops reading from their clients";
     "leave_broken" |plan| Flag(&mut plan.leave_broken),
         "whether servers stay down or paused after fault injection ends, provided that a quorum \
@@ -133,8 +135,8 @@ pub struct Ensemble {
     pub init_limit: u32,
     /// Ticks of silence before a leader or learner drops the connection (`syncLimit`).
     pub sync_limit: u32,
-    /// Transactions between snapshots (`snapCount`). Each server samples its own value from (n/2,
-    /// n].
+    /// Transactions between snapshots (`snapCount`). Each server samples its own value from the
+    /// range `(n/2, n]`.
     pub snap_count: u32,
     /// Number of snapshots to retain, along with the logs that follow the oldest.
     pub snap_retain: u32,

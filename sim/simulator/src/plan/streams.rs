@@ -4,7 +4,7 @@
 //! reworded. The names of random faults (`KINDS` in `faults/generate/templates.rs`) and fault
 //! labels are hashed into stream indexes, so they are frozen too.
 
-/// Message latencies. The index is the path.
+/// Message latencies. The index identifies the network path.
 pub(crate) const LINK_LATENCY: &str = "link latency";
 /// Loss and duplication of election messages.
 pub(crate) const ELECTION_LOSS: &str = "election loss";

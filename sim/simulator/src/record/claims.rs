@@ -1,5 +1,6 @@
-//! Timeline entries for claims: who held each resource and for how long, and the overlaps that are
-//! excused because a holder could not have known.
+//! Timeline entries for claims: who held each resource and for how long. They also show the
+//! overlaps that do not count as violations, because a holder could not detect that it had lost its
+//! claim.
 
 use zabsim_collections::Lookup;
 use zabsim_model::checks::excused_overlaps;

@@ -5,8 +5,8 @@
 //! entry, and a lost connection's entry counts the requests that were in flight. At equal times the
 //! simulator's entries come first, so a fault precedes its effects on clients.
 //!
-//! Other operations are omitted, except for deleting the node through which another client holds a
-//! resource, because that lets a third client acquire it.
+//! Unscripted operations are omitted, with one exception: the deletion of another holder's node,
+//! because it lets a third client acquire the resource.
 
 use crate::plan::SCRIPTED;
 use crate::record::operation_text::{describe_op, describe_reply};
@@ -20,12 +20,12 @@ use zabsim_types::{
     ServerId, SessionChange, SessionId, Time, ZPath, Zxid, parent_of,
 };
 
-/// Merges client entries into the simulator's timeline, sorted by time. `dead` lists the clients
-/// that crashed. Entries for a program's clients are attributed to the program.
+/// Merges client entries into the simulator's timeline, sorted by time. Entries for a program's
+/// clients are attributed to the program.
 pub(crate) fn merge(
     mut timeline: Vec<TimelineEntry>,
     history: &[HistoryEvent],
-    dead: &BTreeSet<ProcessId>,
+    crashed_clients: &BTreeSet<ProcessId>,
     programs: &[ProgramLane],
 ) -> Vec<TimelineEntry> {
     let names = programs.iter().flat_map(|program| {
@@ -33,7 +33,7 @@ pub(crate) fn merge(
         clients.map(|client| (*client, program.name.as_str()))
     });
     // A session can outlive the leader that tried to expire it, so rely on what its client saw.
-    let over = history.iter().filter(|event| {
+    let seen_expired = history.iter().filter(|event| {
         let change = &event.kind;
         matches!(
             change,
@@ -42,10 +42,12 @@ pub(crate) fn merge(
             }
         )
     });
-    let over: LookupSet<SessionId> = over.map(|event| event.session).collect();
+    let seen_expired: LookupSet<SessionId> = seen_expired.map(|event| event.session).collect();
     let expired = timeline.iter().filter_map(|line| {
         let session = expired_session(line)?;
-        over.contains(&session).then_some((session, line.at))
+        seen_expired
+            .contains(&session)
+            .then_some((session, line.at))
     });
     let mut builder = TimelineBuilder {
         programs: names.collect(),
@@ -53,7 +55,7 @@ pub(crate) fn merge(
         ..TimelineBuilder::default()
     };
     for event in history {
-        builder.read(event, dead);
+        builder.add_history_event(event, crashed_clients);
     }
     for line in &mut timeline {
         if let Some(session) = expired_session(line)
@@ -61,13 +63,13 @@ pub(crate) fn merge(
         {
             let event = TimelineEvent::LeaderExpiredSession {
                 session,
-                owner: Some(builder.name(*owner)),
-                superseded: builder.is_former(session, line.at),
+                owner: Some(builder.display_name(*owner)),
+                superseded: builder.is_superseded(session, line.at),
             };
             *line = TimelineEntry::new(line.at, line.who.clone(), line.topic, &event);
         }
     }
-    timeline.extend(builder.finished());
+    timeline.extend(builder.entries());
     timeline.compact_sort_by_key(|line| line.at);
     timeline
 }
@@ -88,11 +90,13 @@ struct Line {
     content: Content,
 }
 
+/// The content of a [`Line`]: a typed event or fixed text.
 enum Content {
     Event(TimelineEvent),
     Note(&'static str),
 }
 
+/// Builds the clients' entries in one pass over the history.
 #[derive(Default)]
 struct TimelineBuilder<'a> {
     /// The name of the owning program, for each client that has one.
@@ -111,7 +115,7 @@ struct TimelineBuilder<'a> {
     newest_written: Vec<Zxid>,
     /// The time at which a leader expired each expired session.
     expired: Lookup<SessionId, Time>,
-    /// In-flight checks outside a multi, which no server supports.
+    /// In-flight `check` requests outside a multi, which servers reject.
     checks: LookupSet<CallId>,
     /// In-flight creates and deletes, with their start times.
     changes: Lookup<CallId, (Time, &'a Op)>,
@@ -130,6 +134,7 @@ struct Hold {
     line: usize,
 }
 
+/// A client's state at the current point in the history.
 #[derive(Default)]
 struct Client {
     server: Option<ServerId>,
@@ -141,15 +146,19 @@ struct Client {
     lost: Option<(Time, usize)>,
     /// The last time that requests ended with an unknown outcome, and their number.
     unknown: (Time, u32),
-    /// The client's current locks and terms.
+    /// The client's current locks and leadership terms, by path and fencing token.
     holds: BTreeMap<(ZPath, Zxid), Hold>,
 }
 
 impl<'a> TimelineBuilder<'a> {
-    fn read(&mut self, event: &'a HistoryEvent, dead: &BTreeSet<ProcessId>) {
+    fn add_history_event(
+        &mut self,
+        event: &'a HistoryEvent,
+        crashed_clients: &BTreeSet<ProcessId>,
+    ) {
         let (at, who) = (event.time, event.process);
         match &event.kind {
-            HistoryKind::Invoke { id, request } if is_change(request) => {
+            HistoryKind::Invoke { id, request } if is_create_or_delete(request) => {
                 self.changes.insert(*id, (at, request));
                 if is_scripted(*id) {
                     self.pending.insert(*id, (at, request));
@@ -176,8 +185,8 @@ impl<'a> TimelineBuilder<'a> {
                         .map_or(*zxid, |last| *last.max(zxid));
                     self.newest_written.push(newest);
                 }
-                self.completed(at, who, *id, Some(*zxid), || describe_reply(result));
-                self.changed(who, *id, result);
+                self.add_scripted_result(at, who, *id, Some(*zxid), || describe_reply(result));
+                self.track_create_or_delete(who, *id, result);
             }
             HistoryKind::Fail {
                 id, error, zxid, ..
@@ -186,11 +195,11 @@ impl<'a> TimelineBuilder<'a> {
                 if self.checks.remove(id) && *error == ErrorCode::Unimplemented {
                     self.clients.entry(who).or_default().is_refused = true;
                 }
-                self.completed(at, who, *id, Some(*zxid), || error.to_string());
+                self.add_scripted_result(at, who, *id, Some(*zxid), || error.to_string());
             }
             HistoryKind::Info { id, error, .. } => {
                 self.changes.remove(id);
-                self.completed(at, who, *id, None, || format!("no response, {error}"));
+                self.add_scripted_result(at, who, *id, None, || format!("no response, {error}"));
                 let client = self.clients.entry(who).or_default();
                 if client.unknown.0 != at {
                     client.unknown = (at, 0);
@@ -199,7 +208,8 @@ impl<'a> TimelineBuilder<'a> {
                 if let Some((lost_at, line)) = client.lost
                     && lost_at == at
                 {
-                    self.lines[line].content = Content::Event(client.loss(client.unknown.1));
+                    self.lines[line].content =
+                        Content::Event(client.connection_lost_event(client.unknown.1));
                 }
             }
             HistoryKind::Session { change } => {
@@ -209,18 +219,18 @@ impl<'a> TimelineBuilder<'a> {
                         .or_default()
                         .push((at, event.session));
                 }
-                let crashes = dead.contains(&who);
-                self.session(at, event, change, crashes);
+                let has_crashed = crashed_clients.contains(&who);
+                self.add_session_change(at, event, change, has_crashed);
             }
             HistoryKind::Recipe(step) => {
                 self.clients.entry(who).or_default().session = event.session;
-                self.recipe(at, who, step);
+                self.add_recipe_step(at, who, step);
             }
             // Claims get their own entries in `claims.rs`.
             HistoryKind::Claim(claim) => {
                 let claimant = match who {
                     ProcessId(0) => claim.who.to_string(),
-                    client => self.name(client),
+                    client => self.display_name(client),
                 };
                 match claim.held {
                     true => self.claims.insert((claimant, &claim.what)),
@@ -233,7 +243,7 @@ impl<'a> TimelineBuilder<'a> {
 
     /// Tracks a successful create or delete. An unscripted one is shown only if it takes a resource
     /// from another client.
-    fn changed(&mut self, who: ProcessId, id: CallId, result: &Reply) {
+    fn track_create_or_delete(&mut self, who: ProcessId, id: CallId, result: &Reply) {
         let Some((since, op)) = self.changes.remove(&id) else {
             return;
         };
@@ -251,7 +261,7 @@ impl<'a> TimelineBuilder<'a> {
                     let mut objects = client.holds.keys();
                     objects.any(|(object, _)| object == path)
                 });
-                let creator_name = self.name(creator);
+                let creator_name = self.display_name(creator);
                 let mut claims = self.claims.iter();
                 let claims = claims.any(|(claimant, _)| *claimant == creator_name);
                 if creator != who && !is_scripted(id) && (holds || is_ephemeral && claims) {
@@ -259,20 +269,20 @@ impl<'a> TimelineBuilder<'a> {
                         path: path.to_string(),
                         owner: creator_name,
                     };
-                    self.line(since, who, Topic::RecipeLoss, what);
+                    self.push_event(since, who, Topic::RecipeLoss, what);
                 }
             }
             _ => {}
         }
     }
 
-    fn name(&self, who: ProcessId) -> String {
+    fn display_name(&self, who: ProcessId) -> String {
         let program = self.programs.get(&who);
         program.map_or_else(|| format!("c{}", who.0), |name| name.to_string())
     }
 
     /// Whether the owner of `session` had a newer session by the time `at`.
-    fn is_former(&self, session: SessionId, at: Time) -> bool {
+    fn is_superseded(&self, session: SessionId, at: Time) -> bool {
         let sessions_seen = self.sessions.get(&session).and_then(|owner| {
             let sessions_seen = self.sessions_seen.get(owner)?;
             let first = sessions_seen
@@ -299,13 +309,20 @@ impl<'a> TimelineBuilder<'a> {
         let (_, _, writer, change) = written
             .find(|(at, written, _, change)| *at <= since && *written > zxid && is_seen(change))?;
         let server = self.clients.get(&who)?.server?;
-        let (writer, change) = (self.name(*writer), describe_op(change));
+        let (writer, change) = (self.display_name(*writer), describe_op(change));
         Some(format!(
             "{server} was lagging and had not applied {writer}'s \"{change}\""
         ))
     }
 
-    fn line(&mut self, at: Time, who: ProcessId, topic: Topic, event: TimelineEvent) -> usize {
+    /// Appends an entry and returns its index in `lines`.
+    fn push_event(
+        &mut self,
+        at: Time,
+        who: ProcessId,
+        topic: Topic,
+        event: TimelineEvent,
+    ) -> usize {
         let content = Content::Event(event);
         self.lines.push(Line {
             at,
@@ -316,7 +333,7 @@ impl<'a> TimelineBuilder<'a> {
         self.lines.len() - 1
     }
 
-    fn note(&mut self, at: Time, who: ProcessId, topic: Topic, text: &'static str) {
+    fn push_note(&mut self, at: Time, who: ProcessId, topic: Topic, text: &'static str) {
         let content = Content::Note(text);
         self.lines.push(Line {
             at,
@@ -328,7 +345,7 @@ impl<'a> TimelineBuilder<'a> {
 
     /// Adds the entry for a completed scripted operation. `zxid` is a write's transaction or the
     /// state that a read saw.
-    fn completed(
+    fn add_scripted_result(
         &mut self,
         at: Time,
         who: ProcessId,
@@ -350,11 +367,17 @@ impl<'a> TimelineBuilder<'a> {
                 paths: paths_of(op),
                 summary: what,
             };
-            self.line(at, who, Topic::Operation, event);
+            self.push_event(at, who, Topic::Operation, event);
         }
     }
 
-    fn session(&mut self, at: Time, event: &HistoryEvent, change: &SessionChange, crashes: bool) {
+    fn add_session_change(
+        &mut self,
+        at: Time,
+        event: &HistoryEvent,
+        change: &SessionChange,
+        has_crashed: bool,
+    ) {
         let who = event.process;
         let client = self.clients.entry(who).or_default();
         match change {
@@ -375,7 +398,7 @@ impl<'a> TimelineBuilder<'a> {
                         read_only,
                         after_us,
                     };
-                    self.line(at, who, Topic::Connection, event);
+                    self.push_event(at, who, Topic::Connection, event);
                 } else {
                     let client = self.programs.contains_key(&who).then_some(who);
                     let event = TimelineEvent::SessionOpened {
@@ -384,7 +407,7 @@ impl<'a> TimelineBuilder<'a> {
                         first,
                         client,
                     };
-                    self.line(at, who, Topic::Session, event);
+                    self.push_event(at, who, Topic::Session, event);
                 }
             }
             SessionChange::Disconnected => {
@@ -392,9 +415,9 @@ impl<'a> TimelineBuilder<'a> {
                     (when, count) if when == at => count,
                     _ => 0,
                 };
-                let loss = client.loss(unknown);
-                let line = match crashes {
-                    true => self.line(
+                let loss = client.connection_lost_event(unknown);
+                let line = match has_crashed {
+                    true => self.push_event(
                         at,
                         who,
                         Topic::Death,
@@ -403,10 +426,10 @@ impl<'a> TimelineBuilder<'a> {
                             in_flight: unknown,
                         },
                     ),
-                    false => self.line(at, who, Topic::Connection, loss),
+                    false => self.push_event(at, who, Topic::Connection, loss),
                 };
                 let client = self.clients.entry(who).or_default();
-                if crashes {
+                if has_crashed {
                     for hold in std::mem::take(&mut client.holds).into_values() {
                         self.set_end(hold, HoldEnd::HolderCrashed);
                     }
@@ -419,11 +442,11 @@ impl<'a> TimelineBuilder<'a> {
                 let what = TimelineEvent::SessionExpired {
                     session: event.session,
                 };
-                self.line(at, who, Topic::Expiry, what);
+                self.push_event(at, who, Topic::Expiry, what);
             }
             SessionChange::AuthFailed => {
                 client.lost = None;
-                self.note(
+                self.push_note(
                     at,
                     who,
                     Topic::Session,
@@ -433,13 +456,13 @@ impl<'a> TimelineBuilder<'a> {
             SessionChange::Closed => {
                 client.had_session = true;
                 client.lost = None;
-                self.note(at, who, Topic::Turn, "closes its session");
+                self.push_note(at, who, Topic::Turn, "closes its session");
             }
             SessionChange::WatchesSet { .. } | SessionChange::WatchesNamed(_) => {}
         }
     }
 
-    fn recipe(&mut self, at: Time, who: ProcessId, event: &RecipeEvent) {
+    fn add_recipe_step(&mut self, at: Time, who: ProcessId, event: &RecipeEvent) {
         let object = &event.object;
         let lost = |kind| TimelineEvent::HoldLost {
             kind,
@@ -459,7 +482,7 @@ impl<'a> TimelineBuilder<'a> {
                 if let Some(hold) = self.take_hold(who, (object, token)) {
                     self.set_end(hold, HoldEnd::Lost);
                 }
-                self.line(at, who, Topic::RecipeLoss, lost(HoldKind::Lock));
+                self.push_event(at, who, Topic::RecipeLoss, lost(HoldKind::Lock));
             }
             RecipeStep::FencedWrite {
                 accepted: false, ..
@@ -467,7 +490,7 @@ impl<'a> TimelineBuilder<'a> {
                 let event = TimelineEvent::WriteFenced {
                     object: object.to_string(),
                 };
-                self.line(at, who, Topic::RecipeLoss, event);
+                self.push_event(at, who, Topic::RecipeLoss, event);
             }
             RecipeStep::LeaderElected { term } => {
                 self.begin_hold(at, who, (object, term), HoldKind::Leadership);
@@ -479,7 +502,7 @@ impl<'a> TimelineBuilder<'a> {
                     .get(&who)
                     .is_some_and(|client| client.lost.is_some())
                 {
-                    self.line(at, who, Topic::RecipeLoss, lost(HoldKind::Leadership));
+                    self.push_event(at, who, Topic::RecipeLoss, lost(HoldKind::Leadership));
                 }
             }
             RecipeStep::TookEffect { .. } => {
@@ -487,7 +510,7 @@ impl<'a> TimelineBuilder<'a> {
                     paths: vec![object.to_string()],
                     summary: format!("applies {object}"),
                 };
-                self.line(at, who, Topic::Turn, event);
+                self.push_event(at, who, Topic::Turn, event);
             }
             // Only holds and applied effects appear in the timeline.
             _ => {}
@@ -496,7 +519,7 @@ impl<'a> TimelineBuilder<'a> {
 
     fn begin_hold(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid), kind: HoldKind) {
         let (object, end) = (what.0.to_string(), HoldEnd::EndOfRun);
-        let line = self.line(
+        let line = self.push_event(
             at,
             who,
             Topic::Turn,
@@ -531,8 +554,8 @@ impl<'a> TimelineBuilder<'a> {
         holds.remove(&(what.0.clone(), what.1))
     }
 
-    /// How a hold ends. Others may acquire it once the session expires, whatever the holder
-    /// assumes.
+    /// Returns how a hold ends. `until` is the time of its release, if there is one. An earlier
+    /// session expiry takes precedence, because other clients can then acquire the resource.
     fn end_of(&self, hold: Hold, until: Option<Time>) -> HoldEnd {
         match (self.expired.get(&hold.session), until) {
             (Some(at), until) if until.is_none_or(|until| *at < until) => {
@@ -545,9 +568,9 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    fn finished(&self) -> impl Iterator<Item = TimelineEntry> {
+    fn entries(&self) -> impl Iterator<Item = TimelineEntry> {
         self.lines.iter().map(|line| {
-            let (at, who, topic) = (line.at, self.name(line.who), line.topic);
+            let (at, who, topic) = (line.at, self.display_name(line.who), line.topic);
             match &line.content {
                 Content::Event(event) => TimelineEntry::new(at, who, topic, event),
                 Content::Note(text) => TimelineEntry::note(at, who, topic, text.to_string()),
@@ -557,7 +580,7 @@ impl<'a> TimelineBuilder<'a> {
 }
 
 impl Client {
-    fn loss(&self, in_flight: u32) -> TimelineEvent {
+    fn connection_lost_event(&self, in_flight: u32) -> TimelineEvent {
         TimelineEvent::ConnectionLost {
             server: self.server,
             in_flight,
@@ -575,13 +598,13 @@ pub(crate) fn paths_of(op: &Op) -> Vec<String> {
 }
 
 /// Whether `op` is a create or delete outside a multi.
-fn is_change(op: &Op) -> bool {
+fn is_create_or_delete(op: &Op) -> bool {
     matches!(op, Op::Create { .. } | Op::Delete { .. })
 }
 
 /// Whether `op` is visible to a read of the node or of its parent's children.
 fn changes_data(op: &Op) -> bool {
-    is_change(op) || matches!(op, Op::SetData { .. })
+    is_create_or_delete(op) || matches!(op, Op::SetData { .. })
 }
 
 /// Whether a call is a scripted operation rather than a program's request.

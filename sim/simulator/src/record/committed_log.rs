@@ -1,5 +1,5 @@
-//! Reconstructs a run's committed log from the leaders' notes. The history checks replay it as
-//! their witness.
+//! Reconstructs a run's committed log from the leaders' notes. The history checks use it as their
+//! witness: the order of writes against which they verify each response.
 //!
 //! A transaction is captured when it is proposed. It commits when an established leader reports it,
 //! individually or as part of the epoch's initial history. A leader reports only the last zxid, and
@@ -24,6 +24,7 @@ pub(crate) struct Log {
     committed: CommittedLog,
     /// The zxid and error of the first transaction that could not be decoded, if any.
     unreadable: Option<String>,
+    /// The zxid of the last transaction that built-in servers committed.
     last: Zxid,
     /// The sessions that are open after the first `searched` committed transactions.
     open: BTreeSet<SessionId>,
@@ -37,7 +38,7 @@ pub(crate) struct Log {
 /// An ensemble that lost all its data.
 #[derive(Debug)]
 pub(crate) struct LostEnsemble {
-    /// The length of the history when its successor started.
+    /// The number of history events at the time when the next ensemble started.
     pub(crate) history_len: usize,
     /// Its committed log, followed by the end of each session that was still open.
     pub(crate) log: CommittedLog,
@@ -80,6 +81,7 @@ impl Log {
         self.committed.txns.push(txn);
     }
 
+    /// Commits the proposal `end` and its uncommitted predecessors, oldest first.
     fn commit_upto(&mut self, end: Zxid) {
         let mut at = end;
         while at > self.last {
@@ -93,7 +95,7 @@ impl Log {
         while let Some(Proposal { txn, decoded }) = self.chain.pop() {
             self.last = txn.zxid;
             match decoded.map_or_else(|| Txn::decode(txn.payload()), Ok) {
-                Ok(decoded) => self.committed.txns.push(committed(txn.zxid, decoded)),
+                Ok(decoded) => self.committed.txns.push(to_committed(txn.zxid, decoded)),
                 Err(error) => {
                     let why = || format!("{}: {error}", txn.zxid);
                     self.unreadable.get_or_insert_with(why);
@@ -154,17 +156,17 @@ impl Log {
     }
 }
 
-fn committed(zxid: Zxid, txn: Txn) -> CommittedTxn {
+fn to_committed(zxid: Zxid, txn: Txn) -> CommittedTxn {
     CommittedTxn {
         zxid: zabsim_types::Zxid(zxid.0),
         session: txn.session,
         cxid: txn.cxid,
         time_ms: txn.time_ms,
-        what: kind(txn.body),
+        what: to_txn_kind(txn.body),
     }
 }
 
-fn kind(body: TxnBody) -> TxnKind {
+fn to_txn_kind(body: TxnBody) -> TxnKind {
     match body {
         TxnBody::CreateSession { timeout_ms } => TxnKind::CreateSession { timeout_ms },
         TxnBody::CloseSession { .. } => TxnKind::CloseSession,
@@ -189,7 +191,7 @@ fn kind(body: TxnBody) -> TxnKind {
         TxnBody::SetAcl { path, acl, .. } => TxnKind::SetAcl { path, acl },
         TxnBody::Check { path } => TxnKind::Check { path },
         TxnBody::Error(code) => TxnKind::Error { code },
-        TxnBody::Multi(parts) => multi(parts.into_iter().map(kind).collect()),
+        TxnBody::Multi(parts) => multi(parts.into_iter().map(to_txn_kind).collect()),
     }
 }
 
@@ -250,7 +252,7 @@ mod tests {
         log.observe(&proposed(2, 1, at(1, 2)));
         log.observe(&Note::Committed { zxid: at(2, 1) });
         assert_eq!(zxids(&log), [at(1, 1), at(1, 2), at(2, 1)]);
-        let witness = log.into_witness().expect("decodes");
+        let witness = log.into_witness().expect("every transaction decodes");
         assert_eq!(witness.txns.len(), 3);
         assert_eq!(
             witness.txns[2].what,

@@ -61,10 +61,11 @@ pub(crate) fn describe_reply(reply: &Reply) -> String {
         Reply::Checked => "as expected".to_string(),
         Reply::Multi { .. } => "committed".to_string(),
         Reply::MultiFailed { errors } => {
-            let culprit = errors
+            // The other parts report Ok (0) or RuntimeInconsistency (-2).
+            let first_error = errors
                 .iter()
                 .find(|error| error.code() != 0 && error.code() != -2);
-            match culprit {
+            match first_error {
                 Some(error) => format!("aborted ({error})"),
                 None => "aborted".to_string(),
             }

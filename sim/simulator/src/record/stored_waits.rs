@@ -1,5 +1,5 @@
-//! Parses the message of a stuck test that has no cause. Current runs provide the same text in
-//! [`Presentation::condensed`](zabsim_types::presentation::Presentation::condensed).
+//! Parses the message of a stuck test whose run has no typed cause. Current runs provide the result
+//! in [`Presentation::condensed`](zabsim_types::presentation::Presentation::condensed).
 
 use zabsim_collections::CompactSort;
 
@@ -16,13 +16,15 @@ pub fn longest_first(message: &str) -> String {
         }
     }
     // List watchers last, because they may simply be idle.
-    clients.compact_sort_by_key(|(_, what)| (what[0].starts_with(WATCHES), since(what[0])));
+    clients.compact_sort_by_key(|(_, what)| {
+        (what[0].starts_with(WATCH_WAIT_PREFIX), parse_since(what[0]))
+    });
     let Some(((who, what), others)) = clients.split_first() else {
         return message.to_string();
     };
-    let is_at_work = |part: &&str| part.contains(" waits for nothing: it serves");
-    if why.iter().any(is_at_work) {
-        why.retain(|part| !is_at_work(part) && !part.ends_with(" leads"));
+    let is_serving = |part: &&str| part.contains(" waits for nothing: it serves");
+    if why.iter().any(is_serving) {
+        why.retain(|part| !is_serving(part) && !part.ends_with(" leads"));
     }
     let others = match others.len() {
         0 => String::new(),
@@ -33,7 +35,7 @@ pub fn longest_first(message: &str) -> String {
 }
 
 /// The start of the description of a client that is waiting for a watch.
-const WATCHES: &str = "waited for a watch event on ";
+const WATCH_WAIT_PREFIX: &str = "waited for a watch event on ";
 
 fn is_client(name: &str) -> bool {
     let number = name.strip_prefix('c');
@@ -41,7 +43,7 @@ fn is_client(name: &str) -> bool {
 }
 
 /// Parses the time after the first `since` in a text, as (seconds, milliseconds).
-fn since(text: &str) -> Option<(u64, u64)> {
+fn parse_since(text: &str) -> Option<(u64, u64)> {
     let (_, time) = text.split_once(" since ")?;
     let (seconds, rest) = time.split_once('.')?;
     let (ms, _) = rest.split_once('s')?;

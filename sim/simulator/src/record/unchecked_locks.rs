@@ -6,19 +6,20 @@ use zabsim_types::{
     CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, ZPath, parent_of,
 };
 
-/// Returns a path that looks like a contended lock if no check examined any holder, or else `None`.
-/// Such a run passes even if two clients assume that they hold the lock.
+/// Returns a path that looks like a contended lock whose holders were not checked. The run would
+/// pass even if two clients held that lock. Returns `None` if there is no contended path, or if a
+/// check examined any holder.
 pub fn unjudged_lock(report: &RunReport, history: &[HistoryEvent]) -> Option<String> {
     let checks = report.checks.iter();
     match judges_holders(checks.map(|check| (&*check.name, check.examined))) {
         true => None,
-        false => contended(history),
+        false => find_contended_path(history),
     }
 }
 
 /// Finds an ephemeral node whose creation failed with `NodeExists`, or a parent under which several
 /// clients created sequential ephemeral nodes.
-fn contended(history: &[HistoryEvent]) -> Option<String> {
+fn find_contended_path(history: &[HistoryEvent]) -> Option<String> {
     let mut pending: Lookup<(ProcessId, CallId), &ZPath> = Lookup::new();
     let mut queues: Lookup<&str, ProcessId> = Lookup::new();
     history.iter().find_map(|event| match &event.kind {

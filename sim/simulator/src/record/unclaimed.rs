@@ -7,7 +7,7 @@ use zabsim_types::text::quoted;
 use zabsim_types::{HistoryEvent, HistoryKind};
 
 /// The claim patterns that have not matched in any run so far. A typo in a pattern would otherwise
-/// make every run pass.
+/// make every run pass. Each entry is a pattern and its resource, or `None` for any resource.
 #[derive(Debug)]
 pub struct Unclaimed(Vec<(Regex, Option<String>)>);
 
@@ -23,8 +23,8 @@ impl Unclaimed {
 
     /// Removes the patterns that made a claim in `history`.
     ///
-    /// If a name has several claimants, a claim that ends in the instant in which it starts does
-    /// not count. Buffered output makes all claims look like that, and then they cannot overlap.
+    /// Ignores zero-length claims on a resource with several claimants. Buffered output gives every
+    /// claim zero length, which hides overlaps.
     pub fn see(&mut self, history: &[HistoryEvent]) {
         let claims = history.iter().filter_map(|event| match &event.kind {
             HistoryKind::Claim(claim) => Some((event, claim)),

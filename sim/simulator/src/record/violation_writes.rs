@@ -15,6 +15,7 @@ use zabsim_types::{
 /// A completed write to one node.
 struct Write<'a> {
     invoked_at: Time,
+    /// The time of the response.
     at: Time,
     who: ProcessId,
     op: &'a Op,
@@ -71,14 +72,14 @@ pub(crate) fn lines(
     for object in held {
         writes.remove(object);
     }
-    let mut about = BTreeMap::new();
-    for (_, at_one_node) in writes.in_order() {
-        let named = at_one_node.keys().filter(|zxid| is_named(zxid));
+    let mut involved = BTreeMap::new();
+    for (_, node_writes) in writes.in_order() {
+        let named = node_writes.keys().filter(|zxid| is_named(zxid));
         for zxid in named {
-            about.extend(at_one_node.range(..=*zxid).rev().take(2));
+            involved.extend(node_writes.range(..=*zxid).rev().take(2));
         }
     }
-    let not_shown = about.into_values().filter(|write| !write.is_shown);
+    let not_shown = involved.into_values().filter(|write| !write.is_shown);
     let line = |write: &Write<'_>| {
         let response = (write.response).map_or_else(ToString::to_string, describe_reply);
         let event = TimelineEvent::Operation {
@@ -86,7 +87,7 @@ pub(crate) fn lines(
             summary: format!(
                 "{}{}: {response} ({})",
                 describe_op(write.op),
-                condition(write.op),
+                version_condition(write.op),
                 write.invoked_at.until(write.at)
             ),
         };
@@ -96,7 +97,7 @@ pub(crate) fn lines(
 }
 
 /// Describes a write's version condition, or returns an empty string if it has none.
-fn condition(op: &Op) -> String {
+fn version_condition(op: &Op) -> String {
     match op {
         Op::SetData { version, .. } | Op::Delete { version, .. } if *version >= 0 => {
             format!(" if its version is {version}")

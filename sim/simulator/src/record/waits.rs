@@ -11,12 +11,12 @@ use zabsim_types::{
 };
 
 /// A client whose request fails this many times in a row is considered to be polling.
-const REFUSALS_MIN: u32 = 3;
+const POLLING_FAILURES_MIN: u32 = 3;
 
 /// What a client is waiting for.
 pub(crate) struct Wait {
     pub(crate) since: Time,
-    /// A description that follows the client's name.
+    /// A description such as `has waited for …`. The caller prepends the client's name.
     pub(crate) what: String,
     /// A clause about the client that could end the wait.
     blocker: Option<String>,
@@ -34,22 +34,23 @@ impl Wait {
     }
 }
 
-/// Describes what `client` is waiting for, or returns `None` if the history shows nothing. `dead`
-/// lists the clients that have crashed.
+/// Describes what `client` is waiting for, or returns `None` if the history shows no wait.
+/// `crashed` lists the clients that have crashed.
 pub(crate) fn describe_wait(
     history: &[HistoryEvent],
     client: ProcessId,
-    dead: &BTreeSet<ProcessId>,
+    crashed: &BTreeSet<ProcessId>,
 ) -> Option<Wait> {
-    let mut waits = Waits::default();
+    let mut waits = WaitTracker::default();
     for event in history {
-        waits.read(event, event.process == client);
+        waits.add_history_event(event, event.process == client);
     }
-    waits.describe(dead)
+    waits.describe(crashed)
 }
 
+/// Tracks one client's waits, and the clients that could end them, in one pass over the history.
 #[derive(Default)]
-struct Waits<'a> {
+struct WaitTracker<'a> {
     /// The client's in-flight requests, with their start times.
     pending: Lookup<CallId, (Time, &'a Op)>,
     /// The recipe objects that the client is waiting to acquire, with the start time and a
@@ -57,7 +58,7 @@ struct Waits<'a> {
     wanted: Lookup<&'a ZPath, (Time, &'a str)>,
     /// The last failed request, with the number of consecutive failures, the time of the first, and
     /// the error.
-    refused: Option<(&'a Op, u32, Time, ErrorCode)>,
+    last_failure: Option<(&'a Op, u32, Time, ErrorCode)>,
     /// The client's watches that have not fired, with the time each was set.
     watched: Lookup<&'a ZPath, Time>,
     /// The holder of each recipe object, with the time of acquisition.
@@ -68,8 +69,9 @@ struct Waits<'a> {
     creating: LookupSet<CallId>,
 }
 
-impl<'a> Waits<'a> {
-    fn read(&mut self, event: &'a HistoryEvent, is_own: bool) {
+impl<'a> WaitTracker<'a> {
+    /// Processes one event. `is_own` is whether it belongs to the tracked client.
+    fn add_history_event(&mut self, event: &'a HistoryEvent, is_own: bool) {
         match &event.kind {
             HistoryKind::Invoke { id, request } => {
                 if matches!(request, Op::Create { .. }) {
@@ -86,11 +88,11 @@ impl<'a> Waits<'a> {
                     self.creators
                         .insert(path.clone(), (event.process, event.time));
                 }
-                self.completed(*id, event.time, None);
+                self.on_response(*id, event.time, None);
             }
             HistoryKind::Fail { id, error, .. } => {
                 self.creating.remove(id);
-                self.completed(*id, event.time, Some(*error));
+                self.on_response(*id, event.time, Some(*error));
             }
             HistoryKind::Info { id, .. } => {
                 self.creating.remove(id);
@@ -102,16 +104,16 @@ impl<'a> Waits<'a> {
             HistoryKind::Session {
                 change: SessionChange::Expired | SessionChange::Closed,
             } if is_own => self.watched.clear(),
-            HistoryKind::Recipe(step) => self.recipe(event, step, is_own),
+            HistoryKind::Recipe(step) => self.on_recipe_step(event, step, is_own),
             _ => {}
         }
     }
 
-    fn completed(&mut self, id: CallId, at: Time, error: Option<ErrorCode>) {
+    fn on_response(&mut self, id: CallId, at: Time, error: Option<ErrorCode>) {
         let Some((_, op)) = self.pending.remove(&id) else {
             return;
         };
-        self.refused = error.map(|error| match self.refused {
+        self.last_failure = error.map(|error| match self.last_failure {
             Some((last, times, since, why)) if why == error && last.path() == op.path() => {
                 (op, times + 1, since, error)
             }
@@ -131,7 +133,7 @@ impl<'a> Waits<'a> {
         }
     }
 
-    fn recipe(&mut self, event: &HistoryEvent, recipe: &'a RecipeEvent, is_own: bool) {
+    fn on_recipe_step(&mut self, event: &HistoryEvent, recipe: &'a RecipeEvent, is_own: bool) {
         let object = &recipe.object;
         let wanted = match recipe.step {
             RecipeStep::LockWanted => "for the lock",
@@ -163,12 +165,12 @@ impl<'a> Waits<'a> {
         }
     }
 
-    fn describe(&self, dead: &BTreeSet<ProcessId>) -> Option<Wait> {
+    fn describe(&self, crashed: &BTreeSet<ProcessId>) -> Option<Wait> {
         if let Some((object, (since, what))) =
             self.wanted.in_order().min_by_key(|(_, (since, _))| *since)
         {
             let holder = match self.holders.get(*object) {
-                Some((holder, at)) if dead.contains(holder) => format!(
+                Some((holder, at)) if crashed.contains(holder) => format!(
                     "c{} has held it since {at} and crashed without releasing it",
                     holder.0
                 ),
@@ -185,14 +187,14 @@ impl<'a> Waits<'a> {
                 is_watch: false,
             });
         }
-        if let Some((op, times @ REFUSALS_MIN.., since, why)) = self.refused {
+        if let Some((op, times @ POLLING_FAILURES_MIN.., since, why)) = self.last_failure {
             return Some(Wait {
                 since,
                 what: format!(
                     "has retried \"{}\" since {since}, and failed {times} times with {why}",
                     describe_op(op)
                 ),
-                blocker: self.creator(op.path(), dead),
+                blocker: self.describe_creator(op.path(), crashed),
                 is_watch: false,
             });
         }
@@ -216,19 +218,23 @@ impl<'a> Waits<'a> {
         Some(Wait {
             since: *since,
             what: format!("has waited for a watch event on {path} since {since}"),
-            blocker: self.creator(Some(path), dead),
+            blocker: self.describe_creator(Some(path), crashed),
             is_watch: true,
         })
     }
 
     /// Describes the client that created a node and could remove it.
-    fn creator(&self, path: Option<&ZPath>, dead: &BTreeSet<ProcessId>) -> Option<String> {
+    fn describe_creator(
+        &self,
+        path: Option<&ZPath>,
+        crashed: &BTreeSet<ProcessId>,
+    ) -> Option<String> {
         let (creator, at) = self.creators.get(path?)?;
-        let is_dead = match dead.contains(creator) {
+        let suffix = match crashed.contains(creator) {
             true => " and has crashed",
             false => "",
         };
-        Some(format!("c{} created that node at {at}{is_dead}", creator.0))
+        Some(format!("c{} created that node at {at}{suffix}", creator.0))
     }
 }
 
@@ -281,9 +287,9 @@ mod tests {
         event(ms, client, kind)
     }
 
-    fn end(history: &[HistoryEvent], client: u32, dead: &[u32]) -> Option<String> {
-        let dead = dead.iter().map(|client| ProcessId(*client)).collect();
-        describe_wait(history, ProcessId(client), &dead).map(|wait| wait.describe("it"))
+    fn wait_text(history: &[HistoryEvent], client: u32, crashed: &[u32]) -> Option<String> {
+        let crashed = crashed.iter().map(|client| ProcessId(*client)).collect();
+        describe_wait(history, ProcessId(client), &crashed).map(|wait| wait.describe("it"))
     }
 
     #[test]
@@ -294,15 +300,15 @@ mod tests {
             step(31, 1, RecipeStep::LockAcquired { token }),
             step(40, 2, RecipeStep::LockWanted),
         ];
-        assert_eq!(end(&history, 1, &[]), None);
+        assert_eq!(wait_text(&history, 1, &[]), None);
         let waits =
             "it has waited for the lock /locks/ledger since 0.040s; c1 has held it since 0.031s";
         assert_eq!(
-            end(&history, 2, &[]),
+            wait_text(&history, 2, &[]),
             Some(format!("{waits} and has not released it"))
         );
         assert_eq!(
-            end(&history, 2, &[1]),
+            wait_text(&history, 2, &[1]),
             Some(format!("{waits} and crashed without releasing it"))
         );
         let request = Op::Delete {
@@ -311,7 +317,7 @@ mod tests {
         };
         history.push(invocation(50, 1, 9, request));
         assert_eq!(
-            end(&history, 1, &[]).as_deref(),
+            wait_text(&history, 1, &[]).as_deref(),
             Some("it has waited for the response to \"delete /a\" since 0.050s")
         );
     }
@@ -344,7 +350,7 @@ mod tests {
             history.push(event(id * 10 + 1, 2, kind));
         }
         assert_eq!(
-            end(&history, 2, &[]).as_deref(),
+            wait_text(&history, 2, &[]).as_deref(),
             Some(
                 "it has retried \"create /office\" since 0.021s, and failed 3 times with \
                  NodeExists (-110); c1 created that node at 0.011s"
@@ -357,7 +363,7 @@ mod tests {
         };
         history.push(ok(71, 3, 7, data));
         assert_eq!(
-            end(&history, 3, &[1]).as_deref(),
+            wait_text(&history, 3, &[1]).as_deref(),
             Some(
                 "it has waited for a watch event on /office since 0.071s; c1 created that node at \
                  0.011s and has crashed"

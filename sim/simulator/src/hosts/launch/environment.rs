@@ -15,7 +15,8 @@ pub(crate) const SYSTEM_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 /// Variables other than `PATH` by which wrapper scripts select an interpreter.
 const INHERITED: [&str; 3] = ["CONDA_PREFIX", "JAVA_HOME", "VIRTUAL_ENV"];
 
-/// The variables that a process inherits if its scenario sets the variables `explicit`.
+/// Returns the variables that a process inherits. `explicit` has the variables that its scenario
+/// sets.
 pub(crate) fn inherited(explicit: &[(String, String)]) -> &'static [(String, String)] {
     static VARIABLES: OnceLock<Vec<(String, String)>> = OnceLock::new();
     match explicit.iter().any(|(name, _)| name == "PATH") {
@@ -35,11 +36,11 @@ fn read_variables() -> Vec<(String, String)> {
 /// a process starts in its own directory.
 fn search_path() -> String {
     let here = env::current_dir().unwrap_or_default();
-    let of_user = env::var_os("PATH").unwrap_or_default();
+    let user_path = env::var_os("PATH").unwrap_or_default();
     let java = env::var_os("JAVA_HOME").map(|home| Path::new(&home).join("bin"));
-    let entries = env::split_paths(&of_user)
+    let entries = env::split_paths(&user_path)
         .map(|entry| here.join(entry))
-        .flat_map(|entry| behind_pyenv_shims(&entry).unwrap_or_else(|| vec![entry]))
+        .flat_map(|entry| resolve_pyenv_shims(&entry).unwrap_or_else(|| vec![entry]))
         .chain(java.map(|entry| here.join(entry)))
         .chain(env::split_paths(SYSTEM_PATH));
     let mut directories: Vec<String> = Vec::new();
@@ -54,17 +55,17 @@ fn search_path() -> String {
     directories.join(":")
 }
 
-/// The `bin` directories of the versions that pyenv selects, or `None` if `directory` is not its
-/// directory of shims or pyenv fails.
+/// Returns the `bin` directories of the Python versions that pyenv selects. Returns `None` if
+/// `directory` is not pyenv's `shims` directory, or if pyenv fails.
 ///
-/// A shim that ran in the simulator would select another version, because it would see neither the
-/// user's working directory nor `PYENV_VERSION`.
-fn behind_pyenv_shims(directory: &Path) -> Option<Vec<PathBuf>> {
+/// Inside the simulator, a pyenv shim would select a different version, because it would see
+/// neither the user's working directory nor `PYENV_VERSION`.
+fn resolve_pyenv_shims(directory: &Path) -> Option<Vec<PathBuf>> {
     let root = directory
         .parent()
         .filter(|_| directory.ends_with("shims"))?;
-    let is_named = env::var_os("PYENV_ROOT").is_some_and(|named| Path::new(&named) == root);
-    if !is_named && !root.ends_with(".pyenv") {
+    let is_pyenv_root = env::var_os("PYENV_ROOT").is_some_and(|named| Path::new(&named) == root);
+    if !is_pyenv_root && !root.ends_with(".pyenv") {
         return None;
     }
     // Package managers install the command outside of the root.

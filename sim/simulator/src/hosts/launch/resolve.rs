@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use zabsim_programs::{Error, check_limits, find_command};
 use zabsim_types::text::quoted;
 
-/// The executable that `name` starts in a process whose scenario sets the variables `explicit`.
-/// `owner` names that process in errors, and `placeholders` are the values of its placeholders.
+/// Resolves the command `name` to an executable. `explicit` has the environment variables that the
+/// scenario sets, which can override `PATH`. `owner` names the process in errors.
 pub(crate) fn resolve(
     owner: &str,
     name: &str,
@@ -66,7 +66,7 @@ pub(crate) fn resolve(
     Ok(file)
 }
 
-/// The command in the `#!` line of a script, looking through a plain `env`.
+/// Returns the interpreter in a script's `#!` line. For `/usr/bin/env NAME`, it returns `NAME`.
 fn interpreter(script: &Path) -> Option<String> {
     let mut start = Vec::new();
     File::open(script)

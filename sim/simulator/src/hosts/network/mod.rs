@@ -1,8 +1,8 @@
 //! The IP network between hosts: addresses, TCP (`tcp.rs`, `timeouts.rs`) and UDP (`udp.rs`).
 //!
 //! This is a state machine without I/O. The caller reports what processes do with their sockets,
-//! and calls [`Network::receive`] for a host when [`Network::next_at`] is due. The network stands
-//! for the hosts' kernels too, so it keeps working for a paused process.
+//! and calls [`Network::receive`] for a host when [`Network::next_at`] is due. The network also
+//! models the hosts' kernels, so it keeps working while a process is paused.
 //!
 //! Each path has its own random stream, and each host numbers its own connections. Traffic between
 //! two hosts therefore never changes what a third one observes.
@@ -53,33 +53,37 @@ impl Socket {
     }
 }
 
-/// An entry in a host's agenda.
-enum Due {
+/// An entry in a host's event queue.
+enum QueuedEvent {
     /// The oldest segment that this socket sent arrives.
     Segment(Socket),
     /// This socket's timer expires.
     Timer(Socket),
-    /// A connection attempt to an unassigned address fails.
+    /// The socket with this number fails to connect, because no host has the address.
     NoRoute(u32),
     /// A datagram or an ICMP error from this host arrives.
     Packet(HostId, Control),
 }
 
-/// The time of an agenda entry, and a sequence number that breaks ties.
-type Slot = (Time, u64);
+/// The time of a queued event, and a sequence number that breaks ties.
+type QueueKey = (Time, u64);
 
 /// A host's network stack.
 struct Interface {
     address: Ipv4Addr,
     state: State,
+    /// The TCP ports on which the host listens.
     listeners: LookupSet<u16>,
     /// The open sockets, by the number that the host's processes use.
     sockets: BTreeMap<u32, Socket>,
+    /// The number of connections that this host has initiated.
     opened: u64,
+    /// The number of connections that this host has accepted.
     accepted: u32,
-    agenda: BTreeMap<Slot, Due>,
+    event_queue: BTreeMap<QueueKey, QueuedEvent>,
 }
 
+/// The state of a host, which determines how it responds to packets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     Running,
@@ -88,6 +92,7 @@ enum State {
     PoweredOff,
 }
 
+/// The network stacks of all hosts, and the paths and connections between them.
 pub(crate) struct Network {
     interfaces: Vec<Interface>,
     by_address: Lookup<Ipv4Addr, HostId>,
@@ -97,8 +102,9 @@ pub(crate) struct Network {
     stalled: BTreeSet<Socket>,
     /// The active datagram faults, as (injection, lost per 1,000, duplicated per 1,000).
     datagram_faults: Vec<(u32, u32, u32)>,
-    slots: u64,
-    /// The hosts whose agendas gained an entry since the last `take_changed`.
+    /// The sequence number in the latest [`QueueKey`].
+    last_sequence: u64,
+    /// The hosts whose event queues gained an entry since the last `take_changed`.
     changed: Vec<HostId>,
 }
 
@@ -112,7 +118,7 @@ impl Network {
             connections: Lookup::new(),
             stalled: BTreeSet::new(),
             datagram_faults: Vec::new(),
-            slots: 0,
+            last_sequence: 0,
             changed: Vec::new(),
         }
     }
@@ -127,7 +133,7 @@ impl Network {
             sockets: BTreeMap::new(),
             opened: 0,
             accepted: 0,
-            agenda: BTreeMap::new(),
+            event_queue: BTreeMap::new(),
         });
     }
 
@@ -148,7 +154,8 @@ impl Network {
         self.by_address.insert(*address, host);
     }
 
-    /// Records that a process starts. After a power loss, retransmissions now cause resets.
+    /// Records that a process starts on `host`. If the host had lost power, its peers retransmit
+    /// and receive resets.
     pub(crate) fn start(&mut self, now: Time, host: HostId) {
         if std::mem::replace(&mut self.interfaces[host].state, State::Running) == State::PoweredOff
         {
@@ -156,20 +163,20 @@ impl Network {
         }
     }
 
-    /// Closes the sockets of a host whose processes have ended. If it `loses_power`, its peers are
-    /// not notified, and some of the data that it sent last never leaves.
+    /// Closes the sockets of a host whose processes have ended. If `loses_power` is set, its peers
+    /// are not notified, and its most recently sent data may be lost.
     pub(crate) fn stop(&mut self, now: Time, host: HostId, loses_power: bool) {
         for (number, socket) in self.interfaces[host].sockets.clone() {
             match loses_power {
-                true => self.vanish(now, socket),
+                true => self.close_silently(now, socket),
                 false => self.close(now, host, number),
             }
         }
         let interface = &mut self.interfaces[host];
         interface.listeners.clear();
         interface
-            .agenda
-            .retain(|_, due| !matches!(due, Due::NoRoute(_)));
+            .event_queue
+            .retain(|_, due| !matches!(due, QueuedEvent::NoRoute(_)));
         interface.state = if loses_power {
             State::PoweredOff
         } else {
@@ -182,7 +189,7 @@ impl Network {
         self.paths.impair(injection, path, how);
     }
 
-    /// Ends all effects of an injection.
+    /// Ends all effects of the fault with this injection ID.
     pub(crate) fn restore(&mut self, now: Time, injection: u32) {
         self.paths.restore(injection);
         self.datagram_faults.retain(|(by, ..)| *by != injection);
@@ -192,7 +199,7 @@ impl Network {
     /// Returns the time of the host's next arrival or timer, if there is one.
     pub(crate) fn next_at(&self, host: HostId) -> Option<Time> {
         self.interfaces[host]
-            .agenda
+            .event_queue
             .first_key_value()
             .map(|((at, _), _)| *at)
     }
@@ -205,14 +212,16 @@ impl Network {
     /// Returns the next delivery for `host` that is due at `now`, if any.
     pub(crate) fn receive(&mut self, now: Time, host: HostId) -> Option<Delivery> {
         loop {
-            let first = self.interfaces[host].agenda.first_entry();
+            let first = self.interfaces[host].event_queue.first_entry();
             let delivery = match first.filter(|entry| entry.key().0 <= now)?.remove() {
-                Due::Segment(sender) => self.segment_arrives(now, sender),
-                Due::Timer(socket) => self.timer_expires(now, socket),
-                Due::NoRoute(connection) => {
+                QueuedEvent::Segment(sender) => self.segment_arrives(now, sender),
+                QueuedEvent::Timer(socket) => self.timer_expires(now, socket),
+                QueuedEvent::NoRoute(connection) => {
                     Some(Delivery::Input(Input::Refused { connection }, None))
                 }
-                Due::Packet(sender, packet) => self.packet_arrives(now, (sender, host), packet),
+                QueuedEvent::Packet(sender, packet) => {
+                    self.packet_arrives(now, (sender, host), packet)
+                }
             };
             if delivery.is_some() {
                 return delivery;
@@ -220,11 +229,13 @@ impl Network {
         }
     }
 
-    fn schedule(&mut self, at: Time, host: HostId, due: Due) -> Slot {
-        self.slots += 1;
-        self.interfaces[host].agenda.insert((at, self.slots), due);
+    fn schedule(&mut self, at: Time, host: HostId, due: QueuedEvent) -> QueueKey {
+        self.last_sequence += 1;
+        self.interfaces[host]
+            .event_queue
+            .insert((at, self.last_sequence), due);
         self.changed.push(host);
-        (at, self.slots)
+        (at, self.last_sequence)
     }
 
     fn is_reachable(&self, (from, to): (HostId, HostId)) -> bool {

@@ -11,6 +11,7 @@ use zabsim_types::Time;
 /// The bytes that headers add to a packet.
 const HEADER_BYTES: u64 = 40;
 
+/// The sender and the receiver of a path.
 type Ends = (HostId, HostId);
 
 struct Path {
@@ -22,7 +23,9 @@ struct Path {
 pub(super) struct Paths {
     seed: u64,
     latency_us: (u64, u64),
+    /// The paths that have been created so far.
     used: Lookup<Ends, Path>,
+    /// The active faults of each path, with their injection IDs.
     faults: Lookup<Ends, Vec<(u32, Impairment)>>,
 }
 
@@ -40,6 +43,7 @@ impl Paths {
         self.faults.entry(ends).or_default().push((injection, how));
     }
 
+    /// Removes the fault with this injection ID from all paths.
     pub(super) fn restore(&mut self, injection: u32) {
         for faults in self.faults.values_in_any_order() {
             faults.retain(|(by, _)| *by != injection);
@@ -47,6 +51,7 @@ impl Paths {
         self.faults.retain(|_, faults| !faults.is_empty());
     }
 
+    /// Whether no fault blocks the path.
     pub(super) fn is_open(&self, ends: Ends) -> bool {
         let mut faults = self.faults.get(&ends).into_iter().flatten();
         faults.all(|(_, how)| *how != Impairment::Block)

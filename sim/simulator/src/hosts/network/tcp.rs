@@ -6,16 +6,16 @@
 //! and a segment for a closed socket causes a reset.
 
 use super::timeouts::Timers;
-use super::{Delivery, Due, HostId, Network, Socket};
+use super::{Delivery, HostId, Network, QueuedEvent, Socket};
 use std::collections::VecDeque;
 use std::net::SocketAddrV4;
 use zabsim_programs::{Input, WINDOW};
 use zabsim_types::Time;
 
 /// The first socket number of accepted connections. Processes choose the lower ones.
-const INCOMING: u32 = 1 << 31;
+const FIRST_INCOMING_SOCKET: u32 = 1 << 31;
 
-/// The low bits of a connection's ID, which hold its initiator.
+/// The number of low bits in a connection's ID that hold the initiator's host ID.
 const HOST_BITS: u32 = 10;
 const _: () = assert!(
     crate::plan::limits::PROCESSES_MAX + crate::faults::SERVERS_MAX as usize <= 1 << HOST_BITS
@@ -29,7 +29,7 @@ const NO_ROUTE_US: u64 = 2_000;
 
 /// Whether the socket with this number was accepted rather than opened.
 pub(crate) fn is_incoming(number: u32) -> bool {
-    number >= INCOMING
+    number >= FIRST_INCOMING_SOCKET
 }
 
 /// A connection as seen from one of its ends.
@@ -57,6 +57,7 @@ pub(super) struct Connection {
     ends: [End; 2],
 }
 
+/// The state of one end of a connection.
 #[derive(Default)]
 pub(super) struct End {
     pub(super) host: HostId,
@@ -64,13 +65,13 @@ pub(super) struct End {
     pub(super) number: Option<u32>,
     pub(super) is_established: bool,
     /// Whether a middlebox has forgotten the connection and drops what this end sends.
-    pub(super) is_muted: bool,
+    pub(super) is_blackholed: bool,
     pub(super) timers: Timers,
     has_sent_fin: bool,
     has_sent_reset: bool,
     /// The segments in flight from this end, each with its earliest arrival time.
     sent: VecDeque<(Time, Segment)>,
-    /// Whether the first of `sent` is in the peer's agenda or stalled.
+    /// Whether the oldest segment in `sent` is scheduled to arrive or is stalled.
     is_sending: bool,
     /// Bytes that were delivered here and are not known to have been read.
     unread: usize,
@@ -97,7 +98,7 @@ impl Network {
     pub(crate) fn next_incoming(&mut self, host: HostId) -> u32 {
         let accepted = &mut self.interfaces[host].accepted;
         *accepted += 1;
-        INCOMING + (*accepted - 1)
+        FIRST_INCOMING_SOCKET + (*accepted - 1)
     }
 
     /// Starts a connection attempt from the socket `number`, which is bound to `source_port`.
@@ -110,7 +111,7 @@ impl Network {
         to: SocketAddrV4,
     ) {
         let Some(peer) = self.host_at(*to.ip()) else {
-            self.schedule(now.plus(NO_ROUTE_US), host, Due::NoRoute(number));
+            self.schedule(now.plus(NO_ROUTE_US), host, QueuedEvent::NoRoute(number));
             return;
         };
         let interface = &mut self.interfaces[host];
@@ -217,19 +218,19 @@ impl Network {
                 self.lose_tail(sender);
                 self.transmit(now, sender, Segment::Reset);
             }
-            self.end(socket.peer()).is_muted = half_open;
+            self.end(socket.peer()).is_blackholed = half_open;
         }
         sockets.len()
     }
 
-    /// Makes half-open connections respond with resets. An application may have no timeout of its
-    /// own, and TCP's would outlast the run.
+    /// Makes half-open connections respond with resets. This is needed because an application may
+    /// have no timeout, and TCP's own timeout is longer than a run.
     pub(crate) fn unmute(&mut self, now: Time) {
         for connection in self.connections.values_in_any_order() {
             connection
                 .ends
                 .iter_mut()
-                .for_each(|end| end.is_muted = false);
+                .for_each(|end| end.is_blackholed = false);
         }
         self.retransmit(now);
     }
@@ -257,8 +258,9 @@ impl Network {
     }
 
     /// Closes a socket without notifying the peer. What it could not send yet is lost.
-    pub(super) fn vanish(&mut self, now: Time, socket: Socket) {
-        // A peer that waits for the window probes it, and so times out or is reset.
+    pub(super) fn close_silently(&mut self, now: Time, socket: Socket) {
+        // A peer that is blocked on a full window sends a probe, which leads to a timeout or a
+        // reset.
         let peer = self.end(socket.peer());
         if peer.number.is_some() && peer.in_window >= WINDOW / 2 {
             self.transmit(now, socket.peer(), Segment::Data(Vec::new()));
@@ -295,6 +297,7 @@ impl Network {
         }
     }
 
+    /// Queues a segment for the peer, with a sampled arrival time. Repeated resets are dropped.
     fn transmit(&mut self, now: Time, sender: Socket, segment: Segment) {
         let bytes = match &segment {
             Segment::Data(bytes) => bytes.len(),
@@ -308,17 +311,18 @@ impl Network {
         let end = self.end(sender);
         end.sent.push_back((at, segment));
         if !std::mem::replace(&mut end.is_sending, true) {
-            self.schedule(at, path.1, Due::Segment(sender));
+            self.schedule(at, path.1, QueuedEvent::Segment(sender));
         }
     }
 
+    /// Whether the oldest in-flight segment of `sender` can reach the peer.
     fn can_deliver(&self, sender: Socket) -> bool {
         let ends = &self.connections[&sender.connection].ends;
         let (end, path) = (&ends[sender.side], self.path_of(sender));
         match end.sent.front() {
             // A router rejects new connections to a machine that is off.
             Some((_, Segment::Syn(_))) => self.paths.is_open(path),
-            _ if end.is_muted && ends[sender.peer().side].number.is_none() => false,
+            _ if end.is_blackholed && ends[sender.peer().side].number.is_none() => false,
             _ => self.is_reachable(path),
         }
     }
@@ -332,11 +336,13 @@ impl Network {
                 self.arm_timer(now, sender);
                 let path = self.path_of(sender);
                 let at = self.paths.arrival(now, path, 0);
-                self.schedule(at, path.1, Due::Segment(sender));
+                self.schedule(at, path.1, QueuedEvent::Segment(sender));
             }
         }
     }
 
+    /// Delivers the oldest in-flight segment of `sender`, or stalls it if the peer is unreachable.
+    /// Returns the event for the receiving process, if there is one.
     pub(super) fn segment_arrives(&mut self, now: Time, sender: Socket) -> Option<Delivery> {
         self.connections.get(&sender.connection)?;
         let is_due = self
@@ -355,7 +361,7 @@ impl Network {
         let segment = if is_due { end.sent.pop_front() } else { None };
         end.is_sending = !end.sent.is_empty();
         if let Some(&(at, _)) = end.sent.front() {
-            self.schedule(at.max(now), receiver, Due::Segment(sender));
+            self.schedule(at.max(now), receiver, QueuedEvent::Segment(sender));
         }
         let flow = self.flow_of(sender.peer());
         let input = self.handle_segment(now, sender.peer(), segment?.1)?;
@@ -395,6 +401,7 @@ impl Network {
         })
     }
 
+    /// Handles a segment for an end that is closed or not yet accepted.
     fn handle_without_socket(
         &mut self,
         now: Time,

@@ -1,25 +1,29 @@
 //! TCP's timers: the connect timeout, the retransmission timeout and keepalive.
 
-use super::{Delivery, Due, HostId, Network, Slot, Socket};
+use super::{Delivery, HostId, Network, QueueKey, QueuedEvent, Socket};
 use zabsim_programs::{Control, Input};
 use zabsim_types::Time;
 
-/// Linux's timeouts with the default `tcp_syn_retries` and `tcp_retries2`, in microseconds.
+/// Linux's connect timeout with the default `tcp_syn_retries`, in microseconds.
 const CONNECT_US: u64 = 127_000_000;
+/// Linux's retransmission timeout with the default `tcp_retries2`, in microseconds.
 const RETRANSMIT_US: u64 = 924_600_000;
 
 /// A socket's timeout options, in microseconds. Zero means Linux's default.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Timeouts {
     pub(crate) connect_us: u64,
-    /// `TCP_USER_TIMEOUT`.
+    /// The time for which sent data may stay unacknowledged (`TCP_USER_TIMEOUT`).
     pub(crate) user_us: u64,
     /// The idle time before the first keepalive probe. By default, there are no probes.
     pub(crate) idle_us: u64,
+    /// The time between two keepalive probes.
     pub(crate) interval_us: u64,
+    /// The number of unanswered keepalive probes after which the connection fails.
     pub(crate) probes: u64,
 }
 
+/// The timer state of one socket.
 #[derive(Default)]
 pub(super) struct Timers {
     options: Timeouts,
@@ -27,7 +31,8 @@ pub(super) struct Timers {
     pub(super) last_received: Time,
     /// The time since which sent segments have been undeliverable.
     pub(super) stalled_since: Option<Time>,
-    slot: Option<Slot>,
+    /// The timer's entry in the host's event queue, or `None` if it is not armed.
+    queue_key: Option<QueueKey>,
 }
 
 impl Timers {
@@ -76,8 +81,8 @@ impl Network {
 
     pub(super) fn cancel_timer(&mut self, socket: Socket) {
         let end = self.end(socket);
-        if let (host, Some(slot)) = (end.host, end.timers.slot.take()) {
-            self.interfaces[host].agenda.remove(&slot);
+        if let (host, Some(queue_key)) = (end.host, end.timers.queue_key.take()) {
+            self.interfaces[host].event_queue.remove(&queue_key);
         }
     }
 
@@ -97,11 +102,13 @@ impl Network {
             .chain(timers.deadline(end.is_established))
             .min();
         if let Some(at) = next.filter(|_| end.number.is_some()) {
-            let slot = self.schedule(at.max(now), host, Due::Timer(socket));
-            self.end(socket).timers.slot = Some(slot);
+            let queue_key = self.schedule(at.max(now), host, QueuedEvent::Timer(socket));
+            self.end(socket).timers.queue_key = Some(queue_key);
         }
     }
 
+    /// Performs a keepalive probe or times the connection out. Returns the error for the process if
+    /// the connection fails.
     pub(super) fn timer_expires(&mut self, now: Time, socket: Socket) -> Option<Delivery> {
         let has_round_trip = [socket, socket.peer()]
             .into_iter()
@@ -113,14 +120,17 @@ impl Network {
         let end = self.end(socket);
         let connection = end.number?;
         let is_due = |at: Option<Time>| at.is_some_and(|at| at <= now);
-        if is_due(end.timers.first_probe(end.is_established)) && has_round_trip && !end.is_muted {
+        if is_due(end.timers.first_probe(end.is_established))
+            && has_round_trip
+            && !end.is_blackholed
+        {
             if !has_peer {
-                self.vanish(now, socket);
+                self.close_silently(now, socket);
                 return Some(Delivery::Input(Input::Reset { connection }, Some(flow)));
             }
             end.timers.last_received = now;
         } else if is_due(end.timers.deadline(end.is_established)) {
-            self.vanish(now, socket);
+            self.close_silently(now, socket);
             return Some(Delivery::Control(Control::TimedOut { connection }));
         }
         self.arm_timer(now, socket);

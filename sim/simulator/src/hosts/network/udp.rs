@@ -1,13 +1,14 @@
 //! UDP. Each datagram has its own latency, so datagrams can overtake each other. Partitions drop
 //! them, and a fault can drop and duplicate them at random.
 
-use super::{Delivery, Due, HostId, Network, State};
+use super::{Delivery, HostId, Network, QueuedEvent, State};
 use std::net::SocketAddrV4;
 use zabsim_programs::Control;
 use zabsim_types::Time;
 
 impl Network {
-    /// Drops and duplicates this many of every 1,000 datagrams until the injection is restored.
+    /// Starts a fault that drops and duplicates datagrams, until [`restore`](Self::restore). `lost`
+    /// and `duplicated` are rates per 1,000 datagrams.
     pub(crate) fn disturb_datagrams(&mut self, injection: u32, lost: u32, duplicated: u32) {
         self.datagram_faults.push((injection, lost, duplicated));
     }
@@ -39,11 +40,13 @@ impl Network {
             self.schedule(
                 at,
                 peer,
-                Due::Packet(host, Control::Datagram { from, to, bytes }),
+                QueuedEvent::Packet(host, Control::Datagram { from, to, bytes }),
             );
         }
     }
 
+    /// Delivers a packet to a running host. A host without a process responds to a datagram with an
+    /// ICMP "port unreachable" error.
     pub(super) fn packet_arrives(
         &mut self,
         now: Time,
@@ -61,7 +64,7 @@ impl Network {
             self.schedule(
                 at,
                 sender,
-                Due::Packet(host, Control::PortUnreachable { from, to }),
+                QueuedEvent::Packet(host, Control::PortUnreachable { from, to }),
             );
         }
         None

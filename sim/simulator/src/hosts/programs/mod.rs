@@ -25,8 +25,8 @@ use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_types::Time;
 
-/// All copies of programs start in slots of this many microseconds, each in the first half of
-/// its own. No two read the same millisecond, so generators seeded from the clock differ.
+/// The length of a start slot, in microseconds. Each copy starts in the first half of its own slot.
+/// No two copies start in the same millisecond, so random generators seeded from the clock differ.
 const STAGGER_US: u64 = 2_000;
 
 /// The default of `start_timeout`, in microseconds.
@@ -42,14 +42,15 @@ pub(crate) struct Programs {
     pub(crate) unready: Lookup<String, u32>,
     /// Whether a program has failed to become ready, so that the run cannot begin.
     pub(crate) has_failed_to_start: bool,
-    /// The number of copies that have exited for good.
+    /// The number of copies that have exited and will not restart.
     pub(crate) exited: usize,
     /// The incomplete rolling restarts, by injection.
     pub(crate) rolling_restarts: BTreeMap<u32, RollingRestart>,
     /// The host and socket number of each connection to the ensemble.
     pub(crate) sockets: Lookup<ConnectionId, (HostId, u32)>,
-    /// The sockets whose four-letter words a fault is delaying.
+    /// The sockets whose four-letter word is delayed by a fault.
     pub(crate) delayed_words: BTreeSet<(HostId, u32)>,
+    /// Whether the simulator has queued the event that passes pending frames to the programs.
     pub(crate) is_exchange_scheduled: bool,
 }
 
@@ -102,7 +103,9 @@ pub(crate) struct Unit {
     pub(crate) probation_until: Time,
     /// Whether it is a service that has not been ready since the recovery period ended.
     pub(crate) is_overdue: bool,
+    /// The number of output lines so far, which is limited.
     pub(crate) lines: u32,
+    /// The number of lines of SDK output, history and poll results so far, which is limited.
     pub(crate) tapped_lines: u32,
     pub(crate) line_buffers: line_buffers::LineBuffers,
     pub(crate) claims: claims::ClaimReader,

@@ -21,6 +21,8 @@ pub(crate) struct Placeholders<'a> {
 }
 
 impl<'a> Placeholders<'a> {
+    /// Computes the values for the copy with this name and one-based index. `servers` is the number
+    /// of ZooKeeper servers.
     pub(crate) fn new(
         programs: &'a [ProgramSpec],
         servers: usize,
@@ -53,11 +55,15 @@ impl<'a> Placeholders<'a> {
 
     /// Expands only the `{hosts:…}` placeholders.
     pub(super) fn expand_lists(&self, text: &str) -> String {
-        let list = |found: &Captures<'_>| self.list(found).unwrap_or_else(|| found[0].to_string());
+        let list = |found: &Captures<'_>| {
+            self.host_list(found)
+                .unwrap_or_else(|| found[0].to_string())
+        };
         HOST_LIST.replace_all(text, list).into_owned()
     }
 
-    fn list(&self, found: &Captures<'_>) -> Option<String> {
+    /// Expands one match of `HOST_LIST`. Returns `None` for an unknown program or a shell variable.
+    fn host_list(&self, found: &Captures<'_>) -> Option<String> {
         let program = self
             .programs
             .iter()
@@ -79,7 +85,7 @@ impl<'a> Placeholders<'a> {
         let mut lists = HOST_LIST
             .captures_iter(text)
             .filter(|found| !found[0].starts_with('$'));
-        if let Some(found) = lists.find(|found| self.list(found).is_none()) {
+        if let Some(found) = lists.find(|found| self.host_list(found).is_none()) {
             let known: Vec<&str> = self.programs.iter().map(|program| &*program.name).collect();
             return Err(SetupError::new(
                 format!("unknown program in {{hosts:{}}} for {owner}", &found[1]),

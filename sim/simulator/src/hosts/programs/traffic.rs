@@ -7,7 +7,9 @@ use zabsim_types::Time;
 
 #[derive(Default)]
 pub(crate) struct Traffic {
+    /// The number of bytes sent since the last summary.
     bytes: u64,
+    /// A running hash of the sent data and its send times.
     digest: u64,
     /// The number of refusals by `host:port`, or `None` once a connection was accepted there.
     refusals: BTreeMap<String, Option<u32>>,
@@ -18,6 +20,7 @@ pub(crate) struct Traffic {
 }
 
 impl Traffic {
+    /// Records data that the host sent.
     pub(crate) fn sent(&mut self, now: Time, bytes: &[u8]) {
         self.bytes += bytes.len() as u64;
         self.digest = xxh3_64_with_seed(bytes, self.digest ^ now.0);
@@ -34,6 +37,7 @@ impl Traffic {
         self.refusals.insert(destination, None) != Some(None)
     }
 
+    /// Records that `destination` refused a connection.
     pub(crate) fn refused(&mut self, destination: String) {
         if let Some(count) = self.refusals.entry(destination).or_insert(Some(0)) {
             *count += 1;

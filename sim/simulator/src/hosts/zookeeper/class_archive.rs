@@ -35,26 +35,26 @@ pub(super) fn archive(
 ) -> Option<PathBuf> {
     let archive = home.join(format!(
         "classes-{:016x}.jsa",
-        key(&command[0], class_path)?
+        cache_key(&command[0], class_path)?
     ));
     // Concurrent runs wait here until the archive exists.
     let lock = File::create(archive.with_extension("lock")).ok()?;
     lock.lock().ok()?;
     if !archive.exists() {
-        let made = archive.with_extension("new");
-        if create_archive(command, class_path, &made, run).is_err() {
+        let new_archive = archive.with_extension("new");
+        if create_archive(command, class_path, &new_archive, run).is_err() {
             // An empty file records the failure, so that later runs do not retry.
-            fs::write(&made, "").ok()?;
+            fs::write(&new_archive, "").ok()?;
         }
-        fs::rename(&made, &archive).ok()?;
+        fs::rename(&new_archive, &archive).ok()?;
     }
-    let is_one = fs::metadata(&archive).ok()?.len() > 0;
-    is_one.then_some(archive)
+    let is_usable = fs::metadata(&archive).ok()?.len() > 0;
+    is_usable.then_some(archive)
 }
 
 /// Returns a cache key that changes whenever the JVM would reject the archive: a different JVM,
 /// class path or JAR.
-fn key(java: &str, class_path: &str) -> Option<u64> {
+fn cache_key(java: &str, class_path: &str) -> Option<u64> {
     let java = Path::new(java).canonicalize().ok()?;
     let files = format!("{}:{class_path}", java.display());
     let mut text = format!("{TRAINING_VERSION} {files}");
@@ -80,8 +80,8 @@ fn create_archive(
 ) -> io::Result<()> {
     let list = archive.with_extension("classes");
     fs::write(&list, loaded_classes(command, &list, run)?)?;
-    // The JVM reserves more address space than the limit it would inherit from a campaign worker.
-    let made = Command::new("sh")
+    // Raise the address space limit, because the JVM reserves more than a campaign worker allows.
+    let status = Command::new("sh")
         .args(["-c", r#"ulimit -S -v "$(ulimit -H -v)"; exec "$0" "$@""#])
         .arg(&command[0])
         // With G1 the archive includes heap objects. With the servers' collector it would not.
@@ -94,7 +94,7 @@ fn create_archive(
         .stderr(Stdio::null())
         .status();
     fs::remove_file(&list)?;
-    match made?.success() && archive.exists() {
+    match status?.success() && archive.exists() {
         true => Ok(()),
         false => Err(io::Error::other("Java makes no archive")),
     }
@@ -102,8 +102,8 @@ fn create_archive(
 
 /// Runs three servers through an election and typical requests, and returns the classes that they
 /// loaded in the JVM's class list format.
-fn loaded_classes(command: &[String], beside: &Path, run: RunOnce) -> io::Result<String> {
-    let list = |server: &str| beside.with_extension(format!("classes-{server}"));
+fn loaded_classes(command: &[String], base_path: &Path, run: RunOnce) -> io::Result<String> {
+    let list = |server: &str| base_path.with_extension(format!("classes-{server}"));
     let mut command = command.to_vec();
     command.insert(
         1,

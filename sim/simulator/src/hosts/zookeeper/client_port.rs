@@ -10,6 +10,7 @@ use zabsim_wire::{Ending, Event, Limits, ServerConnection, Word};
 /// Maximum number of bytes passed to the codec at a time.
 const CHUNK_BYTES: usize = 64 << 10;
 
+/// A program's connection to one server.
 pub(crate) struct EnsembleConnection {
     /// The program's number for the socket.
     number: u32,
@@ -17,8 +18,9 @@ pub(crate) struct EnsembleConnection {
     pub(crate) id: Option<ConnectionId>,
     pub(crate) server: ServerId,
     pub(crate) is_accepted: bool,
-    /// The server closed the connection before the program sent anything, because it is not
-    /// serving. ZooKeeper reads the first bytes before it does that, and answers four-letter words.
+    /// Whether the server rejected the connection because it is not serving. The close is deferred
+    /// until the program sends its first bytes, because ZooKeeper still responds to four-letter
+    /// words.
     is_rejected: bool,
     /// A four-letter word that the server has not answered yet.
     word: Option<Word>,
@@ -27,6 +29,7 @@ pub(crate) struct EnsembleConnection {
     backlog: Vec<u8>,
     /// Number of bytes delivered to the program that it has not read.
     unread: usize,
+    /// Whether the program has been notified of the close or reset.
     has_reported_end: bool,
     requested_timeout_ms: u32,
 }
@@ -108,7 +111,7 @@ impl EnsembleConnection {
                 has_progressed = true;
             }
             while let Some(event) = self.codec.poll_event() {
-                requests.extend(self.handle(event));
+                requests.extend(self.handle_codec_event(event));
                 has_progressed = true;
             }
             let output = self.codec.output();
@@ -152,7 +155,8 @@ impl EnsembleConnection {
         });
     }
 
-    fn handle(&mut self, event: Event) -> Option<ExternalInput> {
+    /// Handles a decoded event, and returns the resulting input for the simulator, if any.
+    fn handle_codec_event(&mut self, event: Event) -> Option<ExternalInput> {
         match event {
             Event::Opened if self.is_rejected => self.codec.close(),
             // The connection is already open, because a program sees the accept before it sends.

@@ -1,9 +1,9 @@
-//! Builds each real server's command, configuration, hostname and address.
+//! Builds each real server's host, configuration files and command.
 
 use super::class_archive::{self, RunOnce};
 use super::members;
 use super::placeholders::placeholders;
-use super::release::{executable, zookeeper_at};
+use super::release::{executable, resolve_class_path};
 use crate::hosts::directory::empty;
 use crate::hosts::host::Host;
 use crate::hosts::launch::{CLIENT_PORT, command, new_host, set_environment};
@@ -44,7 +44,7 @@ pub(crate) fn server_hosts(
         }
         fs::write(
             directory.join("zoo.cfg"),
-            to_properties(&lines(plan, foreign, server)),
+            to_properties(&zoo_cfg_entries(plan, foreign, server)),
         )?;
         let values = placeholders(directory, server);
         host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
@@ -76,7 +76,11 @@ const LOGBACK: &str = r#"<configuration>
 "#;
 
 /// Returns the entries of a server's `zoo.cfg`.
-fn lines(plan: &Plan, foreign: &ForeignServer, server: usize) -> BTreeMap<String, String> {
+fn zoo_cfg_entries(
+    plan: &Plan,
+    foreign: &ForeignServer,
+    server: usize,
+) -> BTreeMap<String, String> {
     let ensemble = &plan.ensemble;
     let mut lines = BTreeMap::new();
     let mut set = |key: &str, value: String| lines.insert(key.to_string(), value);
@@ -106,8 +110,8 @@ fn lines(plan: &Plan, foreign: &ForeignServer, server: usize) -> BTreeMap<String
         let upgrades = ensemble.upgrade_local_sessions;
         set("localSessionsUpgradingEnabled", upgrades.to_string());
     }
-    // Rolling back a log after a crash costs time proportional to its preallocation (default 64
-    // MB).
+    // The time to roll back a log after a crash grows with its preallocation, so use 64 KB instead
+    // of the default 64 MB.
     set("preAllocSize", "64".to_string());
     // Nothing reads the metrics.
     let none = "org.apache.zookeeper.metrics.impl.NullMetricsProvider";
@@ -152,8 +156,8 @@ fn command_of(
 ) -> Result<Vec<String>, String> {
     match &foreign.program {
         ServerProgram::ZooKeeper(release) => {
-            let class_path = zookeeper_at(release, here)?;
-            let mut argv = zookeeper(plan, &class_path);
+            let class_path = resolve_class_path(release, here)?;
+            let mut argv = java_command(plan, &class_path);
             // The class archive must be made by the same Java that the servers use.
             if let Some(java) = executable(foreign).map_err(|error| error.to_string())? {
                 argv[0] = java.display().to_string();
@@ -167,7 +171,8 @@ fn command_of(
     }
 }
 
-fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
+/// Returns the command that starts an Apache ZooKeeper server with the plan's settings.
+fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
     let argv = [
         "java",
         // These settings suit a short-lived JVM.
@@ -206,10 +211,10 @@ fn zookeeper(plan: &Plan, class_path: &str) -> Vec<String> {
     let (ensemble, rules) = (&plan.ensemble, &plan.ensemble.rules);
     // Without local sessions, a read-only server rejects new clients with an error that the
     // handshake cannot carry.
-    let reads_alone = ensemble.read_only_mode && ensemble.local_sessions;
+    let is_read_only_enabled = ensemble.read_only_mode && ensemble.local_sessions;
     argv.extend([
         format!("-Djute.maxbuffer={}", rules.frame_bytes_max),
-        format!("-Dreadonlymode.enabled={reads_alone}"),
+        format!("-Dreadonlymode.enabled={is_read_only_enabled}"),
         format!(
             "-Dznode.container.checkIntervalMs={}",
             ensemble.sweep_interval_ms
@@ -241,7 +246,7 @@ mod tests {
             configuration: BTreeMap::from([("syncLimit".to_string(), "9".to_string())]),
             ..ForeignServer::new(ServerProgram::ZooKeeper("zookeeper".to_string()))
         };
-        let text = to_properties(&lines(&plan, &foreign, 3));
+        let text = to_properties(&zoo_cfg_entries(&plan, &foreign, 3));
         for line in [
             "tickTime=500",
             "syncLimit=9",
@@ -251,8 +256,8 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line}: {text}");
         }
-        assert!(!to_properties(&lines(&plan, &foreign, 0)).contains("peerType"));
-        let alone = to_properties(&lines(&Plan::of(1, 1), &foreign, 0));
-        assert!(!alone.contains("server.1"), "{alone}");
+        assert!(!to_properties(&zoo_cfg_entries(&plan, &foreign, 0)).contains("peerType"));
+        let standalone = to_properties(&zoo_cfg_entries(&Plan::of(1, 1), &foreign, 0));
+        assert!(!standalone.contains("server.1"), "{standalone}");
     }
 }

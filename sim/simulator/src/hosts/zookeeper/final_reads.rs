@@ -6,8 +6,8 @@ use crate::environment::program::Program;
 use zabsim_client::{Client, ClientError, join_all};
 use zabsim_types::SyncMode;
 
-/// ZooKeeper's internal nodes are skipped, because no transaction determines their times and
-/// versions.
+/// The root of ZooKeeper's internal nodes. They are skipped, because no transaction determines
+/// their times and versions.
 const SYSTEM_PATH: &str = "/zookeeper";
 /// Maximum number of nodes to read, in breadth-first order. Each costs three requests.
 const NODES_MAX: usize = 1_000;

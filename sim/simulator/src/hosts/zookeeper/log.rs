@@ -1,8 +1,8 @@
 //! Reconstructs the committed log of real servers from the packets that their leaders send.
 //!
-//! A transaction is captured when it is proposed. It commits when an established leader sends its
-//! commit, or when a leader with it in its history becomes established. Proposals that are missing
-//! from a new epoch's history are discarded.
+//! A transaction is captured when it is proposed. It commits when an established leader sends
+//! COMMIT, or as part of a newly established leader's history. Proposals that are missing from that
+//! history are discarded.
 
 use crate::record::committed_log::multi;
 use std::collections::BTreeMap;
@@ -14,14 +14,15 @@ use zabsim_wire::{Change, NodeLife, Txn};
 #[derive(Debug, Default)]
 pub(crate) struct ObservedLog {
     proposed: BTreeMap<Zxid, CommittedTxn>,
+    /// The last committed zxid.
     last: Zxid,
     /// The newest epoch with an established leader.
     epoch: u32,
 }
 
 impl ObservedLog {
-    /// Records a transaction that a leader proposes or resends to a learner. Returns it if it is
-    /// pending.
+    /// Records a transaction that a leader proposes or resends to a learner. Returns the
+    /// transaction if it still awaits its commit.
     pub(crate) fn propose(&mut self, txn: Txn) -> Option<&CommittedTxn> {
         let zxid = txn.zxid;
         // Proposals from a deposed leader can never commit.
@@ -31,8 +32,8 @@ impl ObservedLog {
         self.proposed.get(&zxid)
     }
 
-    /// Adds the transactions from a new leader's log files. It may never have proposed some of them
-    /// and may transfer them only in a snapshot.
+    /// Adds the transactions in a new leader's log files as proposals. Packets may never reveal
+    /// them, because the leader can transfer them in a snapshot.
     pub(crate) fn recall(&mut self, logged: Vec<CommittedTxn>) {
         for txn in logged.into_iter().filter(|txn| txn.zxid > self.last) {
             self.proposed.entry(txn.zxid).or_insert(txn);
@@ -73,11 +74,11 @@ pub(super) fn to_committed(txn: Txn) -> CommittedTxn {
         session: txn.session,
         cxid: txn.cxid,
         time_ms: txn.time_ms,
-        what: kind(txn.change),
+        what: to_txn_kind(txn.change),
     }
 }
 
-fn kind(change: Change) -> TxnKind {
+fn to_txn_kind(change: Change) -> TxnKind {
     match change {
         Change::CreateSession { timeout_ms } => TxnKind::CreateSession {
             timeout_ms: timeout_ms.unsigned_abs(),
@@ -97,25 +98,27 @@ fn kind(change: Change) -> TxnKind {
         Change::SetData { path, data } => TxnKind::SetData { path, data },
         Change::SetAcl { path, acl } => TxnKind::SetAcl { path, acl },
         Change::Check { path } => TxnKind::Check { path },
-        Change::Error(code) => TxnKind::Error { code: error(code) },
-        Change::Multi(parts) => multi(parts.into_iter().map(part).collect()),
+        Change::Error(code) => TxnKind::Error {
+            code: to_error_code(code),
+        },
+        Change::Multi(parts) => multi(parts.into_iter().map(to_multi_part).collect()),
     }
 }
 
 /// Converts one part of a multi. A server that applies a failed multi marks the valid parts as
 /// errors but keeps their bytes. ZooKeeper 3.8 sends them to learners like that, so a positive
 /// error code is really a path length.
-fn part(change: Change) -> TxnKind {
+fn to_multi_part(change: Change) -> TxnKind {
     match change {
         Change::Error(1..) => TxnKind::Error {
             code: ErrorCode::Ok,
         },
-        change => kind(change),
+        change => to_txn_kind(change),
     }
 }
 
 /// Converts an error code, mapping unknown codes to `SystemError`.
-fn error(code: i32) -> ErrorCode {
+fn to_error_code(code: i32) -> ErrorCode {
     ErrorCode::from_code(code).unwrap_or(ErrorCode::SystemError)
 }
 
@@ -161,7 +164,7 @@ mod tests {
     fn a_new_leader_commits_its_unreplicated_log() {
         let mut log = ObservedLog::default();
         propose(&mut log, at(1, 1));
-        let first = log.commit(at(1, 1)).expect("it was proposed");
+        let first = log.commit(at(1, 1)).expect("the transaction was proposed");
         let logged = (1..=3).map(|counter| CommittedTxn {
             zxid: at(1, counter),
             ..first.clone()
@@ -184,12 +187,12 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_was_marked_as_failed_afterwards_is_not_why_a_multi_failed() {
+    fn a_positive_error_code_is_ignored_only_inside_a_multi() {
         let failed = Change::Error(ErrorCode::NoNode.code());
         let parts = vec![Change::Error("/path".len() as i32), failed];
         let code = ErrorCode::NoNode;
-        assert_eq!(kind(Change::Multi(parts)), TxnKind::Error { code });
+        assert_eq!(to_txn_kind(Change::Multi(parts)), TxnKind::Error { code });
         let code = ErrorCode::SystemError;
-        assert_eq!(kind(Change::Error(5)), TxnKind::Error { code });
+        assert_eq!(to_txn_kind(Change::Error(5)), TxnKind::Error { code });
     }
 }

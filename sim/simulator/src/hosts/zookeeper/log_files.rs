@@ -1,5 +1,5 @@
-//! Reads a real server's transaction log files, to find holes and the transactions that no packet
-//! reveals: all those of a standalone server, and those that a leader logged without followers.
+//! Reads a real server's transaction log files. This finds holes in a log, and transactions that
+//! appear in no packet because a standalone server or a leader without followers logged them.
 //!
 //! The formats follow `FileTxnLog` and `FileSnap` in ZooKeeper 3.9.
 
@@ -13,12 +13,13 @@ use zabsim_types::Zxid;
 use zabsim_wire::Txn;
 
 /// Length of a log file's header (magic number, version, database ID), in bytes.
-const HEADER: u64 = 16;
+const HEADER_BYTES: u64 = 16;
 /// The last byte of each log record.
-const END: u8 = b'B';
+const RECORD_END: u8 = b'B';
 /// The last bytes of each snapshot: the length-prefixed root path.
 const SNAPSHOT_END: [u8; 5] = *b"\0\0\0\x01/";
 
+/// An incremental reader of one server's transaction logs.
 #[derive(Debug)]
 pub(crate) struct LogFiles {
     directory: PathBuf,
@@ -41,16 +42,16 @@ impl LogFiles {
         if !name.starts_with("log.") {
             return Ok(Vec::new());
         }
-        let from = self.read.entry(name.to_string()).or_insert(HEADER);
+        let from = self.read.entry(name.to_string()).or_insert(HEADER_BYTES);
         let mut file = File::open(self.directory.join(name))?;
         file.seek(SeekFrom::Start(*from))?;
         let mut bytes = Vec::new();
         file.take(end.saturating_sub(*from))
             .read_to_end(&mut bytes)?;
         let (mut rest, mut txns) = (&bytes[..], Vec::new());
-        while let Some((txn, behind)) = record(rest) {
+        while let Some((txn, remaining)) = parse_record(rest) {
             txns.push(to_committed(txn));
-            rest = behind;
+            rest = remaining;
         }
         *from += (bytes.len() - rest.len()) as u64;
         Ok(txns)
@@ -66,8 +67,9 @@ impl LogFiles {
         Ok(txns)
     }
 
-    /// Returns the `committed` transactions that are in neither the log nor a snapshot although a
-    /// later one is. The server would start without them and never request them.
+    /// Returns the holes in the server's log: the `committed` zxids that are missing between its
+    /// latest snapshot and its last logged transaction. The server would start without them and
+    /// never request them.
     pub(crate) fn holes(mut self, committed: impl Iterator<Item = Zxid>) -> io::Result<Vec<Zxid>> {
         let mut committed = committed.peekable();
         if committed.peek().is_none() {
@@ -78,10 +80,10 @@ impl LogFiles {
             .into_iter()
             .flatten()
             .flatten();
-        let snapshots = files.filter_map(|file| snapshot_of(&file.path()));
+        let snapshots = files.filter_map(|file| snapshot_zxid(&file.path()));
         let (snapshot, last) = (snapshots.max(), logged.last().copied());
-        let due = committed.filter(|zxid| snapshot < Some(*zxid) && Some(*zxid) < last);
-        Ok(due
+        let expected = committed.filter(|zxid| snapshot < Some(*zxid) && Some(*zxid) < last);
+        Ok(expected
             .filter(|zxid| logged.binary_search(zxid).is_err())
             .collect())
     }
@@ -89,17 +91,17 @@ impl LogFiles {
 
 /// Returns the zxid up to which a snapshot is complete, or `None` if the file is not a finished
 /// snapshot. A compressed snapshot is assumed to be finished.
-fn snapshot_of(file: &Path) -> Option<Zxid> {
+fn snapshot_zxid(file: &Path) -> Option<Zxid> {
     let rest = file.file_name()?.to_str()?.strip_prefix("snapshot.")?;
     let number = match rest.split_once('.') {
-        Some((number, _packing)) => number,
-        None => (end_of(file).ok()? == SNAPSHOT_END).then_some(rest)?,
+        Some((number, _compression)) => number,
+        None => (read_last_bytes(file).ok()? == SNAPSHOT_END).then_some(rest)?,
     };
     u64::from_str_radix(number, 16).ok().map(Zxid)
 }
 
 /// Reads the bytes at which a finished snapshot has its end marker.
-fn end_of(file: &Path) -> io::Result<[u8; 5]> {
+fn read_last_bytes(file: &Path) -> io::Result<[u8; 5]> {
     let (mut file, mut end) = (File::open(file)?, SNAPSHOT_END);
     file.seek(SeekFrom::End(-(end.len() as i64)))?;
     file.read_exact(&mut end)?;
@@ -108,11 +110,11 @@ fn end_of(file: &Path) -> io::Result<[u8; 5]> {
 
 /// Parses the first record and returns it with the remaining bytes. Returns `None` for an
 /// incomplete record and for the zero padding after the last one.
-fn record(bytes: &[u8]) -> Option<(Txn, &[u8])> {
+fn parse_record(bytes: &[u8]) -> Option<(Txn, &[u8])> {
     let (_checksum, rest) = bytes.split_first_chunk::<8>()?;
     let (length, rest) = rest.split_first_chunk()?;
     let (txn, rest) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
-    Some((Txn::read(txn).ok()?, rest.strip_prefix(&[END])?))
+    Some((Txn::read(txn).ok()?, rest.strip_prefix(&[RECORD_END])?))
 }
 
 #[cfg(test)]
@@ -121,7 +123,7 @@ mod tests {
     use crate::hosts::directory::RunDirectory;
 
     /// Encodes a log record that closes a session.
-    fn logged(zxid: u64) -> Vec<u8> {
+    fn encoded_record(zxid: u64) -> Vec<u8> {
         let head = [
             7u64.to_be_bytes().as_slice(),
             &[0; 4],
@@ -131,7 +133,7 @@ mod tests {
         .concat();
         let txn = [head.as_slice(), &(-11i32).to_be_bytes()].concat();
         let length = (txn.len() as u32).to_be_bytes();
-        [&[0; 8][..], &length, &txn, &[END]].concat()
+        [&[0; 8][..], &length, &txn, &[RECORD_END]].concat()
     }
 
     #[test]
@@ -143,11 +145,18 @@ mod tests {
         };
         assert_eq!(zxids(log.rest()), [0; 0]);
         fs::create_dir_all(&log.directory).unwrap();
-        let torn = &logged(3)[..40];
-        let bytes = [&[1; 16][..], &logged(1), &logged(2), torn, &[0; 100]].concat();
+        let torn = &encoded_record(3)[..40];
+        let bytes = [
+            &[1; 16][..],
+            &encoded_record(1),
+            &encoded_record(2),
+            torn,
+            &[0; 100],
+        ]
+        .concat();
         fs::write(log.directory.join("log.1"), &bytes).unwrap();
         fs::write(log.directory.join("snapshot.0"), &bytes).unwrap();
-        assert_eq!(zxids(log.up_to("log.1", HEADER + 60)), [1]);
+        assert_eq!(zxids(log.up_to("log.1", HEADER_BYTES + 60)), [1]);
         assert_eq!(zxids(log.rest()), [2]);
         assert_eq!(zxids(log.rest()), [0; 0]);
     }
@@ -160,7 +169,13 @@ mod tests {
         let write = |name: &str, bytes: &[u8]| fs::write(files().directory.join(name), bytes);
         assert_eq!(holes(), []);
         fs::create_dir_all(files().directory).unwrap();
-        let bytes = [&[1; 16][..], &logged(1), &logged(4), &logged(6)].concat();
+        let bytes = [
+            &[1; 16][..],
+            &encoded_record(1),
+            &encoded_record(4),
+            &encoded_record(6),
+        ]
+        .concat();
         write("log.1", &bytes).unwrap();
         assert_eq!(holes(), [2, 3, 5].map(Zxid));
         write("snapshot.3.gz", b"").unwrap();

@@ -22,7 +22,7 @@ const ELECTION_PORT: u16 = 3888;
 pub(super) const FILE_KEY: &str = "dynamicConfigFile";
 /// The dynamic file of a non-member. Its name has no version, so any member's configuration is
 /// newer.
-const JOINING: &str = "zoo.cfg.joining";
+const JOINER_FILE: &str = "zoo.cfg.joining";
 
 /// Returns the name of the initial dynamic file, from which ZooKeeper takes the version.
 pub(super) fn first_file() -> String {
@@ -44,7 +44,7 @@ pub(crate) fn add_own_entry(directory: &Path, host: &str) -> io::Result<()> {
     let Some(file) = settings.lines().find_map(|line| line.strip_prefix(&key)) else {
         return Ok(());
     };
-    // After a reconfiguration, the server has written the absolute path as it sees it.
+    // After a reconfiguration, the path is absolute and starts with `HOST_DIRECTORY`.
     let relative = Path::new(file)
         .strip_prefix(HOST_DIRECTORY)
         .unwrap_or(Path::new(file));
@@ -55,8 +55,8 @@ pub(crate) fn add_own_entry(directory: &Path, host: &str) -> io::Result<()> {
     }
     let own = format!("{own}{host}:{QUORUM_PORT}:{ELECTION_PORT}:observer;{CLIENT_PORT}");
     let members: Vec<&str> = lines(&members).chain([own.as_str(), ""]).collect();
-    fs::write(directory.join(JOINING), members.join("\n"))?;
-    let settings = settings.replace(&format!("{key}{file}"), &format!("{key}{JOINING}"));
+    fs::write(directory.join(JOINER_FILE), members.join("\n"))?;
+    let settings = settings.replace(&format!("{key}{file}"), &format!("{key}{JOINER_FILE}"));
     fs::write(path, settings)
 }
 
@@ -99,9 +99,9 @@ mod tests {
         fs::write(directory.path().join("zoo.cfg"), absolute).unwrap();
         for _ in 0..2 {
             add_own_entry(directory.path(), "s12").unwrap();
-            assert_eq!(read("zoo.cfg"), settings(JOINING));
+            assert_eq!(read("zoo.cfg"), settings(JOINER_FILE));
             let own = "server.12=s12:2888:3888:observer;2181\n";
-            assert_eq!(read(JOINING), format!("{MEMBERS}{own}"));
+            assert_eq!(read(JOINER_FILE), format!("{MEMBERS}{own}"));
         }
     }
 

@@ -1,5 +1,5 @@
-//! Everything that hosts know about ZooKeeper: how to configure a real server, and the observers
-//! on its ports.
+//! ZooKeeper support for hosts: the configuration of real servers, and the observers of their
+//! ports.
 //!
 //! On the client port, bytes are converted to and from the simulator's frames. On the quorum port,
 //! packets reveal roles and commits. Client histories are therefore checked against the log that
@@ -51,11 +51,12 @@ impl Observer {
     }
 }
 
+/// What the simulator has observed of one real server.
 #[derive(Default)]
 pub(crate) struct ObservedServer {
     /// The last zxid that the server is known to have applied, and its epoch at that time.
     pub(crate) reached: (Zxid, u32),
-    /// Whether the server has served in any incarnation.
+    /// Whether the server has served clients at any time in the run.
     pub(crate) has_served: bool,
     /// Set from SIGTERM until the process ends.
     pub(crate) shutdown: Option<Shutdown>,
@@ -64,7 +65,8 @@ pub(crate) struct ObservedServer {
     pub(crate) clients: Lookup<u32, ClientSocket>,
     /// The socket number of each client link.
     pub(crate) by_link: Lookup<u32, u32>,
-    /// The parsers on the quorum port, by socket number and whether they parse sent bytes.
+    /// The packet parsers on the quorum port, by socket number and direction (`true` for sent
+    /// bytes).
     pub(crate) taps: Lookup<(u32, bool), QuorumStream>,
 }
 
@@ -79,6 +81,7 @@ pub(crate) struct Shutdown {
 
 /// A real server's end of a connection from a client.
 pub(crate) struct ClientSocket {
+    /// The connection's link number in the simulator's network.
     pub(crate) link: u32,
     pub(crate) codec: ClientConnection,
     /// Whether either end has closed the connection.

@@ -11,14 +11,14 @@ const LOG_BYTES_MAX: usize = 16 << 20;
 pub(crate) struct ServerOutput {
     /// The output, with each line prefixed by its virtual time.
     log: Vec<u8>,
-    /// The last message, which may explain an exit. `cause` is the Java exception that accompanied
-    /// it.
+    /// The last message, which may explain an exit.
     line: String,
+    /// The time and text of the Java exception that accompanied the last message, if any.
     cause: Option<(Time, String)>,
 }
 
 /// An exception counts as the cause of a message for at most this many microseconds.
-const CAUSE_US: u64 = 100_000;
+const CAUSE_AGE_US_MAX: u64 = 100_000;
 
 /// Whether a line starts a stack trace: an exception name with an optional message.
 fn is_exception(line: &str) -> bool {
@@ -29,6 +29,7 @@ fn is_exception(line: &str) -> bool {
 }
 
 impl ServerOutput {
+    /// Adds a line to the log, and updates the last message or its cause.
     pub(crate) fn append(&mut self, now: Time, line: &[u8]) {
         let line = String::from_utf8_lossy(line);
         if self.log.len() < LOG_BYTES_MAX {
@@ -48,7 +49,8 @@ impl ServerOutput {
             self.cause = Some((now, line.to_string()));
         } else if !line.is_empty() && !line.starts_with("at ") && !line.starts_with("... ") {
             self.line = line.to_string();
-            self.cause.take_if(|(at, _)| at.plus(CAUSE_US) < now);
+            self.cause
+                .take_if(|(at, _)| at.plus(CAUSE_AGE_US_MAX) < now);
         }
     }
 

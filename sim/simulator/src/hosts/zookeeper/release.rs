@@ -16,7 +16,7 @@ pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
     let here = env::current_dir().unwrap_or_default();
     let argv: &[String] = match &foreign.program {
         ServerProgram::ZooKeeper(home) => {
-            let class_path = zookeeper_at(home, &here)?;
+            let class_path = resolve_class_path(home, &here)?;
             let is_missing = |part: &&str| !part.ends_with('*') && !Path::new(part).exists();
             if let Some(part) = class_path.split(':').find(is_missing) {
                 return Err(format!(
@@ -32,7 +32,7 @@ pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
         .map_err(|error| error.to_string())
 }
 
-/// How errors name the real servers.
+/// The name of the real servers in error messages.
 const OWNER: &str = "the servers";
 
 /// The executable that the first server starts, or `None` if it is in the server's own directory,
@@ -50,13 +50,13 @@ pub(crate) fn executable(foreign: &ForeignServer) -> Result<Option<PathBuf>, Set
 }
 
 /// Resolves a directory, class path or version number to a class path.
-pub(super) fn zookeeper_at(home: &str, here: &Path) -> Result<String, String> {
+pub(super) fn resolve_class_path(home: &str, here: &Path) -> Result<String, String> {
     if let Some(found) = class_path(home, here) {
         return Ok(found);
     }
     let is_number = |part: &str| part.parse::<u32>().is_ok();
     if home.split('.').count() == 3 && home.split('.').all(is_number) {
-        return of_version(home, here);
+        return find_installed_version(home, here);
     }
     Err(format!(
         "cannot find ZooKeeper's JAR in {home} or {home}/lib\nhint: specify an unpacked release, a class path, or a version"
@@ -65,12 +65,14 @@ pub(super) fn zookeeper_at(home: &str, here: &Path) -> Result<String, String> {
 
 /// Finds a release that is unpacked in `here` or `/opt`, or installed from Debian's package.
 /// Nothing is downloaded.
-fn of_version(version: &str, here: &Path) -> Result<String, String> {
+fn find_installed_version(version: &str, here: &Path) -> Result<String, String> {
     let unpacked = format!("apache-zookeeper-{version}-bin");
     let debian = PathBuf::from("/usr/share/java");
-    let has_it = debian.join(format!("zookeeper-{version}.jar")).exists();
+    let is_in_debian = debian.join(format!("zookeeper-{version}.jar")).exists();
     let directories = [here.join(&unpacked), Path::new("/opt").join(&unpacked)];
-    let mut directories = directories.into_iter().chain(has_it.then_some(debian));
+    let mut directories = directories
+        .into_iter()
+        .chain(is_in_debian.then_some(debian));
     let found = directories.find_map(|directory| class_path(directory.to_str()?, here));
     found.ok_or_else(|| {
         format!(
@@ -94,16 +96,16 @@ fn class_path(home: &str, here: &Path) -> Option<String> {
         .iter()
         .flat_map(|directory| jars(directory))
         .collect();
-    let is = |jar: &str, name: &str| jar.rsplit('/').next() == Some(name);
-    if jars.iter().any(|jar| is(jar, SHARED[0])) {
-        jars.retain(|jar| SHARED.iter().any(|name| is(jar, name)));
+    let has_name = |jar: &str, name: &str| jar.rsplit('/').next() == Some(name);
+    if jars.iter().any(|jar| has_name(jar, DEBIAN_JARS[0])) {
+        jars.retain(|jar| DEBIAN_JARS.iter().any(|name| has_name(jar, name)));
     }
-    let names_zookeeper = |jar: &String| jar.rsplit('/').next().is_some_and(is_zookeeper);
+    let names_zookeeper = |jar: &String| jar.rsplit('/').next().is_some_and(is_zookeeper_jar);
     jars.iter().any(names_zookeeper).then(|| jars.join(":"))
 }
 
-/// The JARs that ZooKeeper needs from the directory that all Debian packages share.
-const SHARED: [&str; 6] = [
+/// The JARs that ZooKeeper needs from Debian's `/usr/share/java`, which also has unrelated JARs.
+const DEBIAN_JARS: [&str; 6] = [
     "zookeeper.jar",
     "zookeeper-jute.jar",
     "slf4j-api.jar",
@@ -112,7 +114,7 @@ const SHARED: [&str; 6] = [
     "snappy-java.jar",
 ];
 
-fn is_zookeeper(jar: &str) -> bool {
+fn is_zookeeper_jar(jar: &str) -> bool {
     let rest = jar.strip_prefix("zookeeper").unwrap_or_default();
     let version = rest.strip_prefix('-').unwrap_or_default();
     rest.starts_with('.') || version.starts_with(|first: char| first.is_ascii_digit())
@@ -154,9 +156,9 @@ mod tests {
         fs::create_dir_all(&lib).unwrap();
         let jar = lib.join("zookeeper-9.8.7.jar");
         fs::write(&jar, "").unwrap();
-        let found = zookeeper_at("9.8.7", directory.path());
+        let found = resolve_class_path("9.8.7", directory.path());
         assert_eq!(found, Ok(jar.display().to_string()));
-        let missing = zookeeper_at("9.8.6", directory.path()).unwrap_err();
+        let missing = resolve_class_path("9.8.6", directory.path()).unwrap_err();
         let file = "zookeeper-9.8.6/apache-zookeeper-9.8.6-bin.tar.gz";
         assert!(missing.contains(file), "{missing}");
     }
@@ -173,18 +175,18 @@ mod tests {
             fs::write(path, "").unwrap();
         };
         let found = |home: &str| class_path(home, directory.path());
-        let in_folder = |names: &[&str]| {
+        let class_path_of = |names: &[&str]| {
             let path = |name: &&str| directory.path().join(name).display().to_string();
             Some(names.iter().map(path).collect::<Vec<_>>().join(":"))
         };
         let release = ["release/lib/netty.jar", "release/lib/zookeeper-3.9.5.jar"];
         release.iter().for_each(|name| make(name));
-        assert_eq!(found("release"), in_folder(&release));
+        assert_eq!(found("release"), class_path_of(&release));
         for name in ["guava.jar", "slf4j-api.jar", "zookeeper.jar"] {
             make(&format!("shared/{name}"));
         }
         let shared = ["shared/slf4j-api.jar", "shared/zookeeper.jar"];
-        assert_eq!(found("shared"), in_folder(&shared));
+        assert_eq!(found("shared"), class_path_of(&shared));
         make("other/zookeeper-recipes-lock.jar");
         assert_eq!((found("other"), found("nowhere")), (None, None));
     }

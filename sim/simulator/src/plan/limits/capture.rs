@@ -19,8 +19,10 @@ thread_local! {
 #[derive(Clone, Debug)]
 pub struct Capture {
     pub(crate) steps_max: usize,
+    /// The time around which steps are kept.
     pub(crate) focus: Time,
     pub(crate) trace_lines_max: usize,
+    /// The number of events after which no more trace lines are kept.
     pub(crate) trace_end: u64,
     pub(crate) keeps_host_activity: bool,
     captured: Arc<Mutex<Captured>>,
@@ -71,7 +73,7 @@ impl Capture {
         self
     }
 
-    /// Keeps the last `max` trace lines of the first `end` events.
+    /// Keeps at most `max` trace lines, ending at event number `end`.
     pub fn trace_lines(mut self, max: usize, end: u64) -> Capture {
         (self.trace_lines_max, self.trace_end) = (max, end);
         self

@@ -29,7 +29,7 @@ const LARGE_CLASS: u64 = 700;
 /// The size of a small class such as `\d` or `.`.
 const SMALL_CLASS: u64 = 20;
 
-/// The fixed size of each pattern, which bounds their number.
+/// A fixed size that is added for each pattern, to limit the number of patterns.
 const PER_PATTERN: u64 = 400;
 
 const ALL_CODE_POINTS: u64 = 0x11_0000;
@@ -66,7 +66,9 @@ pub enum PatternError {
 /// The cost of the claim patterns that one scenario or test has used so far.
 #[derive(Clone, Debug, Default)]
 pub struct PatternBudget {
+    /// The estimated compiled size, in the units of `SIZE_MAX`.
     size: u64,
+    /// The number of case-folded code points.
     folded: u64,
 }
 
@@ -83,7 +85,7 @@ impl PatternBudget {
         let tree = parsed.map_err(|error| PatternError::Syntax(error.kind().to_string()))?;
         self.size = self
             .size
-            .saturating_add(size(&tree))
+            .saturating_add(estimate_size(&tree))
             .saturating_add(PER_PATTERN);
         if self.size > SIZE_MAX {
             return Err(PatternError::TooLarge);
@@ -121,15 +123,15 @@ pub(crate) fn compiled(pattern: &str) -> Result<Regex, regex::Error> {
 }
 
 /// Estimates the compiled size. The parser limits nesting, so the recursion is bounded.
-fn size(tree: &Ast) -> u64 {
-    let sum = |trees: &[Ast]| trees.iter().map(size).fold(0, u64::saturating_add);
+fn estimate_size(tree: &Ast) -> u64 {
+    let sum = |trees: &[Ast]| trees.iter().map(estimate_size).fold(0, u64::saturating_add);
     match tree {
         Ast::Empty(_) | Ast::Flags(_) | Ast::Literal(_) | Ast::Assertion(_) => 1,
         Ast::Dot(_) => SMALL_CLASS,
         Ast::ClassUnicode(_) => LARGE_CLASS,
         Ast::ClassPerl(class) => perl_size(class),
         Ast::ClassBracketed(class) => set_size(&class.kind),
-        Ast::Group(group) => size(&group.ast),
+        Ast::Group(group) => estimate_size(&group.ast),
         Ast::Alternation(branches) => sum(&branches.asts),
         Ast::Concat(parts) => sum(&parts.asts),
         Ast::Repetition(repetition) => {
@@ -141,7 +143,7 @@ fn size(tree: &Ast) -> u64 {
                 ) => copies.max(1),
                 _ => 1,
             };
-            size(&repetition.ast).saturating_mul(copies.into())
+            estimate_size(&repetition.ast).saturating_mul(copies.into())
         }
     }
 }
@@ -170,14 +172,16 @@ fn item_size(item: &ClassSetItem) -> u64 {
     }
 }
 
-/// Counts the code points that compiling a pattern case-folds.
+/// Counts the code points that are case-folded when a pattern is compiled. The *width* of a class
+/// is the number of code points that it matches.
 struct Folding<'a> {
     pattern: &'a str,
     total: u64,
 }
 
 impl Folding<'_> {
-    /// `ignores_case` is the state of the `i` flag, which holds until its group ends.
+    /// Adds the cost of `tree` to the total. `ignores_case` is the state of the `i` flag, which
+    /// applies until its group ends.
     fn visit(&mut self, tree: &Ast, ignores_case: &mut bool) {
         let state = |flags: &Flags| flags.flag_state(Flag::CaseInsensitive);
         match tree {
@@ -189,8 +193,8 @@ impl Folding<'_> {
             Ast::Repetition(repetition) => self.visit(&repetition.ast, ignores_case),
             Ast::Alternation(branches) => self.visit_all(&branches.asts, ignores_case),
             Ast::Concat(parts) => self.visit_all(&parts.asts, ignores_case),
-            Ast::ClassUnicode(class) if *ignores_case => _ = self.unicode(class),
-            Ast::ClassBracketed(class) if *ignores_case => _ = self.set(&class.kind),
+            Ast::ClassUnicode(class) if *ignores_case => _ = self.charge_unicode_class(class),
+            Ast::ClassBracketed(class) if *ignores_case => _ = self.charge_set(&class.kind),
             _ => {}
         }
     }
@@ -202,7 +206,7 @@ impl Folding<'_> {
     }
 
     /// Charges for a `\p` class, which is folded before it is negated, and returns its width.
-    fn unicode(&mut self, class: &ClassUnicode) -> u64 {
+    fn charge_unicode_class(&mut self, class: &ClassUnicode) -> u64 {
         let text = &self.pattern[class.span.start.offset..class.span.end.offset];
         let width = match regex_syntax::parse(text).map(|hir| hir.into_kind()) {
             Ok(HirKind::Class(Class::Unicode(set))) => {
@@ -218,17 +222,18 @@ impl Folding<'_> {
     }
 
     /// Charges for a bracketed set and returns an upper bound on its width.
-    fn set(&mut self, set: &ClassSet) -> u64 {
+    fn charge_set(&mut self, set: &ClassSet) -> u64 {
         let width = match set {
-            ClassSet::Item(item) => self.item(item),
-            ClassSet::BinaryOp(op) => self.set(&op.lhs) + self.set(&op.rhs),
+            ClassSet::Item(item) => self.charge_item(item),
+            ClassSet::BinaryOp(op) => self.charge_set(&op.lhs) + self.charge_set(&op.rhs),
         };
         let width = width.min(ALL_CODE_POINTS);
         self.total += width;
         width
     }
 
-    fn item(&mut self, item: &ClassSetItem) -> u64 {
+    /// Charges for the classes nested in an item, and returns an estimate of the item's width.
+    fn charge_item(&mut self, item: &ClassSetItem) -> u64 {
         const WORD_CODE_POINTS: u64 = 150_000;
         let unless_negated = |negated, width| if negated { ALL_CODE_POINTS } else { width };
         match item {
@@ -239,9 +244,13 @@ impl Folding<'_> {
                 ClassPerlKind::Word => unless_negated(class.negated, WORD_CODE_POINTS),
                 _ => unless_negated(class.negated, 1_000),
             },
-            ClassSetItem::Unicode(class) => self.unicode(class),
-            ClassSetItem::Bracketed(class) => unless_negated(class.negated, self.set(&class.kind)),
-            ClassSetItem::Union(union) => union.items.iter().map(|item| self.item(item)).sum(),
+            ClassSetItem::Unicode(class) => self.charge_unicode_class(class),
+            ClassSetItem::Bracketed(class) => {
+                unless_negated(class.negated, self.charge_set(&class.kind))
+            }
+            ClassSetItem::Union(union) => {
+                union.items.iter().map(|item| self.charge_item(item)).sum()
+            }
         }
     }
 }

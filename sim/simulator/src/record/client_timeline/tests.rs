@@ -23,11 +23,11 @@ fn connected(server: u8, reattached: bool) -> HistoryKind {
     }
 }
 
-fn changed(change: SessionChange) -> HistoryKind {
+fn session_change(change: SessionChange) -> HistoryKind {
     HistoryKind::Session { change }
 }
 
-fn unknown(id: u64) -> HistoryKind {
+fn unknown_outcome(id: u64) -> HistoryKind {
     HistoryKind::Info {
         id: CallId(id),
         error: ErrorCode::ConnectionLoss,
@@ -53,22 +53,23 @@ fn ok(id: u64, result: Reply) -> HistoryKind {
     }
 }
 
-fn step(step: RecipeStep) -> HistoryKind {
+fn recipe_step(step: RecipeStep) -> HistoryKind {
     HistoryKind::Recipe(RecipeEvent {
         object: "/locks/ledger".into(),
         step,
     })
 }
 
-fn rendered(history: &[HistoryEvent], dead: &[u32]) -> Vec<String> {
-    let dead = dead.iter().map(|client| ProcessId(*client)).collect();
+/// Merges `history` into a timeline that has one fault at 20 ms, and renders each entry.
+fn rendered(history: &[HistoryEvent], crashed: &[u32]) -> Vec<String> {
+    let crashed = crashed.iter().map(|client| ProcessId(*client)).collect();
     let simulator = vec![TimelineEntry {
         at: Time::from_ms(20),
         who: String::new(),
         topic: Topic::Fault,
         what: "first: crashes s1".into(),
     }];
-    merge(simulator, history, &dead, &[])
+    merge(simulator, history, &crashed, &[])
         .into_iter()
         .map(|line| format!("{} {} {}", line.at.as_ms(), line.who, line.text()))
         .collect()
@@ -79,13 +80,13 @@ fn a_lost_connection_counts_in_flight_requests_in_either_order() {
     let history = [
         event(1, 1, connected(1, false)),
         event(1, 2, connected(1, false)),
-        event(20, 1, unknown(1)),
-        event(20, 1, unknown(2)),
-        event(20, 1, changed(SessionChange::Disconnected)),
-        event(20, 2, changed(SessionChange::Disconnected)),
-        event(20, 2, unknown(3)),
+        event(20, 1, unknown_outcome(1)),
+        event(20, 1, unknown_outcome(2)),
+        event(20, 1, session_change(SessionChange::Disconnected)),
+        event(20, 2, session_change(SessionChange::Disconnected)),
+        event(20, 2, unknown_outcome(3)),
         event(1_520, 1, connected(2, true)),
-        event(9_000, 2, changed(SessionChange::Expired)),
+        event(9_000, 2, session_change(SessionChange::Expired)),
         event(9_001, 2, connected(2, false)),
     ];
     assert_eq!(
@@ -106,18 +107,22 @@ fn a_lost_connection_counts_in_flight_requests_in_either_order() {
 /// An abandoned session remains until a leader expires it, and must not be confused with the
 /// client's current session.
 #[test]
-fn a_session_that_its_client_no_longer_has_is_a_former_one() {
-    let of = |ms, session, kind| HistoryEvent {
+fn a_superseded_session_is_shown_as_previous() {
+    let session_event = |ms, session, kind| HistoryEvent {
         session: SessionId(session),
         ..event(ms, 1, kind)
     };
     let history = [
-        of(1, 7, connected(1, false)),
-        of(15, 7, changed(SessionChange::Expired)),
-        of(16, 8, connected(1, false)),
+        session_event(1, 7, connected(1, false)),
+        session_event(15, 7, session_change(SessionChange::Expired)),
+        session_event(16, 8, connected(1, false)),
     ];
-    let ends = |ms, session| expiry(ms, "s3", session);
-    let simulator = vec![ends(10, 7), ends(20, 7), ends(30, 8)];
+    let leader_expires = |ms, session| expiry(ms, "s3", session);
+    let simulator = vec![
+        leader_expires(10, 7),
+        leader_expires(20, 7),
+        leader_expires(30, 8),
+    ];
     let rendered = merge(simulator, &history, &BTreeSet::new(), &[]);
     let rendered = rendered.iter().filter(|line| line.who == "s3");
     let rendered: Vec<_> = rendered.map(|line| line.text()).collect();
@@ -185,22 +190,22 @@ fn a_stale_read_shows_the_write_that_it_missed() {
 }
 
 #[test]
-fn a_lock_is_one_line_and_its_loss_another() {
+fn a_hold_and_its_loss_each_get_one_entry() {
     let (one, two) = (Zxid::new(1, 1), Zxid::new(1, 2));
     let history = [
-        event(30, 1, step(RecipeStep::LockAcquired { token: one })),
-        event(42, 1, step(RecipeStep::LockReleased { token: one })),
-        event(50, 2, step(RecipeStep::LockAcquired { token: two })),
-        event(60, 2, step(RecipeStep::LockLost { token: two })),
+        event(30, 1, recipe_step(RecipeStep::LockAcquired { token: one })),
+        event(42, 1, recipe_step(RecipeStep::LockReleased { token: one })),
+        event(50, 2, recipe_step(RecipeStep::LockAcquired { token: two })),
+        event(60, 2, recipe_step(RecipeStep::LockLost { token: two })),
         event(
             61,
             2,
-            step(RecipeStep::FencedWrite {
+            recipe_step(RecipeStep::FencedWrite {
                 token: two,
                 accepted: false,
             }),
         ),
-        event(70, 3, step(RecipeStep::LeaderElected { term: two })),
+        event(70, 3, recipe_step(RecipeStep::LeaderElected { term: two })),
     ];
     assert_eq!(
         rendered(&history, &[])[1..],
@@ -216,7 +221,7 @@ fn a_lock_is_one_line_and_its_loss_another() {
 
 /// A paused client still assumes that it holds a lock that another client can acquire.
 #[test]
-fn a_lock_ends_for_others_with_its_session() {
+fn a_hold_ends_when_its_session_expires() {
     let token = Zxid::new(1, 1);
     let simulator = expiry(40, "s1", 7);
     let rendered = |history: &[HistoryEvent]| {
@@ -224,12 +229,12 @@ fn a_lock_ends_for_others_with_its_session() {
         lines[0].text()
     };
     let mut history = vec![
-        event(30, 1, step(RecipeStep::LockAcquired { token })),
-        event(90, 1, step(RecipeStep::LockReleased { token })),
+        event(30, 1, recipe_step(RecipeStep::LockAcquired { token })),
+        event(90, 1, recipe_step(RecipeStep::LockReleased { token })),
     ];
     // The client never saw the expiry, so that leader was deposed and the session survived.
     assert_eq!(rendered(&history), "holds /locks/ledger for 60 ms");
-    history.push(event(91, 1, changed(SessionChange::Expired)));
+    history.push(event(91, 1, session_change(SessionChange::Expired)));
     let late = "holds /locks/ledger, unaware that its session expires at 0.040s";
     assert_eq!(rendered(&history), late);
     history.remove(1);
@@ -237,7 +242,7 @@ fn a_lock_ends_for_others_with_its_session() {
 }
 
 #[test]
-fn a_server_that_closes_a_connection_has_a_reason() {
+fn a_disconnect_after_a_standalone_check_shows_its_reason() {
     let check = Op::Check {
         path: "/a".into(),
         version: -1,
@@ -253,10 +258,10 @@ fn a_server_that_closes_a_connection_has_a_reason() {
         event(1, 1, connected(1, false)),
         event(2, 1, invoke(1, check)),
         event(3, 1, refused),
-        event(4, 1, unknown(2)),
-        event(4, 1, changed(SessionChange::Disconnected)),
+        event(4, 1, unknown_outcome(2)),
+        event(4, 1, session_change(SessionChange::Disconnected)),
         event(5, 1, connected(2, true)),
-        event(6, 1, changed(SessionChange::Disconnected)),
+        event(6, 1, session_change(SessionChange::Disconnected)),
     ];
     let rendered = rendered(&history, &[]);
     assert_eq!(
@@ -298,7 +303,7 @@ fn deleting_another_holders_node_is_shown_at_invocation() {
             event(ms + 2, client, ok(id, Reply::Deleted)),
         ]
     };
-    let held = |client, token| event(32, client, step(RecipeStep::LockAcquired { token }));
+    let held = |client, token| event(32, client, recipe_step(RecipeStep::LockAcquired { token }));
     let mut history = Vec::new();
     history.extend(create(1, 1));
     history.push(held(1, one));
@@ -343,8 +348,8 @@ fn only_scripted_operations_are_shown_with_results() {
                 error: ErrorCode::NoNode,
             },
         ),
-        event(24, 2, unknown(2 << 40 | 6)),
-        event(24, 2, changed(SessionChange::Disconnected)),
+        event(24, 2, unknown_outcome(2 << 40 | 6)),
+        event(24, 2, session_change(SessionChange::Disconnected)),
     ];
     assert_eq!(
         rendered(&history, &[2])[1..],

@@ -17,7 +17,7 @@ use zabsim_types::{
 };
 
 impl Recorder {
-    pub(super) fn client_input(
+    pub(super) fn on_client_input(
         &mut self,
         at: Time,
         lane: Lane,
@@ -37,22 +37,24 @@ impl Recorder {
             }
             Input::Connected | Input::TrialConnected => {
                 let probe = matches!(input, Input::TrialConnected);
-                let link = if probe { probe_of(ends) } else { link };
+                let link = if probe { probe_link(ends) } else { link };
                 let other = link.map_or(Lane::World, |link| ends.other(link, lane));
-                let cause = self.awaited(lane, Awaited::Connection(other));
-                self.link(at, lane, format!("is connected to {other}"), cause);
+                let cause = self.cause_of_wakeup(lane, Awaited::Connection(other));
+                self.record_link_step(at, lane, format!("is connected to {other}"), cause);
             }
             Input::Disconnected | Input::TrialDisconnected => {
-                self.link(at, lane, "loses its connection".to_string(), None);
+                self.record_link_step(at, lane, "loses its connection".to_string(), None);
             }
             Input::Timer => {
-                let cause = self.awaited(lane, Awaited::Timer(0));
-                self.step(at, lane, StepInput::Timer("session".into()), cause);
+                let cause = self.cause_of_wakeup(lane, Awaited::Timer(0));
+                self.record_step(at, lane, StepInput::Timer("session".into()), cause);
             }
-            Input::Open => self.program(at, lane, "opens a session".to_string()),
-            Input::Move { .. } => self.program(at, lane, "disconnects from its server".to_string()),
+            Input::Open => self.record_program_step(at, lane, "opens a session".to_string()),
+            Input::Move { .. } => {
+                self.record_program_step(at, lane, "disconnects from its server".to_string())
+            }
             Input::Submit { call, op } => {
-                self.program(at, lane, describe_op(op));
+                self.record_program_step(at, lane, describe_op(op));
                 if let Lane::Client(id) = lane {
                     let step = self.window.steps.end() - 1;
                     self.calls.insert(history_id(id.0, *call), (step, None));
@@ -63,7 +65,7 @@ impl Recorder {
 
     /// Records a program's request. Its cause is the client's step at the same virtual time, if
     /// any.
-    fn program(&mut self, at: Time, lane: Lane, what: String) {
+    fn record_program_step(&mut self, at: Time, lane: Lane, what: String) {
         let cause = self.current.get(&lane).copied();
         let cause = cause.filter(|&step| {
             self.window
@@ -71,10 +73,10 @@ impl Recorder {
                 .get(step)
                 .is_some_and(|step| step.at == at)
         });
-        self.step(at, lane, StepInput::Program(what.into()), cause);
+        self.record_step(at, lane, StepInput::Program(what.into()), cause);
     }
 
-    pub(super) fn client_effect(
+    pub(super) fn on_client_effect(
         &mut self,
         at: Time,
         lane: Lane,
@@ -84,7 +86,7 @@ impl Recorder {
         let (link, probe) = ends.links;
         match effect {
             Effect::Connect { server } | Effect::Try { server } => {
-                self.awaits(lane, Awaited::Connection(Lane::Server(*server)));
+                self.begin_wait(lane, Awaited::Connection(Lane::Server(*server)));
             }
             Effect::Send(frame) | Effect::TrialSend(frame) => {
                 let link = match effect {
@@ -101,10 +103,10 @@ impl Recorder {
                     _ => probe,
                 };
                 if let Some(link) = link {
-                    self.closes(lane, link);
+                    self.record_close(lane, link);
                 }
             }
-            Effect::SetTimer { .. } => self.awaits(lane, Awaited::Timer(0)),
+            Effect::SetTimer { .. } => self.begin_wait(lane, Awaited::Timer(0)),
             Effect::Complete { call, .. } => {
                 if let (Lane::Client(id), Some(&step)) = (lane, self.current.get(&lane))
                     && let Some((_, ended)) = self.calls.get_mut(&history_id(id.0, *call))
@@ -138,11 +140,11 @@ impl Recorder {
         for fault in &mut self.recording.faults {
             fault.until = fault.until.min(end);
         }
-        let mut seen = ClientActivity::default();
+        let mut activity = ClientActivity::default();
         for event in history {
-            seen.take(event, &self.calls);
+            activity.add_history_event(event, &self.calls);
         }
-        let calls = &seen.calls;
+        let calls = &activity.calls;
         let mut reported = LookupSet::new();
         let evidence = about
             .iter()
@@ -160,9 +162,9 @@ impl Recorder {
             end,
             servers,
             clients,
-            operations: seen.operations,
-            holds: seen.holds,
-            connections: seen.connections,
+            operations: activity.operations,
+            holds: activity.holds,
+            connections: activity.connections,
             violation,
             evidence,
             ..self.recording
@@ -172,7 +174,7 @@ impl Recorder {
     }
 }
 
-fn probe_of(ends: &RecorderLinks) -> Option<u32> {
+fn probe_link(ends: &RecorderLinks) -> Option<u32> {
     ends.links.1
 }
 
@@ -180,13 +182,19 @@ fn probe_of(ends: &RecorderLinks) -> Option<u32> {
 #[derive(Default)]
 struct ClientActivity {
     operations: Vec<Operation>,
+    /// The index of each call in `operations`.
     calls: Lookup<CallId, Place>,
     holds: Vec<Hold>,
     connections: Vec<Connection>,
 }
 
 impl ClientActivity {
-    fn take(&mut self, event: &HistoryEvent, steps: &Lookup<CallId, (Place, Option<Place>)>) {
+    /// Processes one event. `steps` has the steps that started and completed each call.
+    fn add_history_event(
+        &mut self,
+        event: &HistoryEvent,
+        steps: &Lookup<CallId, (Place, Option<Place>)>,
+    ) {
         let (at, client) = (event.time, event.process);
         match &event.kind {
             HistoryKind::Invoke { id, request } => {
@@ -212,13 +220,13 @@ impl ClientActivity {
                 id, zxid, result, ..
             } => {
                 let answer = text::reply(result);
-                self.end(event, *id, OperationOutcome::Ok, answer, Some(*zxid));
+                self.complete_operation(event, *id, OperationOutcome::Ok, answer, Some(*zxid));
             }
             HistoryKind::Fail {
                 id, zxid, error, ..
             } => {
                 let outcome = OperationOutcome::Failed;
-                self.end(event, *id, outcome, error.to_string(), Some(*zxid));
+                self.complete_operation(event, *id, outcome, error.to_string(), Some(*zxid));
             }
             HistoryKind::Info {
                 id, error, sent, ..
@@ -227,15 +235,17 @@ impl ClientActivity {
                     true => (OperationOutcome::Unknown, format!("no response: {error}")),
                     false => (OperationOutcome::Failed, format!("never sent: {error}")),
                 };
-                self.end(event, *id, outcome, answer, None);
+                self.complete_operation(event, *id, outcome, answer, None);
             }
-            HistoryKind::Session { change } => self.session(event, change),
-            HistoryKind::Recipe(recipe) => self.recipe(at, client, &recipe.object, recipe.step),
+            HistoryKind::Session { change } => self.update_connections(event, change),
+            HistoryKind::Recipe(recipe) => {
+                self.update_holds(at, client, &recipe.object, recipe.step)
+            }
             HistoryKind::Watch { .. } | HistoryKind::Claim(_) => {}
         }
     }
 
-    fn end(
+    fn complete_operation(
         &mut self,
         event: &HistoryEvent,
         id: CallId,
@@ -253,7 +263,7 @@ impl ClientActivity {
         }
     }
 
-    fn session(&mut self, event: &HistoryEvent, change: &SessionChange) {
+    fn update_connections(&mut self, event: &HistoryEvent, change: &SessionChange) {
         let mut open = self.connections.iter_mut().rev();
         let open = open.find(|open| open.client == event.process);
         match change {
@@ -279,7 +289,7 @@ impl ClientActivity {
         }
     }
 
-    fn recipe(&mut self, at: Time, client: ProcessId, object: &ZPath, step: RecipeStep) {
+    fn update_holds(&mut self, at: Time, client: ProcessId, object: &ZPath, step: RecipeStep) {
         let (token, lost) = match step {
             RecipeStep::LockAcquired { token }
             | RecipeStep::ShareHeld { token, .. }

@@ -6,6 +6,8 @@ use zabsim_types::Time;
 use zabsim_types::recording::{DiskWork, Lane, StepInput};
 
 impl Recorder {
+    /// Records the submission of a disk operation. Appends are only counted, and appear in the
+    /// label of the file's next sync.
     pub(super) fn disk_issued(&mut self, at: Time, lane: Lane, op: &zab::DiskOp) {
         use zab::DiskOp;
         let (kind, file) = disk_event(op);
@@ -71,17 +73,15 @@ impl Recorder {
         };
         let Some(place) = place else {
             let what = format!("disk error: {file}");
-            return self.link(at, lane, what, None);
+            return self.record_link_step(at, lane, what, None);
         };
         let Some(work) = self.window.disk.get_mut(place) else {
             let what = "completes a disk operation from before the recorded window";
-            return self.step(at, lane, StepInput::Process(what.into()), None);
+            return self.record_step(at, lane, StepInput::Process(what.into()), None);
         };
         work.until = Some(at);
         work.failed = ticket.is_none();
         let cause = work.asked;
-        self.step(at, lane, StepInput::Disk(place), Some(cause));
+        self.record_step(at, lane, StepInput::Disk(place), Some(cause));
     }
-
-    // Processes.
 }

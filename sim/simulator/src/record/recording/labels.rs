@@ -10,6 +10,7 @@ use zabsim_types::{ClientFrame, ProcessId, ServerFrame, ServerId, Zxid, text};
 /// The description of a message in a recording.
 #[derive(Debug)]
 pub(super) struct Label {
+    /// The message type, such as `PROPOSAL`.
     pub(super) kind: Word,
     pub(super) zxid: Option<Zxid>,
     pub(super) text: String,
@@ -28,6 +29,7 @@ impl Label {
 /// Maximum length of a message's text, because an HTML report can contain 100,000 or more messages.
 const TEXT_MAX: usize = 160;
 
+/// Labels a ZAB message between built-in servers.
 pub(super) fn message(message: &zab::Message) -> Label {
     use zab::Message;
     let zxid = match message {
@@ -76,6 +78,7 @@ pub(super) fn packet(name: &'static str, zxid: Zxid) -> Label {
     )
 }
 
+/// Labels an election message.
 pub(super) fn notification(notification: &zab::Notification) -> Label {
     let zxid = shared_zxid(notification.vote.zxid);
     Label::new(

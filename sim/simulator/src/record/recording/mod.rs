@@ -1,5 +1,5 @@
 //! Builds the recording of a run ([`zabsim_types::recording`]) on request. An ordinary run has no
-//! [`Recorder`] and pays only one test per event.
+//! [`Recorder`] and costs only one branch per event.
 //!
 //! The recorder receives the same entries as the trace, and infers which message each input was and
 //! which step caused it. A connection is FIFO and loses only its tail, so an arrival is always the
@@ -32,6 +32,7 @@ pub(crate) struct RecorderLinks<'a> {
     pub(crate) net: &'a Net,
     /// For a client's event, its connection and its probe connection to another server.
     pub(crate) links: (Option<u32>, Option<u32>),
+    /// The number of servers. Their network nodes precede those of the clients.
     pub(crate) servers: u32,
 }
 
@@ -47,7 +48,7 @@ impl RecorderLinks<'_> {
     }
 }
 
-/// The number of ended network cuts that even the smallest recording has room for.
+/// The lower bound of the limit on recorded network cuts, however few steps are kept.
 const CUTS_KEPT_MIN: usize = 100_000;
 
 /// Returns the lane of a network node.
@@ -58,7 +59,8 @@ pub(crate) fn lane_of(node: Node, servers: u32) -> Lane {
     }
 }
 
-/// Something that a process waits for. The step that set it up is the cause of a later step.
+/// An event that a process waits for. The step that began the wait is the cause of the step that
+/// handles the event.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Awaited {
     Timer(usize),
@@ -67,7 +69,7 @@ enum Awaited {
     Connection(Lane),
 }
 
-/// A recording in progress.
+/// A recording in progress. A [`Place`] is the index of a step, message or disk operation.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
     /// Everything except the steps, messages and disk operations, which are in `window`.
@@ -77,6 +79,7 @@ pub(crate) struct Recorder {
     faults: Lookup<String, usize>,
     /// The current step of each process.
     current: Lookup<Lane, Place>,
+    /// The step in which each wait began.
     awaited: Lookup<(Lane, Awaited), Place>,
     /// In-flight messages, by (link, sender).
     in_flight: Lookup<(u32, Lane), VecDeque<Place>>,
@@ -88,6 +91,7 @@ pub(crate) struct Recorder {
     appended: Lookup<(Lane, zab::FileName), (u32, usize)>,
     /// The step that closed each connection.
     closed: Lookup<u32, Place>,
+    /// The last recorded state of each server.
     states: Lookup<ServerId, ServerState>,
     /// The paths that are currently cut, with the start time of each cut.
     cut: BTreeMap<(Node, Node), Time>,
@@ -119,9 +123,9 @@ impl Recorder {
         };
         // These are recorded for the whole run, even outside the window.
         match entry {
-            Entry::Process(event) => self.life(at, lane, *event),
+            Entry::Process(event) => self.record_liveness(at, lane, *event),
             Entry::ServerEffect(zabsim_server::Effect::Zab(effect)) => {
-                self.role_effect(at, lane, effect)
+                self.record_role_effect(at, lane, effect)
             }
             _ => {}
         }
@@ -129,20 +133,20 @@ impl Recorder {
             return;
         }
         match entry {
-            Entry::ServerInput(input) => self.server_input(at, lane, input, ends),
-            Entry::ServerEffect(effect) => self.server_effect(at, lane, effect, ends),
-            Entry::ClientInput(input) => self.client_input(at, lane, input, ends),
-            Entry::ClientEffect(effect) => self.client_effect(at, lane, effect, ends),
+            Entry::ServerInput(input) => self.on_server_input(at, lane, input, ends),
+            Entry::ServerEffect(effect) => self.on_server_effect(at, lane, effect, ends),
+            Entry::ClientInput(input) => self.on_client_input(at, lane, input, ends),
+            Entry::ClientEffect(effect) => self.on_client_effect(at, lane, effect, ends),
             Entry::Command(zabsim_client::Command::Sleep { sleeper, .. }) => {
-                self.awaits(lane, Awaited::Sleeper(*sleeper));
+                self.begin_wait(lane, Awaited::Sleeper(*sleeper));
             }
             Entry::Woken(sleeper) => {
-                let cause = self.awaited(lane, Awaited::Sleeper(*sleeper));
-                self.step(at, lane, StepInput::Program("wakes".into()), cause);
+                let cause = self.cause_of_wakeup(lane, Awaited::Sleeper(*sleeper));
+                self.record_step(at, lane, StepInput::Program("wakes".into()), cause);
             }
-            Entry::Process(event) => self.process(at, lane, *event),
+            Entry::Process(event) => self.record_process_event(at, lane, *event),
             Entry::Program(event) => {
-                self.step(
+                self.record_step(
                     at,
                     lane,
                     StepInput::Program(describe_program_event(event).into()),
@@ -166,7 +170,7 @@ impl Recorder {
         }
     }
 
-    fn step(&mut self, at: Time, lane: Lane, input: StepInput, cause: Option<Place>) {
+    fn record_step(&mut self, at: Time, lane: Lane, input: StepInput, cause: Option<Place>) {
         let step = self.window.push_step(Step {
             at,
             lane,
@@ -176,19 +180,21 @@ impl Recorder {
         self.current.insert(lane, step);
     }
 
-    fn awaits(&mut self, lane: Lane, what: Awaited) {
+    fn begin_wait(&mut self, lane: Lane, what: Awaited) {
         if let Some(&step) = self.current.get(&lane) {
             self.awaited.insert((lane, what), step);
         }
     }
 
-    fn awaited(&mut self, lane: Lane, what: Awaited) -> Option<Place> {
+    /// Returns the step in which the process began to wait for `what`, if it was recorded.
+    fn cause_of_wakeup(&mut self, lane: Lane, what: Awaited) -> Option<Place> {
         self.awaited.get(&(lane, what)).copied()
     }
 
     // Messages.
 
-    fn send(&mut self, at: Time, from: Lane, to: Lane, label: Label) -> Place {
+    /// Records a message that `from` sends in its current step, and returns the message's index.
+    fn record_send(&mut self, at: Time, from: Lane, to: Lane, label: Label) -> Place {
         self.window.messages.push(Message {
             kind: label.kind,
             from,
@@ -213,8 +219,9 @@ impl Recorder {
         self.send_to(at, (lane, ends.other(link, lane)), link, label);
     }
 
+    /// Records a message, and queues it as in flight on `link`.
     fn send_to(&mut self, at: Time, (lane, to): (Lane, Lane), link: u32, label: Label) {
-        let message = self.send(at, lane, to, label);
+        let message = self.record_send(at, lane, to, label);
         let queue = self.in_flight.entry((link, lane)).or_default();
         queue.push_back(message);
     }
@@ -236,10 +243,11 @@ impl Recorder {
         let queue = self.in_flight.get_mut(&(link, from));
         let message = queue.and_then(VecDeque::pop_front);
         let message = self.sent_or_new(message, at, (from, lane), || label);
-        self.receive(at, lane, message);
+        self.record_receive(at, lane, message);
     }
 
-    /// `message` if it is still in the window, or else a new message without a sending step.
+    /// Returns `message` if it is still in the window. Otherwise records a new message without a
+    /// sending step.
     fn sent_or_new(
         &mut self,
         message: Option<Place>,
@@ -249,29 +257,29 @@ impl Recorder {
     ) -> Place {
         let kept = message.filter(|message| self.window.messages.get(*message).is_some());
         kept.unwrap_or_else(|| {
-            let message = self.send(at, from, to, label());
-            self.message(message).sent = None;
+            let message = self.record_send(at, from, to, label());
+            self.message_mut(message).sent = None;
             message
         })
     }
 
-    fn message(&mut self, index: Place) -> &mut Message {
+    fn message_mut(&mut self, index: Place) -> &mut Message {
         let message = self.window.messages.get_mut(index);
         message.expect("the message is in the window")
     }
 
-    fn receive(&mut self, at: Time, lane: Lane, mut message: Place) {
-        if self.message(message).received.is_some() {
+    fn record_receive(&mut self, at: Time, lane: Lane, mut message: Place) {
+        if self.message_mut(message).received.is_some() {
             // The network duplicated this message.
-            let again = self.message(message).clone();
+            let again = self.message_mut(message).clone();
             message = self.window.messages.push(again);
         }
         let step = self.window.steps.end();
-        let received = self.message(message);
+        let received = self.message_mut(message);
         received.received = Some(step);
         received.received_at = Some(at);
         let cause = received.sent;
-        self.step(at, lane, StepInput::Message(message), cause);
+        self.record_step(at, lane, StepInput::Message(message), cause);
     }
 
     /// Returns the index of the last message sent, which an election message carries with it.
@@ -290,7 +298,7 @@ impl Recorder {
 
     // Servers.
 
-    fn server_input(
+    fn on_server_input(
         &mut self,
         at: Time,
         lane: Lane,
@@ -299,38 +307,38 @@ impl Recorder {
     ) {
         use zabsim_server::Input;
         match input {
-            Input::Zab(input) => self.zab_input(at, lane, input, ends),
+            Input::Zab(input) => self.on_zab_input(at, lane, input, ends),
             Input::Timer(timer) => {
-                let cause = self.awaited(lane, Awaited::Timer(timer_slot(*timer)));
-                self.step(at, lane, StepInput::Timer(labels::timer(*timer)), cause);
+                let cause = self.cause_of_wakeup(lane, Awaited::Timer(timer_slot(*timer)));
+                self.record_step(at, lane, StepInput::Timer(labels::timer(*timer)), cause);
             }
             Input::Run(stage) => {
-                let cause = self.awaited(lane, Awaited::Stage(stage_slot(*stage)));
-                self.step(at, lane, StepInput::Stage(labels::stage(*stage)), cause);
+                let cause = self.cause_of_wakeup(lane, Awaited::Stage(stage_slot(*stage)));
+                self.record_step(at, lane, StepInput::Stage(labels::stage(*stage)), cause);
             }
             Input::ClientOpened { conn } => {
                 let client = ends.other(conn.0 as u32, lane);
-                let cause = self.awaited(client, Awaited::Connection(lane));
-                self.link(at, lane, format!("{client} connects"), cause);
+                let cause = self.cause_of_wakeup(client, Awaited::Connection(lane));
+                self.record_link_step(at, lane, format!("{client} connects"), cause);
             }
             Input::ClientFrame { conn, frame } => {
                 let label = labels::client_frame(frame);
                 self.receive_on_link(at, lane, conn.0 as u32, label, ends);
             }
-            Input::ClientClosed { conn } => self.broken(at, lane, conn.0 as u32, ends),
+            Input::ClientClosed { conn } => self.record_broken_link(at, lane, conn.0 as u32, ends),
             Input::ExpireSession { session } => {
                 let what = format!("receives a command to expire session {session}");
-                self.step(at, lane, StepInput::Process(what.into()), None);
+                self.record_step(at, lane, StepInput::Process(what.into()), None);
             }
         }
     }
 
-    fn zab_input(&mut self, at: Time, lane: Lane, input: &zab::Input, ends: &RecorderLinks) {
+    fn on_zab_input(&mut self, at: Time, lane: Lane, input: &zab::Input, ends: &RecorderLinks) {
         use zab::Input;
         match input {
             Input::Boot => {
                 let cause = self.current.get(&lane).copied();
-                self.step(at, lane, StepInput::Process("starts".into()), cause);
+                self.record_step(at, lane, StepInput::Process("starts".into()), cause);
             }
             Input::DiskDone { ticket } | Input::ReadDone { ticket, .. } => {
                 self.disk_completed(at, lane, Some(*ticket), None);
@@ -345,45 +353,45 @@ impl Recorder {
                 let ends = (Lane::Server(ServerId(from.0)), lane);
                 let message =
                     self.sent_or_new(waiting, at, ends, || labels::notification(notification));
-                self.receive(at, lane, message);
+                self.record_receive(at, lane, message);
             }
             Input::LinkOpened { peer, outgoing, .. } => {
                 let peer = Lane::Server(ServerId(peer.0));
                 let (cause, what) = match outgoing {
                     true => (
-                        self.awaited(lane, Awaited::Connection(peer)),
+                        self.cause_of_wakeup(lane, Awaited::Connection(peer)),
                         format!("is connected to {peer}"),
                     ),
                     false => (
-                        self.awaited(peer, Awaited::Connection(lane)),
+                        self.cause_of_wakeup(peer, Awaited::Connection(lane)),
                         format!("{peer} connects"),
                     ),
                 };
-                self.link(at, lane, what, cause);
+                self.record_link_step(at, lane, what, cause);
             }
             Input::ConnectFailed { peer } => {
                 let peer = Lane::Server(ServerId(peer.0));
-                let cause = self.awaited(lane, Awaited::Connection(peer));
-                self.link(at, lane, format!("cannot connect to {peer}"), cause);
+                let cause = self.cause_of_wakeup(lane, Awaited::Connection(peer));
+                self.record_link_step(at, lane, format!("cannot connect to {peer}"), cause);
             }
-            Input::LinkBroken { link } => self.broken(at, lane, link.0 as u32, ends),
+            Input::LinkBroken { link } => self.record_broken_link(at, lane, link.0 as u32, ends),
             // The remaining inputs are internal to the server.
             _ => {}
         }
     }
 
-    fn link(&mut self, at: Time, lane: Lane, what: String, cause: Option<Place>) {
-        self.step(at, lane, StepInput::Link(what.into()), cause);
+    fn record_link_step(&mut self, at: Time, lane: Lane, what: String, cause: Option<Place>) {
+        self.record_step(at, lane, StepInput::Link(what.into()), cause);
     }
 
-    fn broken(&mut self, at: Time, lane: Lane, link: u32, ends: &RecorderLinks) {
+    fn record_broken_link(&mut self, at: Time, lane: Lane, link: u32, ends: &RecorderLinks) {
         let other = ends.other(link, lane);
         let cause = self.closed.get(&link).copied();
         let what = format!("loses its connection to {other}");
-        self.link(at, lane, what, cause);
+        self.record_link_step(at, lane, what, cause);
     }
 
-    fn server_effect(
+    fn on_server_effect(
         &mut self,
         at: Time,
         lane: Lane,
@@ -392,47 +400,49 @@ impl Recorder {
     ) {
         use zabsim_server::Effect;
         match effect {
-            Effect::Zab(effect) => self.zab_effect(at, lane, effect, ends),
-            Effect::SetTimer { timer, .. } => self.awaits(lane, Awaited::Timer(timer_slot(*timer))),
-            Effect::Schedule(stage) => self.awaits(lane, Awaited::Stage(stage_slot(*stage))),
+            Effect::Zab(effect) => self.on_zab_effect(at, lane, effect, ends),
+            Effect::SetTimer { timer, .. } => {
+                self.begin_wait(lane, Awaited::Timer(timer_slot(*timer)))
+            }
+            Effect::Schedule(stage) => self.begin_wait(lane, Awaited::Stage(stage_slot(*stage))),
             Effect::Frame { conn, frame } => {
                 self.send_on_link(at, lane, conn.0 as u32, labels::server_frame(frame), ends);
             }
-            Effect::CloseClient { conn } => self.closes(lane, conn.0 as u32),
+            Effect::CloseClient { conn } => self.record_close(lane, conn.0 as u32),
             Effect::Note(_) => {}
         }
     }
 
-    fn closes(&mut self, lane: Lane, link: u32) {
+    fn record_close(&mut self, lane: Lane, link: u32) {
         if let Some(&step) = self.current.get(&lane) {
             self.closed.insert(link, step);
         }
     }
 
-    fn zab_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect, ends: &RecorderLinks) {
+    fn on_zab_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect, ends: &RecorderLinks) {
         use zab::Effect;
         match effect {
             Effect::Notify { to, notification } => {
                 let to = Lane::Server(ServerId(to.0));
-                self.send(at, lane, to, labels::notification(notification));
+                self.record_send(at, lane, to, labels::notification(notification));
             }
             Effect::Connect { peer } => {
                 let peer = Lane::Server(ServerId(peer.0));
-                self.awaits(lane, Awaited::Connection(peer));
+                self.begin_wait(lane, Awaited::Connection(peer));
             }
             Effect::Send { link, message } => {
                 self.send_on_link(at, lane, link.0 as u32, labels::message(message), ends);
             }
-            Effect::CloseLink { link } => self.closes(lane, link.0 as u32),
+            Effect::CloseLink { link } => self.record_close(lane, link.0 as u32),
             Effect::Disk(op) => self.disk_issued(at, lane, op),
             _ => {}
         }
     }
 
-    fn role_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect) {
+    fn record_role_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect) {
         use zab::Effect;
         match effect {
-            Effect::RoleChanged(role) => self.role(at, lane, role),
+            Effect::RoleChanged(role) => self.record_role(at, lane, role),
             Effect::Note(zab::Note::Established { .. }) => {
                 if let Some(role) = self.latest_role(lane).cloned() {
                     let established = true;
@@ -452,7 +462,7 @@ impl Recorder {
         roles.find(|role| Lane::Server(role.server) == lane)
     }
 
-    fn role(&mut self, at: Time, lane: Lane, role: &zab::Role) {
+    fn record_role(&mut self, at: Time, lane: Lane, role: &zab::Role) {
         let Lane::Server(server) = lane else {
             return;
         };
@@ -471,7 +481,7 @@ impl Recorder {
         });
     }
 
-    fn life(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
+    fn record_liveness(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
         let state = match event {
             ProcessEvent::Crashes => Liveness::Down,
             ProcessEvent::Pauses => Liveness::Paused,
@@ -480,13 +490,13 @@ impl Recorder {
         self.recording.lives.push(Life { at, lane, state });
     }
 
-    fn process(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
+    fn record_process_event(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
         let word = StepInput::Process(event.word().into());
         match event {
             // The `Boot` input that follows is recorded as the step.
             ProcessEvent::Starts => {}
             ProcessEvent::Crashes => {
-                self.step(at, lane, word, None);
+                self.record_step(at, lane, word, None);
                 self.disk.retain(|(of, _), _| *of != lane);
                 self.appended.retain(|(of, _), _| *of != lane);
                 self.awaited.retain(|(of, _), _| *of != lane);
@@ -496,7 +506,7 @@ impl Recorder {
             // current.
             ProcessEvent::Pauses | ProcessEvent::Resumes => {
                 let in_flight = self.current.get(&lane).copied();
-                self.step(at, lane, word, None);
+                self.record_step(at, lane, word, None);
                 if let Some(step) = in_flight {
                     self.current.insert(lane, step);
                 }
@@ -517,9 +527,9 @@ impl Recorder {
     /// Records the set of paths that are currently cut.
     pub(crate) fn cuts(&mut self, at: Time, servers: u32, cut: impl Iterator<Item = (Node, Node)>) {
         let mut before = std::mem::take(&mut self.cut);
-        for queue in cut {
-            let since = before.remove(&queue).unwrap_or(at);
-            self.cut.insert(queue, since);
+        for path in cut {
+            let since = before.remove(&path).unwrap_or(at);
+            self.cut.insert(path, since);
         }
         // A fast flap ends many cuts between two steps, so cuts need a bound of their own.
         let max = self.window.capture.steps_max.max(CUTS_KEPT_MIN);
@@ -556,23 +566,23 @@ impl Recorder {
         });
     }
 
-    /// Marks the latest fault with `label` as active until `over` is called or the run ends.
+    /// Marks the latest fault with `label` as active until `fault_ended` or the end of the run.
     pub(crate) fn mark_fault_active(&mut self, label: &str) {
-        if let Some(fault) = self.latest(label) {
+        if let Some(fault) = self.latest_fault(label) {
             fault.until = Time(u64::MAX);
         }
     }
 
     /// Records the end of the latest fault with `label`.
     pub(crate) fn fault_ended(&mut self, at: Time, label: &str) {
-        if let Some(fault) = self.latest(label)
+        if let Some(fault) = self.latest_fault(label)
             && fault.until > at
         {
             fault.until = at;
         }
     }
 
-    fn latest(&mut self, label: &str) -> Option<&mut FaultSpan> {
+    fn latest_fault(&mut self, label: &str) -> Option<&mut FaultSpan> {
         self.recording.faults.get_mut(*self.faults.get(label)?)
     }
 }

@@ -1,4 +1,4 @@
-//! Builds a reduced diagram from a saved run's report and client history. These contain no steps,
+//! Builds a reduced recording from a saved run's report and client history. It has no steps,
 //! messages or disk operations, and only the role changes that the timeline mentions.
 
 use super::Recorder;
@@ -8,11 +8,11 @@ use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, ServerId, Time};
 
-/// The name of the file, next to `run.json`, that stores the diagram of a test's run. Only the test
-/// itself could recreate it.
+/// The name of the file, next to `run.json`, that stores the recording of a test's run. It is saved
+/// because only the test itself could recreate it.
 pub const PICTURE: &str = "picture.json";
 
-/// Builds the diagram of a saved run without executing it, for builds that cannot reproduce the
+/// Builds a recording of a saved run without executing it, for builds that cannot reproduce the
 /// run.
 pub fn picture_of_saved(report: &RunReport, history: &[HistoryEvent]) -> Recording {
     let mut recorder = Recorder::default();
@@ -20,8 +20,8 @@ pub fn picture_of_saved(report: &RunReport, history: &[HistoryEvent]) -> Recordi
         let at = Time::from_ms(fault.at_ms);
         recorder.fault_injected(at, &fault.kind, &fault.kind, &fault.what);
     }
-    recorder.recording.lives = lives(report);
-    recorder.recording.roles = roles(report);
+    recorder.recording.lives = infer_liveness(report);
+    recorder.recording.roles = infer_roles(report);
     // The report counts a program once, but each of its sessions has a lane.
     let clients = history.iter().map(|event| event.process.0);
     let lanes = (report.servers as u8, clients.fold(report.clients, u32::max));
@@ -30,7 +30,7 @@ pub fn picture_of_saved(report: &RunReport, history: &[HistoryEvent]) -> Recordi
 }
 
 /// Infers the servers' uptime. A server is down from a crash until its next timeline entry.
-fn lives(report: &RunReport) -> Vec<Life> {
+fn infer_liveness(report: &RunReport) -> Vec<Life> {
     let servers = (1..=report.servers as u8).map(|id| Lane::Server(ServerId(id)));
     let mut lives = Vec::new();
     for lane in servers {
@@ -55,7 +55,7 @@ fn lives(report: &RunReport) -> Vec<Life> {
 }
 
 /// Infers the servers' role changes from the timeline.
-fn roles(report: &RunReport) -> Vec<RoleChange> {
+fn infer_roles(report: &RunReport) -> Vec<RoleChange> {
     let mut roles: Vec<RoleChange> = Vec::new();
     for line in &report.timeline {
         let server = line.who.strip_prefix('s').and_then(|id| id.parse().ok());

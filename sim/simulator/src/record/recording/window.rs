@@ -8,12 +8,14 @@ use std::collections::VecDeque;
 use zabsim_types::Time;
 use zabsim_types::recording::{DiskWork, Message, Place, Recording, Step, StepInput};
 
-/// A message sent this shortly before the window closes counts as in flight, not as lost.
+/// An undelivered message that was sent within this time of the window's end may still be in
+/// flight. It is omitted, so that it does not appear as lost.
 const IN_FLIGHT_US: u64 = 100_000;
 
 /// The end of a list whose oldest items may have been dropped.
 #[derive(Debug)]
 pub(super) struct Tail<T> {
+    /// The number of items dropped from the front.
     dropped: Place,
     items: VecDeque<T>,
 }
@@ -33,21 +35,22 @@ impl<T> Tail<T> {
         self.dropped + self.items.len() as Place
     }
 
+    /// Appends an item and returns its index.
     pub(super) fn push(&mut self, item: T) -> Place {
         self.items.push_back(item);
         self.end() - 1
     }
 
     pub(super) fn get(&self, index: Place) -> Option<&T> {
-        self.items.get(self.kept(index)? as usize)
+        self.items.get(self.position_of(index)? as usize)
     }
 
     pub(super) fn get_mut(&mut self, index: Place) -> Option<&mut T> {
-        self.items.get_mut(self.kept(index)? as usize)
+        self.items.get_mut(self.position_of(index)? as usize)
     }
 
-    /// The item's position among those that are kept.
-    pub(super) fn kept(&self, index: Place) -> Option<Place> {
+    /// Returns the item's position among the kept items, or `None` if it was dropped.
+    pub(super) fn position_of(&self, index: Place) -> Option<Place> {
         index.checked_sub(self.dropped)
     }
 
@@ -63,7 +66,8 @@ impl<T> Tail<T> {
     }
 }
 
-/// Slides over the run until it has passed the focus of its capture, and then closes.
+/// A sliding window over a run's steps. It closes once it is full and a quarter of its steps are
+/// later than the capture's focus time.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     pub(super) capture: Capture,
@@ -76,7 +80,7 @@ pub(super) struct Window {
 }
 
 impl Window {
-    /// Whether to record an event at `at`. Once this returns false, it always does.
+    /// Whether to record an event at `at`. After the first `false`, the window stays closed.
     pub(super) fn admits(&mut self, at: Time) -> bool {
         let max = self.capture.steps_max;
         self.is_closed |= at > self.capture.focus
@@ -89,6 +93,7 @@ impl Window {
         self.is_closed
     }
 
+    /// Appends a step and returns its index. If the window is full, drops the oldest step.
     pub(super) fn push_step(&mut self, step: Step) -> Place {
         self.steps_after_focus += usize::from(step.at > self.capture.focus);
         let index = self.steps.push(step);
@@ -115,12 +120,12 @@ impl Window {
             let window = Some(StepWindow { from, until });
             self.capture.update(|captured| captured.window = window);
         }
-        let step_index = |index: Option<Place>| self.steps.kept(index?);
+        let step_index = |index: Option<Place>| self.steps.position_of(index?);
         let mut message_indexes = Vec::with_capacity(self.messages.items.len());
         for mut message in self.messages.items {
             message_indexes.push(recording.messages.len() as Place);
             let is_kept = match message.received {
-                Some(step) => self.steps.kept(step).is_some(),
+                Some(step) => self.steps.position_of(step).is_some(),
                 None => !self.is_closed || message.sent_at.plus(IN_FLIGHT_US) < until,
             };
             if is_kept {
@@ -131,7 +136,7 @@ impl Window {
         }
         recording.disk = self.disk.items.into();
         for work in &mut recording.disk {
-            work.asked = self.steps.kept(work.asked).unwrap_or(0);
+            work.asked = self.steps.position_of(work.asked).unwrap_or(0);
         }
         for operation in &mut recording.operations {
             operation.asked = step_index(operation.asked);

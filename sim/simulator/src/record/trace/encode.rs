@@ -153,7 +153,8 @@ impl<T: Encode, E: Encode> Encode for Result<T, E> {
     }
 }
 
-// Avoid method syntax: a type that dereferences to `str` would silently be hashed as text.
+// Implements `Encode` for structs, as the listed fields in order. It avoids method syntax, because
+// a type that dereferences to `str` would silently be hashed as text.
 macro_rules! structs {
     ($($t:ty { $($field:tt),* })*) => {
         $(impl Encode for $t {
@@ -165,6 +166,7 @@ macro_rules! structs {
     };
 }
 
+/// Implements `Encode` for enums, as the variant's number followed by its fields.
 macro_rules! enums {
     ($($t:ty { $($tag:literal $variant:ident $({ $($field:ident),* })? $(( $($part:ident),* ))?),* $(,)? })*) => {
         $(impl Encode for $t {
@@ -648,7 +650,8 @@ mod tests {
         assert_ne!(failed("one"), hung("one"));
     }
 
-    /// Without their lengths, two neighbouring strings could trade letters unseen.
+    /// Without length prefixes, moving a byte from one field to the next would not change the
+    /// encoding.
     #[test]
     fn sequences_carry_their_length() {
         let create = |path: &str, data: &[u8]| Op::Create {

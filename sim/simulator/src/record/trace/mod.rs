@@ -13,8 +13,7 @@ use crate::plan::Action;
 use crate::plan::limits::{Capture, TRACE_CHECKPOINT_EVENTS};
 use encode::Encode;
 pub(crate) use render::{
-    message as describe_message, notification as describe_notification,
-    program_event as describe_program_event,
+    describe_message, describe_notification, program_event as describe_program_event,
 };
 use std::collections::VecDeque;
 use xxhash_rust::xxh3::xxh3_64;
@@ -74,7 +73,7 @@ pub(crate) enum Entry<'a> {
         /// events.
         text: &'a str,
     },
-    /// An unmodified program does something other than talk to a server.
+    /// An event of an unmodified program, other than its traffic with servers.
     Program(&'a ProgramEvent),
     /// A claim is made or released.
     Claim(&'a ClaimEvent),
@@ -187,7 +186,9 @@ impl std::fmt::Display for TraceLine {
 pub(crate) struct Trace {
     /// The running hash in the first eight bytes, followed by encodings that are not hashed yet.
     buffer: Vec<u8>,
+    /// The number of events so far.
     events: u64,
+    /// The readable lines, or `None` if only the hash is computed.
     lines: Option<VecDeque<TraceLine>>,
     /// Which lines to keep.
     pub(crate) capture: Capture,
@@ -219,7 +220,7 @@ impl Trace {
     pub(crate) fn record(&mut self, at: Time, place: Place, entry: &Entry<'_>) {
         self.events += 1;
         let out = &mut self.buffer;
-        out.extend_from_slice(&head(at, place, entry.tag()));
+        out.extend_from_slice(&event_header(at, place, entry.tag()));
         match entry {
             Entry::ServerInput(input) => input.encode(out),
             Entry::ServerEffect(effect) => effect.encode(out),
@@ -263,7 +264,7 @@ impl Trace {
             }
         }
         if out.len() >= BUFFER_BYTES {
-            self.digest();
+            self.hash_buffer();
         }
         if self.lines.is_some() {
             self.keep_line(at, place, entry);
@@ -294,7 +295,8 @@ impl Trace {
         }
     }
 
-    fn digest(&mut self) {
+    /// Replaces the buffer's contents with their hash.
+    fn hash_buffer(&mut self) {
         #[cfg(test)]
         self.hashed.extend_from_slice(&self.buffer);
         let hash = xxh3_64(&self.buffer);
@@ -316,7 +318,7 @@ impl Trace {
 
 /// Encodes the time, process and tag that start every event, so that they are appended in one copy.
 #[inline]
-fn head(at: Time, place: Place, tag: u8) -> [u8; 14] {
+fn event_header(at: Time, place: Place, tag: u8) -> [u8; 14] {
     let (kind, number) = match place {
         Place::Simulator => (0, 0),
         Place::Server(id) => (1, u32::from(id)),
@@ -346,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn time_place_kind_payload_and_order_all_count() {
+    fn the_hash_covers_time_process_payload_and_order() {
         let (s1, s2, c1) = (Place::Server(1), Place::Server(2), Place::Client(1));
         let base = hash_of(&[(1, s1, Starts), (2, s2, Starts)]);
         assert_eq!(base, hash_of(&[(1, s1, Starts), (2, s2, Starts)]));

@@ -13,10 +13,10 @@ use zabsim_types::{ClientFrame, ServerFrame};
 /// Renders a trace entry.
 pub(super) fn describe(entry: &Entry<'_>) -> String {
     match entry {
-        Entry::ServerInput(input) => server_input(input),
-        Entry::ServerEffect(effect) => server_effect(effect),
-        Entry::ClientInput(input) => client_input(input),
-        Entry::ClientEffect(effect) => client_effect(effect),
+        Entry::ServerInput(input) => describe_server_input(input),
+        Entry::ServerEffect(effect) => describe_server_effect(effect),
+        Entry::ClientInput(input) => describe_client_input(input),
+        Entry::ClientEffect(effect) => describe_client_effect(effect),
         Entry::Command(command) => format!("program: {command:?}"),
         Entry::Woken(sleeper) => format!("program: sleeper {sleeper} wakes"),
         Entry::Process(event) => event.word().to_string(),
@@ -29,7 +29,7 @@ pub(super) fn describe(entry: &Entry<'_>) -> String {
             bytes,
         } => {
             let arrow = if *is_sent { '→' } else { '←' };
-            format!("{arrow} l{link} {}", self::bytes(bytes))
+            format!("{arrow} l{link} {}", describe_bytes(bytes))
         }
         Entry::Packet {
             link,
@@ -107,37 +107,39 @@ fn program_end(end: &ProgramEnd) -> String {
 /// Maximum displayed length of a line that a program prints.
 const LINE_MAX: usize = 1_000;
 
-fn server_input(input: &zabsim_server::Input) -> String {
+fn describe_server_input(input: &zabsim_server::Input) -> String {
     use zabsim_server::Input;
     match input {
-        Input::Zab(input) => zab_input(input),
+        Input::Zab(input) => describe_zab_input(input),
         Input::Timer(timer) => format!("timer {timer:?}"),
         Input::Run(stage) => format!("run {stage:?}"),
         Input::ClientOpened { conn } => format!("← l{} client opened", conn.0),
-        Input::ClientFrame { conn, frame } => format!("← l{} {}", conn.0, client_frame(frame)),
+        Input::ClientFrame { conn, frame } => {
+            format!("← l{} {}", conn.0, describe_client_frame(frame))
+        }
         Input::ClientClosed { conn } => format!("← l{} client closed", conn.0),
         Input::ExpireSession { session } => format!("an operator expires session {session}"),
     }
 }
 
-fn server_effect(effect: &zabsim_server::Effect) -> String {
+fn describe_server_effect(effect: &zabsim_server::Effect) -> String {
     use zabsim_server::Effect;
     match effect {
-        Effect::Zab(effect) => zab_effect(effect),
+        Effect::Zab(effect) => describe_zab_effect(effect),
         Effect::SetTimer { timer, at } => format!("set {timer:?} at {}", at.0),
         Effect::Schedule(stage) => format!("schedule {stage:?}"),
-        Effect::Frame { conn, frame } => format!("→ l{} {}", conn.0, server_frame(frame)),
+        Effect::Frame { conn, frame } => format!("→ l{} {}", conn.0, describe_server_frame(frame)),
         Effect::CloseClient { conn } => format!("→ l{} close", conn.0),
         Effect::Note(note) => format!("note {note:?}"),
     }
 }
 
-fn zab_input(input: &zab::Input) -> String {
+fn describe_zab_input(input: &zab::Input) -> String {
     use zab::Input;
     match input {
-        Input::Message { link, message } => format!("← l{} {}", link.0, self::message(message)),
+        Input::Message { link, message } => format!("← l{} {}", link.0, describe_message(message)),
         Input::Notification { from, notification } => {
-            format!("← {from} {}", self::notification(notification))
+            format!("← {from} {}", describe_notification(notification))
         }
         Input::LinkOpened {
             link,
@@ -155,23 +157,25 @@ fn zab_input(input: &zab::Input) -> String {
                 format!("disk {}: files {}", ticket.0, names.join(" "))
             }
             zab::DiskData::Bytes(None) => format!("disk {}: no such file", ticket.0),
-            zab::DiskData::Bytes(Some(read)) => format!("disk {}: {}", ticket.0, bytes(read)),
+            zab::DiskData::Bytes(Some(read)) => {
+                format!("disk {}: {}", ticket.0, describe_bytes(read))
+            }
         },
         Input::DiskDone { ticket } => format!("disk {}: done", ticket.0),
         other => format!("{other:?}"),
     }
 }
 
-fn zab_effect(effect: &zab::Effect) -> String {
+fn describe_zab_effect(effect: &zab::Effect) -> String {
     use zab::Effect;
     match effect {
-        Effect::Send { link, message } => format!("→ l{} {}", link.0, self::message(message)),
+        Effect::Send { link, message } => format!("→ l{} {}", link.0, describe_message(message)),
         Effect::Notify { to, notification } => {
-            format!("→ {to} {}", self::notification(notification))
+            format!("→ {to} {}", describe_notification(notification))
         }
         Effect::Connect { peer } => format!("→ {peer} connect"),
         Effect::CloseLink { link } => format!("→ l{} close", link.0),
-        Effect::Disk(op) => disk(op),
+        Effect::Disk(op) => describe_disk_op(op),
         Effect::Note(zab::Note::ConfigurationPending(config)) => {
             format!("note ConfigurationPending {config}")
         }
@@ -181,28 +185,27 @@ fn zab_effect(effect: &zab::Effect) -> String {
         Effect::Note(zab::Note::Proposed { txn }) => format!("note Proposed {}", txn.zxid),
         Effect::Note(note) => format!("note {note:?}"),
         Effect::RoleChanged(role) => {
-            let mut describe =
-                format!("{:?} in {:?}, epoch {}", role.state, role.phase, role.epoch);
+            let mut line = format!("{:?} in {:?}, epoch {}", role.state, role.phase, role.epoch);
             if let Some(leader) = role.leader {
-                let _ = write!(describe, ", leader {leader}");
+                let _ = write!(line, ", leader {leader}");
             }
-            describe
+            line
         }
         Effect::Fatal { reason } => format!("fatal: {reason}"),
         other => format!("{other:?}"),
     }
 }
 
-fn disk(op: &zab::DiskOp) -> String {
+fn describe_disk_op(op: &zab::DiskOp) -> String {
     use zab::DiskOp;
     match op {
-        DiskOp::Append { file, bytes } => format!("disk append {file} {}", self::bytes(bytes)),
+        DiskOp::Append { file, bytes } => format!("disk append {file} {}", describe_bytes(bytes)),
         DiskOp::Sync { file, ticket } => format!("disk {} sync {file}", ticket.0),
         DiskOp::Replace {
             file,
             bytes,
             ticket,
-        } => format!("disk {} replace {file} {}", ticket.0, self::bytes(bytes)),
+        } => format!("disk {} replace {file} {}", ticket.0, describe_bytes(bytes)),
         DiskOp::Rename { from, to, ticket } => {
             format!("disk {} rename {from} to {to}", ticket.0)
         }
@@ -215,7 +218,7 @@ fn disk(op: &zab::DiskOp) -> String {
     }
 }
 
-pub(crate) fn notification(notification: &zab::Notification) -> String {
+pub(crate) fn describe_notification(notification: &zab::Notification) -> String {
     let vote = &notification.vote;
     format!(
         "vote ({} {} e{}) round {} {:?}",
@@ -223,7 +226,7 @@ pub(crate) fn notification(notification: &zab::Notification) -> String {
     )
 }
 
-pub(crate) fn message(message: &Message) -> String {
+pub(crate) fn describe_message(message: &Message) -> String {
     let name = message.name();
     match message {
         Message::LearnerInfo {
@@ -249,7 +252,7 @@ pub(crate) fn message(message: &Message) -> String {
         Message::SnapChunk { bytes, last } => {
             format!(
                 "{name} {}{}",
-                self::bytes(bytes),
+                describe_bytes(bytes),
                 if *last { " last" } else { "" }
             )
         }
@@ -258,12 +261,14 @@ pub(crate) fn message(message: &Message) -> String {
                 "{name} {} after {} {}",
                 txn.zxid,
                 txn.prev,
-                bytes(&txn.record)
+                describe_bytes(&txn.record)
             )
         }
         Message::UpToDate => name.to_string(),
         Message::Ping { round } | Message::Pong { round } => format!("{name} {round}"),
-        Message::Request(payload) | Message::App(payload) => format!("{name} {}", bytes(payload)),
+        Message::Request(payload) | Message::App(payload) => {
+            format!("{name} {}", describe_bytes(payload))
+        }
         Message::Sync { id, quorum } => {
             format!("{name} {}{}", id.0, if *quorum { " quorum" } else { "" })
         }
@@ -271,7 +276,7 @@ pub(crate) fn message(message: &Message) -> String {
     }
 }
 
-fn client_frame(frame: &ClientFrame) -> String {
+fn describe_client_frame(frame: &ClientFrame) -> String {
     match frame {
         ClientFrame::Connect(request) => format!(
             "connect session {} seen {} timeout {} ms",
@@ -283,7 +288,7 @@ fn client_frame(frame: &ClientFrame) -> String {
     }
 }
 
-fn server_frame(frame: &ServerFrame) -> String {
+fn describe_server_frame(frame: &ServerFrame) -> String {
     match frame {
         ServerFrame::Connected(reply) => format!(
             "connected session {} timeout {} ms",
@@ -300,21 +305,25 @@ fn server_frame(frame: &ServerFrame) -> String {
     }
 }
 
-fn client_input(input: &zabsim_client::Input) -> String {
+fn describe_client_input(input: &zabsim_client::Input) -> String {
     match input {
-        zabsim_client::Input::Frame(frame) => format!("← {}", server_frame(frame)),
-        zabsim_client::Input::TrialFrame(frame) => format!("← trial: {}", server_frame(frame)),
+        zabsim_client::Input::Frame(frame) => format!("← {}", describe_server_frame(frame)),
+        zabsim_client::Input::TrialFrame(frame) => {
+            format!("← trial: {}", describe_server_frame(frame))
+        }
         zabsim_client::Input::Submit { call, op } => format!("submit #{} {op:?}", call.0),
         other => format!("{other:?}"),
     }
 }
 
-fn client_effect(effect: &zabsim_client::Effect) -> String {
+fn describe_client_effect(effect: &zabsim_client::Effect) -> String {
     match effect {
         zabsim_client::Effect::Connect { server } => format!("→ {server} connect"),
-        zabsim_client::Effect::Send(frame) => format!("→ {}", client_frame(frame)),
+        zabsim_client::Effect::Send(frame) => format!("→ {}", describe_client_frame(frame)),
         zabsim_client::Effect::Try { server } => format!("→ {server} trial"),
-        zabsim_client::Effect::TrialSend(frame) => format!("→ trial: {}", client_frame(frame)),
+        zabsim_client::Effect::TrialSend(frame) => {
+            format!("→ trial: {}", describe_client_frame(frame))
+        }
         zabsim_client::Effect::Complete { call, outcome } => {
             format!("complete #{} {outcome:?}", call.0)
         }
@@ -322,6 +331,6 @@ fn client_effect(effect: &zabsim_client::Effect) -> String {
     }
 }
 
-fn bytes(bytes: &[u8]) -> String {
+fn describe_bytes(bytes: &[u8]) -> String {
     format!("[{} bytes #{:08x}]", bytes.len(), xxh3_64(bytes) as u32)
 }
