@@ -261,7 +261,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
         .plus((LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us);
     if !run_while(simulator, deadline, tick_us / 2, |simulator| {
         !simulator.all_finished()
-    }) && let Some(why) = simulator.stuck()
+    }) && let Some(why) = simulator.diagnose_stuck()
     {
         let ending = match simulator.blocked_reconfiguration() {
             Some(reason) => Ending::LivenessWaived(reason),
@@ -283,7 +283,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
             "all clients finished, but the servers did not converge"
         );
         let found = found.with_presentation(|shown| shown.timed_out = true);
-        return Ending::Stuck(simulator.with_servers(found));
+        return Ending::Stuck(simulator.with_server_waits(found));
     }
     Ending::Finished {
         quiet: simulator

@@ -59,11 +59,12 @@ impl Directed {
         }
         let options = RunOptions {
             draw,
-            // Replaced below. The first madsim runtime on a thread fixes its hash keys.
+            // A placeholder, which `drive` replaces with the test's executor. It must not be
+            // madsim, because the first madsim runtime on a thread fixes that thread's hash keys.
             runtime: Runtime::Bare,
             ..RunOptions::default()
         };
-        let act = move |simulator: &mut Simulator| {
+        let drive = move |simulator: &mut Simulator| {
             simulator.executor = executor::for_test(seed);
             simulator.start(Vec::new());
             match simulator.run_test(self.channel, self.body, TEST_US_MAX) {
@@ -71,6 +72,6 @@ impl Directed {
                 Err(ending) => ending,
             }
         };
-        simulate(plan, seed, options, Box::new(act))
+        simulate(plan, seed, options, Box::new(drive))
     }
 }

@@ -123,6 +123,7 @@ impl Sim {
         self.request(TestRequest::Expire(client.clone())).await;
     }
 
+    /// Injects the fault that `action` builds from the client's number.
     async fn inject_client_fault(
         &self,
         client: &Client,
@@ -200,6 +201,7 @@ pub struct Task<T> {
     slot: Arc<Mutex<Slot<T>>>,
 }
 
+/// Passes a spawned task's result to its [`Task`] handle.
 struct Slot<T> {
     value: Option<T>,
     waker: Option<Waker>,

@@ -26,9 +26,10 @@ pub(crate) enum Waiting {
 pub(crate) struct ClientProcess {
     pub(crate) id: ProcessId,
     pub(crate) session: Session,
-    /// The session ID before the current step. The reply to a close, and requests that an expiry
-    /// leaves unanswered, belong to a session that the state machine has already dropped.
+    /// The session ID before the current step. A close or an expiry makes the state machine drop
+    /// its session ID, but the requests that complete in that step are still recorded under it.
     pub(crate) session_before: SessionId,
+    /// The channel between the client's program and its session.
     pub(crate) port: Port,
     /// The outcome of the client's program, or `None` if the client has no program.
     pub(crate) program: Option<Outcome>,
@@ -40,6 +41,7 @@ pub(crate) struct ClientProcess {
     pub(crate) alive: bool,
     /// Number of active faults that pause the client.
     pub(crate) paused: u16,
+    /// The events that arrived while the client was paused.
     pub(crate) inbox: VecDeque<Waiting>,
     /// The client's pending or established connection, if any.
     pub(crate) link: Option<u32>,
@@ -99,7 +101,7 @@ impl ClientProcess {
     }
 }
 
-/// An external client, which is one session across successive connections.
+/// The state of an external client. Each session counts as one client, however often it reconnects.
 #[derive(Debug, Default)]
 pub(crate) struct ExternalClient {
     pub(crate) session: SessionId,
@@ -110,6 +112,7 @@ pub(crate) struct ExternalClient {
     pub(crate) connection: Option<ConnectionId>,
     /// Number of connections that the client has used.
     pub(crate) connections: u32,
+    /// Number of requests that the client has sent. It is also the xid of the latest one.
     pub(crate) requests: u32,
     /// Number of active faults that keep the client's frames from reaching servers.
     pub(crate) stalls: u16,

@@ -24,8 +24,8 @@ impl Clock {
         Clock {
             virtual_time: 0,
             local: offset_us,
-            ppm: clamped(ppm),
-            base_ppm: clamped(ppm),
+            ppm: clamp_drift(ppm),
+            base_ppm: clamp_drift(ppm),
             drifts: Vec::new(),
         }
     }
@@ -63,7 +63,7 @@ impl Clock {
 
     /// Sets the drift to `ppm` until `injection` ends or a newer one overrides it.
     pub(crate) fn drift(&mut self, now: Time, injection: u32, ppm: i32) {
-        self.drifts.push((injection, clamped(ppm)));
+        self.drifts.push((injection, clamp_drift(ppm)));
         self.change_rate(now);
     }
 
@@ -73,6 +73,7 @@ impl Clock {
         self.change_rate(now);
     }
 
+    /// Switches to the newest drift from `now` on, without changing the current reading.
     fn change_rate(&mut self, now: Time) {
         self.local = self.read(now);
         self.virtual_time = now.0;
@@ -84,21 +85,23 @@ impl Clock {
         !self.drifts.is_empty()
     }
 
+    /// Returns the number of local microseconds per second of virtual time.
     fn rate(&self) -> u64 {
         (MILLION as i64 + i64::from(self.ppm)) as u64
     }
 }
 
 /// Limits a drift to the plausible range, from half speed to double speed.
-fn clamped(ppm: i32) -> i32 {
+fn clamp_drift(ppm: i32) -> i32 {
     ppm.clamp(-(MILLION as i32) / 2, MILLION as i32)
 }
 
-fn scaled(value: u64, by: u64, of: u64) -> u64 {
+/// Returns `value * numerator / denominator` without overflowing in the product.
+fn scaled(value: u64, numerator: u64, denominator: u64) -> u64 {
     // Typical times fit in 64 bits, and 128-bit division is ten times slower.
-    match value.checked_mul(by) {
-        Some(product) => product / of,
-        None => (u128::from(value) * u128::from(by) / u128::from(of)) as u64,
+    match value.checked_mul(numerator) {
+        Some(product) => product / denominator,
+        None => (u128::from(value) * u128::from(numerator) / u128::from(denominator)) as u64,
     }
 }
 

@@ -110,6 +110,7 @@ pub(crate) struct Queue {
     later: BinaryHeap<Entry>,
     /// The time of the most recently popped event.
     now: Time,
+    /// Number of events scheduled so far, which is the source of sequence numbers.
     scheduled: u64,
 }
 
@@ -195,7 +196,7 @@ mod tests {
     proptest! {
         /// Covers delays on both sides of `SOON_US`, equal times, and more than `SOON_MAX` events.
         #[test]
-        fn the_short_list_changes_no_order(rounds in prop::collection::vec((prop::collection::vec(0..8u64, 0..150), 0..8u64), 1..8)) {
+        fn the_short_list_preserves_event_order(rounds in prop::collection::vec((prop::collection::vec(0..8u64, 0..150), 0..8u64), 1..8)) {
             let (mut queue, mut expected) = (Queue::default(), Vec::new());
             let (mut now, mut op) = (0, 0);
             for (delays, wait) in rounds {
@@ -229,6 +230,6 @@ mod tests {
         }
         assert_eq!(order, [(3, op(2)), (3, op(4)), (5, op(1)), (5, op(3))]);
         assert_eq!(queue.next_at(), Some(Time(9)));
-        assert!(size_of::<Entry>() <= 32, "events are moved a lot");
+        assert!(size_of::<Entry>() <= 32, "entries must be cheap to move");
     }
 }

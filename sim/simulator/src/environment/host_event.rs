@@ -1,7 +1,8 @@
 //! The interface between the hosts of programs and the rest of the simulator.
 //!
-//! Hosts report [`HostEvent`]s, which are recorded, and receive [`HostOrder`]s. Nothing else about
-//! a program's host may influence the simulator, so a saved run replays without its programs.
+//! Hosts report [`HostEvent`]s, which are recorded, and receive [`HostOrder`]s. A program's host
+//! must influence the simulator only through recorded inputs, so that a saved run can replay
+//! without its programs.
 
 use super::external::{ProgramEvent, ProgramOrder};
 use crate::plan::{Hint, HintLevel, Unsynced};
@@ -15,7 +16,7 @@ use zabsim_types::{ServerId, Zxid};
 pub enum HostEvent {
     /// The host exists. Declarations precede all other events, in program ID order.
     Declared {
-        /// The name of the copy, which is also its hostname.
+        /// The name of this copy of the program, which is also its hostname.
         name: String,
         /// The name of its program.
         program: String,
@@ -42,7 +43,8 @@ pub enum HostEvent {
     Contacted,
     /// The machine crashed, with this effect on its disk.
     PowerLost(String),
-    /// A summary of what the host sent to other hosts, which makes it part of the trace hash.
+    /// A summary of what the host sent to other hosts. Recording it makes the trace hash cover that
+    /// traffic.
     Traffic {
         /// The number of payload bytes.
         bytes: u64,
@@ -76,8 +78,8 @@ pub enum HostEvent {
     ClockFault,
     /// A counted, shared, polled or fenced claim started, was renewed or ended.
     Claim(ClaimChange),
-    /// ZooKeeper's last committed zxid, which dates the tree for expectations. It is recorded for
-    /// the first host, from the end of the faults on.
+    /// ZooKeeper's last committed zxid. Expectations use it to find the state of the tree at this
+    /// time. It is recorded only for the first host, and only after the faults have ended.
     Committed(Zxid),
 }
 
@@ -86,14 +88,17 @@ pub enum HostEvent {
 pub struct ClaimChange {
     /// The index in the program's claims.
     pub(crate) rule: usize,
+    /// The claimed resource.
     pub(crate) what: String,
+    /// True if the claim started or was renewed, and false if it ended.
     pub(crate) held: bool,
-    /// The captured fencing token, which may not be a number.
+    /// The fencing token as the program printed it, if any. It is not necessarily a number.
     pub(crate) token: Option<String>,
 }
 
-/// `ProgramEvent` was released as an exhaustive enum and cannot gain a variant. A host event
-/// travels as JSON in `Misses`, after this character, with which no address starts.
+/// The prefix that marks a `ProgramEvent::Misses` as a JSON-encoded host event. No address starts
+/// with it. This encoding is needed because `ProgramEvent` was released as an exhaustive enum and
+/// cannot gain a variant.
 const MARKER: char = '\0';
 
 impl From<HostEvent> for ProgramEvent {
@@ -120,8 +125,8 @@ pub(crate) enum HostOrder {
     Crash(Unsynced),
     /// Starts the program after a crash.
     Start,
-    /// Stops the program with SIGTERM and starts it again, after the earlier hosts of the same
-    /// injection.
+    /// Stops the program with SIGTERM and starts it again. The hosts of one injection restart one
+    /// at a time.
     Restart {
         injection: u32,
     },

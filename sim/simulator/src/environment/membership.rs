@@ -35,29 +35,29 @@ impl MembershipHistory {
             Note::ConfigurationPending(config) => {
                 let known = self.pending.as_ref().unwrap_or(self.active());
                 // A server that was down may still have a proposal that the others have truncated.
-                let alive = config.version().epoch() >= self.committed;
-                let news = alive && config.version() > known.version();
-                if news {
+                let may_commit = config.version().epoch() >= self.committed;
+                let is_newer = may_commit && config.version() > known.version();
+                if is_newer {
                     self.pending = Some(config.clone());
                 }
-                news
+                is_newer
             }
-            // A configuration in the new leader's history becomes active before the epoch's first
-            // commit. Any other is lost, because a server that has it cannot lead until it
-            // truncates it.
+            // If the new leader's history has the pending configuration, it becomes active before
+            // the epoch's first commit. So a configuration that is still pending from an older
+            // epoch is lost: a server that has it cannot lead without truncating it first.
             Note::Committed { zxid } => {
                 self.committed = self.committed.max(zxid.epoch());
                 let lost = |next: &mut Arc<Configuration>| next.version().epoch() < zxid.epoch();
                 self.pending.take_if(lost).is_some()
             }
             Note::ConfigurationActive(config) => {
-                let news = config.version() > self.active().version();
-                if news {
+                let is_newer = config.version() > self.active().version();
+                if is_newer {
                     self.past.push(config.clone());
                     self.pending
                         .take_if(|next| next.version() <= config.version());
                 }
-                news
+                is_newer
             }
             _ => false,
         }
@@ -81,8 +81,9 @@ impl MembershipHistory {
     }
 
     /// Iterates over all configurations, since a lagging server may still use any of them. The flag
-    /// marks those that an election may need: the active one, the pending one, and the previous
-    /// one, whose replacement may not be on any disk yet.
+    /// is true if an election may need a quorum of that configuration. It is set for the active,
+    /// the pending and the previous one. The previous one counts because its replacement may not be
+    /// on any disk yet.
     pub(crate) fn all(&self) -> impl Iterator<Item = (&Arc<Configuration>, bool)> {
         let last = self.past.len().saturating_sub(2);
         let past = self.past.iter().enumerate();

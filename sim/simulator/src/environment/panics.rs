@@ -56,7 +56,8 @@ mod tests {
     #[test]
     fn a_panic_is_reported_with_its_location() {
         assert_eq!(super::caught(|| 5), Ok(5));
-        let message = super::caught(|| -> u32 { panic!("no log") }).expect_err("it panics");
+        let message =
+            super::caught(|| -> u32 { panic!("no log") }).expect_err("the closure panics");
         assert!(
             message.starts_with("no log (") && message.contains("panics.rs:"),
             "{message}"

@@ -45,6 +45,7 @@ impl ScriptedOps {
         self.change(|inner| inner.is_over = true)
     }
 
+    /// Applies `how` to the state and wakes all waiting programs. Returns whether there were any.
     fn change(&self, how: impl FnOnce(&mut Inner)) -> bool {
         let waiting = {
             let mut inner = self.lock();
@@ -92,6 +93,7 @@ impl ScriptedOpWatch {
     }
 }
 
+/// A future that resolves once `query` returns a value for the operation `op`.
 struct Until<T> {
     ops: ScriptedOps,
     op: usize,

@@ -52,6 +52,7 @@ pub(crate) struct TimerSlot {
     target: Option<u64>,
     /// The generation of the valid queued event. Events of other generations are stale.
     generation: u32,
+    /// The virtual time of the valid queued event, or `None` if there is none.
     scheduled: Option<Time>,
 }
 
@@ -202,6 +203,7 @@ pub(crate) struct ServerProcess {
     pub(crate) paused: u16,
     /// The remaining effects of the step during which the server was paused.
     pub(crate) suspended: VecDeque<Effect>,
+    /// The events that arrived while the server was paused.
     pub(crate) inbox: VecDeque<Waiting>,
     pub(crate) crash: Option<PendingCrash>,
     pub(crate) role: zab::Role,
@@ -221,6 +223,7 @@ pub(crate) struct ServerProcess {
     pub(crate) applied: zabsim_types::Zxid,
     /// The time of the most recently scheduled start, or `None` if no start is pending.
     pub(crate) start_at: Option<Time>,
+    /// The random stream for the supervisor's restart delays.
     pub(crate) restart_stream: Stream,
 }
 
@@ -313,7 +316,9 @@ mod tests {
         assert_eq!(fired, [20]);
         slot.set(&mut queue, &clock, Time(50), 200, event);
         slot.clear();
-        let (now, due) = queue.pop(Time(1000)).expect("an event");
+        let (now, due) = queue
+            .pop(Time(1000))
+            .expect("the stale event is still queued");
         assert!(!slot.fires(&mut queue, &clock, now, generation_of(due), event));
     }
 }

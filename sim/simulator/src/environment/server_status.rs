@@ -1,4 +1,4 @@
-//! A server's state in constant size, and its responses to the four-letter words `srvr` and `isro`.
+//! A summary of a server's state, and its responses to the four-letter words `srvr` and `isro`.
 //!
 //! Both `zabsim serve` and programs in virtual time get these responses, in ZooKeeper 3.9's format.
 
@@ -45,7 +45,8 @@ impl ServerStatus {
         }
     }
 
-    /// The response to `srvr`, or to `stat` if `clients` is its list of connections.
+    /// Returns the response to `srvr`. If the caller passes the formatted list of connections as
+    /// `clients`, returns the response to `stat` instead.
     pub fn srvr(&self, clients: Option<&str>) -> String {
         let Some(mode) = self.mode else {
             return Self::NOT_SERVING.to_string();

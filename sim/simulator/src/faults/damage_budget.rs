@@ -106,6 +106,7 @@ pub(crate) fn survivable(
     check_no_lossy_leader(voters, owed, is_quorum)
 }
 
+/// Checks that the undamaged voters are a quorum.
 fn check_intact_quorum(
     voters: &BTreeMap<ServerId, VoterState>,
     is_quorum: &dyn Fn(&BTreeSet<ServerId>) -> bool,
@@ -123,11 +124,11 @@ fn check_intact_quorum(
     Err(Refusal {
         why: format!(
             "{} would be damaged at the same time, and {} not a quorum",
-            names(&damaged),
+            join_names(&damaged),
             match undamaged.len() {
                 0 => "the empty set is".to_string(),
-                1 => format!("{} alone is", names(&undamaged)),
-                _ => format!("{} are", names(&undamaged)),
+                1 => format!("{} alone is", join_names(&undamaged)),
+                _ => format!("{} are", join_names(&undamaged)),
             }
         ),
     })
@@ -136,6 +137,7 @@ fn check_intact_quorum(
 /// A vote as (currentEpoch, last zxid). The server ID is omitted, so a tie can go either way.
 type Vote = (u32, Zxid);
 
+/// Checks that no voter can be elected with a log that ends before `owed`.
 fn check_no_lossy_leader(
     voters: &BTreeMap<ServerId, VoterState>,
     owed: Zxid,
@@ -156,7 +158,7 @@ fn check_no_lossy_leader(
             return Err(Refusal {
                 why: format!(
                     "{candidate} could lead {} in an epoch after {} with a log that ends before {owed}",
-                    names(&followers),
+                    join_names(&followers),
                     voter_state.epoch,
                 ),
             });
@@ -185,7 +187,7 @@ fn worst_vote(voter_state: &VoterState) -> Option<Vote> {
     }
 }
 
-fn names(servers: &BTreeSet<ServerId>) -> String {
+fn join_names(servers: &BTreeSet<ServerId>) -> String {
     let names: Vec<String> = servers.iter().map(ServerId::to_string).collect();
     names.join(", ")
 }
@@ -211,6 +213,7 @@ pub(crate) struct DamageBudget {
     memberships: MembershipHistory,
     /// The state of every server, since a reconfiguration can make any of them a voter.
     servers: BTreeMap<ServerId, VoterState>,
+    /// The highest committed zxid.
     committed: Zxid,
     /// The newest epoch that a quorum has acknowledged.
     established: u32,
@@ -329,8 +332,8 @@ impl DamageBudget {
         }
     }
 
-    /// Records a crash and returns the faults that were deferred to it. The caller must submit each
-    /// to `rule` again.
+    /// Records a crash and returns the faults that were deferred until then. The caller must pass
+    /// each of them to `decide` again.
     pub(crate) fn crashed(&mut self, server: ServerId) -> Vec<usize> {
         self.waiting.remove(&server).unwrap_or_default()
     }

@@ -105,8 +105,8 @@ pub fn draw_faults(seed: u64, profile: &str, plan: &Plan) -> Vec<Fault> {
     generate(seed, profile, plan, &[], kinds)
 }
 
-/// Generates all faults for the hosts of `programs`: those of [`draw_program_faults`], and those of
-/// their machines, their disks and the network between them.
+/// Generates all faults for the hosts of `programs`. In addition to the result of
+/// [`draw_program_faults`], these are machine, disk and network faults.
 ///
 /// # Panics
 /// Panics under the same conditions as [`draw_faults`].
@@ -155,6 +155,7 @@ pub fn draw_program_faults(
     }
 }
 
+/// Generates faults from the templates in `kinds`, sorted by time.
 fn generate(
     seed: u64,
     profile: &str,
@@ -174,8 +175,8 @@ fn generate(
     let bursts = bursts(seed, &rates, plan);
     let mut faults = Vec::new();
     for template in kinds {
-        let clients = (plan, programs);
-        generate_kind(seed, template, &rates, clients, &bursts, &mut faults);
+        let targets = (plan, programs);
+        generate_kind(seed, template, &rates, targets, &bursts, &mut faults);
     }
     faults.compact_sort_by_key(|(at, _)| *at);
     faults.into_iter().map(|(_, fault)| fault).collect()
@@ -212,6 +213,7 @@ fn bursts(seed: u64, rates: &FaultRates, plan: &Plan) -> Vec<FaultBurst> {
     bursts
 }
 
+/// Appends the faults of one template to `out`, if the seed enables that template.
 fn generate_kind(
     seed: u64,
     template: &Template,
@@ -239,7 +241,7 @@ fn generate_kind(
         if !stream.per_mille(template.in_burst_per_mille * boost / 100) {
             continue;
         }
-        let mut generate = Generator {
+        let mut generator = Generator {
             stream,
             plan,
             programs,
@@ -247,7 +249,7 @@ fn generate_kind(
             label: format!("{RANDOM_PREFIX}{}-{}", template.name, burst.number),
             out: &mut *out,
         };
-        (template.generate)(&mut generate);
+        (template.generate)(&mut generator);
     }
 }
 
@@ -259,6 +261,7 @@ struct Generator<'a> {
     programs: &'a [String],
     burst: FaultBurst,
     label: String,
+    /// The generated faults, each with the time in microseconds by which it is sorted.
     out: &'a mut Vec<(u64, Fault)>,
 }
 
@@ -306,22 +309,22 @@ impl Generator<'_> {
     }
 
     /// Samples a server target, biased toward the leader because it does the most work.
-    fn server(&mut self) -> Target {
+    fn random_server(&mut self) -> Target {
         match self.stream.below(10) {
             0..=4 => Target::Leader,
             5 | 6 if self.servers() > 1 => Target::AnyFollower,
-            7 | 8 => Target::Server(self.server_id()),
+            7 | 8 => Target::Server(self.random_server_id()),
             _ => Target::Random(1),
         }
     }
 
-    fn server_id(&mut self) -> ServerId {
+    fn random_server_id(&mut self) -> ServerId {
         let servers = self.servers();
         ServerId(1 + self.stream.below(u64::from(servers)) as u8)
     }
 
     /// Samples the two ends of one or more links.
-    fn ends(&mut self) -> (Target, Target) {
+    fn random_link_ends(&mut self) -> (Target, Target) {
         match self.stream.below(4) {
             0 => (Target::Leader, Target::AnyFollower),
             1 => (Target::Leader, Target::All),
@@ -330,6 +333,7 @@ impl Generator<'_> {
         }
     }
 
+    /// Adds a fault at a random time in the burst, and returns that time in microseconds.
     fn inject(&mut self, action: Action, lasts_us: Option<u64>) -> u64 {
         let at = self.start_time();
         self.inject_at(at, action, lasts_us);

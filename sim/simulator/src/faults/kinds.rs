@@ -1,5 +1,5 @@
-//! Fault kinds, as reports count them and `zabsim list` shows them. A kind is more specific than an
-//! [`Action`]. For example, a crash that tears the log is a kind of its own.
+//! Fault kinds, which are the categories in reports and in `zabsim list`. A kind is more specific
+//! than an [`Action`]. For example, a crash that tears the log is a kind of its own.
 
 use crate::plan::{Action, EventPattern, Fault, Target, Trigger, Unsynced};
 

@@ -46,7 +46,7 @@ use zabsim_types::{ServerId, Time};
 /// The index of a fault in the plan.
 pub(crate) type FaultIndex = usize;
 
-/// The label prefix of generated faults. Such a fault is not reported if its trigger never occurs.
+/// The label prefix of generated faults. Reports do not list generated faults that never fired.
 pub const RANDOM_PREFIX: &str = "random-";
 
 /// Delay before retrying a fault that had no target, in microseconds.
@@ -68,11 +68,13 @@ pub(crate) struct Nemesis {
     counts_from: [Time; CLASSES],
     /// The scripted operations, as (index in the plan, trigger).
     ops: Vec<(usize, Trigger)>,
+    /// The current number of clients.
     clients: u32,
     /// The time from which triggers count, or `None` while they are on hold.
     origin: Option<Time>,
 }
 
+/// The faults and scripted operations that wait for one fault to fire.
 #[derive(Debug, Default)]
 struct Dependents {
     faults: Vec<FaultIndex>,
@@ -80,6 +82,7 @@ struct Dependents {
     ops: Vec<(usize, u64)>,
 }
 
+/// A fault and the progress of its trigger.
 #[derive(Debug)]
 struct Entry {
     fault: Fault,
@@ -133,6 +136,7 @@ impl Nemesis {
         nemesis
     }
 
+    /// Returns the time from which triggers count, or `None` while they are on hold.
     pub(crate) fn origin(&self) -> Option<Time> {
         self.origin
     }
@@ -327,7 +331,8 @@ impl Nemesis {
             .resolve_ends(between, and, view, ends)
     }
 
-    /// Returns a fault's target clients. If it names none, its action selects all or a random one.
+    /// Returns the one-based numbers of a fault's target clients. If the fault names no client, the
+    /// result is all clients or a random one, depending on the action.
     pub(crate) fn clients(&mut self, index: FaultIndex) -> Vec<u32> {
         let all = self.clients;
         let Entry {

@@ -88,6 +88,7 @@ pub(crate) struct Ends {
 
 /// The number of event classes. See `EventKind::class`.
 pub(super) const CLASSES: usize = 6 * LENGTHS;
+/// The number of classes for each event type. A name's length selects one of them.
 const LENGTHS: usize = 16;
 
 /// Computes a class from the name's length, which separates most names without reading them.

@@ -43,7 +43,7 @@ pub(crate) trait View {
 pub(super) struct Resolver {
     seed: u64,
     /// The hash of the fault's label, which is independent of the fault's position in the plan.
-    name: u64,
+    label_hash: u64,
     stream: Stream,
     /// Whether random targets should prefer servers that are down.
     wants_down: bool,
@@ -51,11 +51,11 @@ pub(super) struct Resolver {
 
 impl Resolver {
     pub(super) fn new(seed: u64, fault: &Fault) -> Resolver {
-        let name = xxh3_64(fault.label.as_bytes());
+        let label_hash = xxh3_64(fault.label.as_bytes());
         Resolver {
             seed,
-            name,
-            stream: Stream::new(seed, streams::NEMESIS_TARGETS, name),
+            label_hash,
+            stream: Stream::new(seed, streams::NEMESIS_TARGETS, label_hash),
             wants_down: matches!(fault.action, Action::Restart { .. }),
         }
     }
@@ -80,6 +80,7 @@ impl Resolver {
         servers
     }
 
+    /// Like `resolve`, but the result may contain duplicates and servers in `taken`.
     fn resolve_any(
         &mut self,
         target: &Target,
@@ -95,7 +96,9 @@ impl Resolver {
             Target::Deposed => one(view.deposed().into_iter().find(free)),
             Target::Follower(n) => one(follower(*n, view)),
             Target::AnyFollower => {
-                let learners = all(view).into_iter().filter(|&s| view.leader() != Some(s));
+                let learners = all_servers(view)
+                    .into_iter()
+                    .filter(|&s| view.leader() != Some(s));
                 self.sample(1, learners.filter(free).collect(), view)
             }
             Target::Observer(n) => one(nth(view.observers(), *n)),
@@ -111,11 +114,15 @@ impl Resolver {
                 let voters = view.voters().iter().copied();
                 voters.filter(|voter| !majority.contains(voter)).collect()
             }
-            Target::All | Target::Rest => all(view),
-            Target::Random(n) => {
-                self.sample(*n, all(view).into_iter().filter(free).collect(), view)
+            Target::All | Target::Rest => all_servers(view),
+            Target::Random(n) => self.sample(
+                *n,
+                all_servers(view).into_iter().filter(free).collect(),
+                view,
+            ),
+            Target::Several(_) if target.as_hosts() == Some(HostTarget::Servers) => {
+                all_servers(view)
             }
-            Target::Several(_) if target.as_hosts() == Some(HostTarget::Servers) => all(view),
             Target::Several(_) if target.as_hosts().is_some() => Vec::new(),
             Target::Several(targets) => {
                 let mut taken = taken.clone();
@@ -144,7 +151,7 @@ impl Resolver {
     /// random order that is fixed for the fault.
     fn majority(&self, view: &dyn View) -> BTreeSet<ServerId> {
         let mut voters = view.voters().to_vec();
-        Stream::new(self.seed, streams::NEMESIS_MAJORITY, self.name).shuffle(&mut voters);
+        Stream::new(self.seed, streams::NEMESIS_MAJORITY, self.label_hash).shuffle(&mut voters);
         voters.compact_sort_by_key(|&voter| (view.leader() != Some(voter), !view.is_up(voter)));
         let mut majority = BTreeSet::new();
         for voter in voters {
@@ -184,7 +191,7 @@ impl Resolver {
         }
         for (group, servers) in groups.iter().zip(&mut resolved) {
             if group.contains(&Target::Rest) {
-                servers.extend(all(view).into_iter().filter(|s| !named.contains(s)));
+                servers.extend(all_servers(view).into_iter().filter(|s| !named.contains(s)));
             }
         }
         resolved
@@ -229,8 +236,9 @@ impl Resolver {
             }
             Target::All => true,
             Target::Random(n) => {
-                let mut servers = all(view);
-                Stream::new(self.seed, streams::NEMESIS_PATTERN, self.name).shuffle(&mut servers);
+                let mut servers = all_servers(view);
+                Stream::new(self.seed, streams::NEMESIS_PATTERN, self.label_hash)
+                    .shuffle(&mut servers);
                 servers.iter().take(usize::from(*n)).any(|&s| s == server)
             }
             Target::Several(targets) => targets.iter().any(|t| self.includes(t, server, view)),
@@ -248,10 +256,11 @@ fn is_random(target: &Target) -> bool {
     }
 }
 
-fn all(view: &dyn View) -> Vec<ServerId> {
+fn all_servers(view: &dyn View) -> Vec<ServerId> {
     [view.voters(), view.observers()].concat()
 }
 
+/// Returns the `n`th server, counting from 1.
 fn nth(servers: &[ServerId], n: u8) -> Option<ServerId> {
     servers.get(usize::from(n).checked_sub(1)?).copied()
 }

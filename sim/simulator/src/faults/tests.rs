@@ -10,7 +10,7 @@ use crate::plan::Action;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A fake view of an ensemble.
-struct Painted {
+struct FakeView {
     voters: Vec<ServerId>,
     observers: Vec<ServerId>,
     leader: Option<ServerId>,
@@ -18,11 +18,11 @@ struct Painted {
     synchronizing: Vec<ServerId>,
 }
 
-impl Painted {
+impl FakeView {
     /// Creates an ensemble with the voters first, then the observers. s1 leads.
-    fn new(voters: u8, observers: u8) -> Painted {
+    fn new(voters: u8, observers: u8) -> FakeView {
         let ids = |from: u8, count: u8| (from..from + count).map(ServerId).collect();
-        Painted {
+        FakeView {
             voters: ids(1, voters),
             observers: ids(voters + 1, observers),
             leader: Some(ServerId(1)),
@@ -32,7 +32,7 @@ impl Painted {
     }
 }
 
-impl View for Painted {
+impl View for FakeView {
     fn voters(&self) -> &[ServerId] {
         &self.voters
     }

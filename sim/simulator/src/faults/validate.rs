@@ -151,7 +151,7 @@ fn require(holds: bool, otherwise: impl FnOnce() -> String) -> CheckResult {
     if holds { Ok(()) } else { Err(otherwise()) }
 }
 
-fn one_of(what: &str, found: &str, allowed: &[&str]) -> CheckResult {
+fn check_one_of(what: &str, found: &str, allowed: &[&str]) -> CheckResult {
     require(allowed.contains(&found), || {
         format!(
             "unknown {what} `{found}`\nhint: use one of {}",
@@ -190,8 +190,9 @@ pub(super) fn waits_for(fault: &Fault) -> Option<&str> {
     }
 }
 
+/// Rejects triggers that wait for each other. Fails with the index of a fault in the cycle.
 fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, String)> {
-    // The start of the walk that first visited each fault. Each fault is visited once.
+    // For each fault, the `start` of the walk that visited it. No fault is walked twice.
     let mut visited_from = vec![None; faults.len()];
     for start in 0..faults.len() {
         let mut next = Some(start);
@@ -279,10 +280,10 @@ impl Scope<'_> {
         };
         self.check_action(&fault.action, context)
             .map_err(in_part(Part::Action))?;
-        Self::lasts(fault).map_err(in_part(Part::Lasts))
+        Self::check_duration(fault).map_err(in_part(Part::Lasts))
     }
 
-    fn lasts(fault: &Fault) -> CheckResult {
+    fn check_duration(fault: &Fault) -> CheckResult {
         match fault.lasts_us {
             None => Ok(()),
             Some(0) => Err("`for` must be greater than zero".into()),
@@ -334,7 +335,7 @@ impl Scope<'_> {
             rest: false,
             programs: false,
         };
-        let who = |target: &Option<Target>| {
+        let check_filter = |target: &Option<Target>| {
             target
                 .as_ref()
                 .map_or(Ok(()), |target| self.check_target(target, without_event))
@@ -342,18 +343,18 @@ impl Scope<'_> {
         match pattern {
             EventPattern::Send { message, from, to }
             | EventPattern::Receive { message, from, to } => {
-                one_of("packet type", message, MESSAGES)?;
-                who(from)?;
-                who(to)
+                check_one_of("packet type", message, MESSAGES)?;
+                check_filter(from)?;
+                check_filter(to)
             }
             EventPattern::Disk { op, file, at } => {
-                one_of("disk operation", op, DISK_OPS)?;
+                check_one_of("disk operation", op, DISK_OPS)?;
                 file.as_deref().map_or(Ok(()), check_file_prefix)?;
-                who(at)
+                check_filter(at)
             }
             EventPattern::Note { note, at } => {
                 check_note_or_mark(note)?;
-                who(at)
+                check_filter(at)
             }
             EventPattern::Reply { client } | EventPattern::Told { client } => {
                 client.map_or(Ok(()), |client| self.check_client(client))
@@ -475,7 +476,7 @@ impl Scope<'_> {
                     let (found, min, max) = (number.get(), bounds.start(), bounds.end());
                     format!("`{key}` is {found}; expected {min} to {max}")
                 })?,
-                Field::Word(word, allowed) => one_of(key, word, allowed)?,
+                Field::Word(word, allowed) => check_one_of(key, word, allowed)?,
                 Field::File(Some(prefix)) => check_file_prefix(prefix)?,
                 Field::MaybeServers(None)
                 | Field::Programs(_)

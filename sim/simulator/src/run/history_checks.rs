@@ -72,8 +72,8 @@ fn model_settings(plan: &Plan) -> Settings {
 pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
     let ensemble = &simulator.plan.ensemble;
     let mut options = Options {
-        // A real leader completes its own client's sync from its applied tree, which can lag behind
-        // a follower's. Built-in and standalone servers get no such exemption.
+        // A real leader responds to its own clients' syncs from its applied tree, which can lag a
+        // follower's tree. The checks allow that only for an ensemble of real servers.
         leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
         // With opaque servers, zabsim cannot tell when everything has been delivered.
         quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { quiet: true },
@@ -115,7 +115,9 @@ pub(crate) fn check_segment(
     pieces.check(history, log, &options, since, ends)
 }
 
-/// Checks the history against the committed log and the reference model.
+/// Checks the history against the committed log and the reference model, and returns the earliest
+/// violation. Appends each check's result to `checks` and stores the committed log in `log`.
+/// `about` receives the indexes of the history events that the violation involves.
 pub(super) fn check_history(
     simulator: &mut Simulator,
     options: &Options,

@@ -19,6 +19,7 @@ use zabsim_types::{ProgramId, ServerId, SessionId, Time};
 /// A handle to a run in progress that accepts external clients.
 pub struct Live<'a> {
     pub(crate) simulator: &'a mut Simulator,
+    /// The state of the incremental history checks.
     pieces: Pieces,
     /// Receives the recorded inputs when the size limit is reached. If `None`, the limit ends the
     /// run.
@@ -140,8 +141,8 @@ impl<'a> Live<'a> {
         self.simulator.take_program_orders()
     }
 
-    /// Returns the time until which clients can run independently, because nothing can reach them
-    /// earlier unless a fault breaks a connection.
+    /// Returns the time until which clients can run without the simulator. Nothing reaches them
+    /// before that time, unless a fault breaks a connection.
     pub fn quiet_until(&self) -> Time {
         self.simulator.external_quiet_until()
     }
@@ -201,8 +202,8 @@ impl<'a> Live<'a> {
     /// Checks the responses and claims from `since` onward, given the earlier history. This does
     /// not affect the run.
     ///
-    /// The flag is set if the run is at rest with no open session. That part of the history cannot
-    /// affect later events and is not checked again until the run ends.
+    /// The returned flag is true if the run is at rest with no open session. The history so far
+    /// then cannot affect later events, so it is not checked again until the run ends.
     pub fn judge(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
         check_segment(self.simulator, &mut self.pieces, since)
     }

@@ -1,5 +1,5 @@
-//! Checks a run whose committed log is unknown by searching for a log that explains the history, as
-//! for a history that was recorded elsewhere.
+//! Checks a run whose committed log is unknown. It searches for a log that explains the history, in
+//! the same way as for an imported history.
 
 use crate::simulator::{Finding, Simulator};
 use zabsim_model::znode::{self, Settings};

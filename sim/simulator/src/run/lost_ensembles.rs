@@ -55,8 +55,8 @@ pub(super) fn check(
     merged
 }
 
-/// Adds what the invariant checks examined in lost ensembles to `checks`. Those checks all passed,
-/// because a violation ends the run.
+/// Adds the `examined` counts of the lost ensembles' invariant checks to `checks`. Only the counts
+/// matter, because a violation would have ended the run.
 pub(super) fn add_invariant_counts(lost: &[LostEnsemble], checks: &mut [CheckReport]) {
     for lost in lost {
         for (check, earlier) in checks.iter_mut().zip(&lost.checks) {
@@ -82,13 +82,15 @@ fn ensemble_of_events(history: &[HistoryEvent], lost: &[LostEnsemble]) -> Vec<us
         let ensemble = match (&event.kind, event.session) {
             (HistoryKind::Claim(_), _) => lost.len(),
             (_, SessionId::NONE) => current,
-            // No log mentions a local session.
+            // A session that no lost log created, such as a local session, belongs to the ensemble
+            // in which it first appears.
             (_, session) => *of_session.entry(session).or_insert(current),
         };
         ensembles.push(ensemble);
         match &event.kind {
             HistoryKind::Invoke { id, .. } => _ = invoked.insert((event.process, *id), at),
-            // A client may queue a request before it has the session that carries it.
+            // A client may queue a request before it has a session, so the invocation belongs to
+            // the ensemble of its outcome.
             HistoryKind::Ok { id, .. }
             | HistoryKind::Fail { id, .. }
             | HistoryKind::Info { id, .. } => {

@@ -18,8 +18,8 @@ use zabsim_types::run::Verdict;
 use zabsim_types::text::quoted;
 use zabsim_types::{ProgramId, Time, Zxid};
 
-/// Programs start once all servers serve, as they would against a long-running ensemble, but no
-/// later than this virtual time in microseconds.
+/// The latest virtual time at which programs start, in microseconds. They normally start as soon as
+/// all servers serve, as if the ensemble had been running for a long time.
 const START_US: u64 = 10_000_000;
 
 /// Minimum time that programs run after the heal, in microseconds, unless all of them exit first.
@@ -59,6 +59,7 @@ pub fn run_with_programs(
     run_live(plan, seed, clients, options, settings, drive)
 }
 
+/// Drives the programs through startup, faults, recovery and the final checks.
 fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64) {
     declare(live, &programs);
     let examines_tree = live.ensemble().servers() > 0
@@ -108,7 +109,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     let deadline = live.simulator.start_checks();
     continue_while(live, deadline, Simulator::has_running_checks);
     live.simulator.finish_programs();
-    // A replay handles all events of the last instant too.
+    // Handle the remaining events of the last instant, because a replay does so too.
     live.advance(live.now());
 }
 
@@ -128,6 +129,7 @@ fn expectations(programs: &[ProgramSpec]) -> impl Iterator<Item = Expectation> {
         .flat_map(|program| program.host().expectations)
 }
 
+/// Records each host's declaration and hint levels at time zero.
 fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     let declarations = programs.iter().flat_map(|program| {
         let host = program.host();
@@ -212,8 +214,9 @@ pub fn calm_period(
     is_complete.then_some((healed, inputs.end))
 }
 
-/// Fails a run that has passed so far if a claim with `within_us`, or an entry of
-/// `held`, has no holder in time after all faults have ended, or if that could not be evaluated.
+/// Checks that each required resource gets a holder in time after all faults have ended. The
+/// required resources are the entries of `held` and the claims with `within_us`. A passing run
+/// fails if a holder is missing or if the run ended too early to tell.
 pub fn hold_to_claims(programs: &[ProgramSpec], held: &[HeldInCalm], outcome: &mut RunOutcome) {
     let Some(first) = all_held(programs, held).next() else {
         return;

@@ -102,7 +102,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let mut timeline = std::mem::take(&mut records.timeline);
     let programs = simulator.program_lanes();
     if let (Verdict::Fail, Some(violation)) = (verdict, &violation) {
-        // The violation records only its millisecond, and must follow everything in it.
+        // The violation's time has only millisecond precision. Use the end of that millisecond, so
+        // that the entry follows the events that caused it.
         let at = Time::from_ms(violation.at_ms).plus(999);
         let event = TimelineEvent::Violated {
             check: violation.check.clone(),

@@ -51,8 +51,8 @@ pub(crate) trait ServerBackend: Sync {
     /// Rewrites an external client's result into the form that the history checks expect.
     fn normalize_result(&self, _result: &mut OpResult) {}
 
-    /// Expires a session, and returns whether that was possible. `home` is the server that holds it
-    /// if it may be a local session.
+    /// Expires a session, and returns whether that was possible. If the session may be local to a
+    /// server other than the leader, `home` is that server.
     fn expire_session(
         &self,
         simulator: &mut Simulator,
@@ -68,7 +68,8 @@ pub(crate) trait ServerBackend: Sync {
         None
     }
 
-    /// Returns a reason not to wipe a server that the damage budget cannot know, if there is one.
+    /// Returns the backend's own reason to refuse a wipe, if any. The damage budget is checked
+    /// separately.
     fn refuse_wipe(&self, _simulator: &Simulator, _server: usize) -> Option<&'static str> {
         None
     }
@@ -92,7 +93,7 @@ pub(crate) trait ServerBackend: Sync {
         false
     }
 
-    /// Shows the servers' final state to the invariants.
+    /// Checks the invariants on the servers' final state.
     fn check_final_state(&self, _simulator: &mut Simulator) {}
 
     /// Adds the backend's own checks to `checks`, and returns their first violation.

@@ -1,5 +1,5 @@
-//! Records claims from all sources in the history, along with the periods in which a holder could
-//! not know that it had lost one. `claim.rs` in `zabsim-types` describes the design.
+//! Records claims from all sources in the history. Also records the periods in which a holder could
+//! not detect that it had lost a claim. `claim.rs` in `zabsim-types` describes the design.
 
 use super::{Simulator, record_size};
 use crate::record::trace::{Entry, Place};
@@ -39,10 +39,11 @@ impl From<ClaimEnd> for Terms {
     }
 }
 
-/// The open claims, and the periods in which holders could not know of a loss.
+/// The open claims, and the periods in which holders could not detect a lost claim.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
-    /// The open claims by (holder, resource), each with the session that it ends with, if any.
+    /// The open claims by (holder, resource). If a claim ends with a session, the value is that
+    /// session.
     open: BTreeMap<(Claimant, Arc<str>), Option<SessionId>>,
     /// The end of each claim that is a lease.
     leases: BTreeMap<(Claimant, Arc<str>), Time>,
@@ -66,6 +67,7 @@ struct UnawareSpan {
     /// The affected holder, or `None` for all holders.
     who: Option<Claimant>,
     from: Time,
+    /// The end of the period, or `None` while it continues.
     until: Option<Time>,
     /// Number of active causes. The period ends when this reaches zero.
     reasons: u32,
@@ -90,7 +92,7 @@ impl Simulator {
             ClaimEnd::After(us) => self.claims.leases.insert(key, self.now.plus(us)),
             _ => self.claims.leases.remove(&key),
         };
-        self.claimed(&who, &what, Some(terms));
+        self.record_claim_event(&who, &what, Some(terms));
         let before = self.claims.open.insert((who, what), session);
         self.claims.session_bound += usize::from(session.is_some());
         self.claims.session_bound -= usize::from(before.flatten().is_some());
@@ -109,9 +111,9 @@ impl Simulator {
 
     /// Whether any claim was made or still held at or after `since`.
     pub(crate) fn has_claims_since(&self, since: Time) -> bool {
-        let late = self.records.history.iter().rev();
-        let mut late = late.take_while(|event| event.time >= since);
-        self.claims.has_open() || late.any(|event| matches!(event.kind, HistoryKind::Claim(_)))
+        let recent = self.records.history.iter().rev();
+        let mut recent = recent.take_while(|event| event.time >= since);
+        self.claims.has_open() || recent.any(|event| matches!(event.kind, HistoryKind::Claim(_)))
     }
 
     /// Releases a claim and returns whether it was open.
@@ -122,12 +124,12 @@ impl Simulator {
         };
         self.claims.session_bound -= usize::from(session.is_some());
         self.claims.leases.remove(&key);
-        self.claimed(&key.0, &key.1, None);
+        self.record_claim_event(&key.0, &key.1, None);
         true
     }
 
     /// Records a claim, or its release if `terms` is `None`, in the trace and the history.
-    fn claimed(&mut self, who: &Claimant, what: &Arc<str>, terms: Option<Terms>) {
+    fn record_claim_event(&mut self, who: &Claimant, what: &Arc<str>, terms: Option<Terms>) {
         let held = terms.is_some();
         let Terms {
             end,
@@ -147,7 +149,7 @@ impl Simulator {
         };
         let claim = ClaimEvent {
             what: what.clone(),
-            who: name(who),
+            who: claimant_name(who),
             held,
             lasts_us,
             grace_us,
@@ -221,8 +223,8 @@ impl Simulator {
         }
     }
 
-    /// Records that a holder cannot know of a loss, because it is paused or has not learned of an
-    /// unforeseeable event.
+    /// Starts a period in which `who` cannot detect that it lost a claim, for example while paused
+    /// or after its session expired early. Calls nest.
     pub(crate) fn begin_unaware_span(&mut self, who: Claimant) {
         match self.open_span(&who) {
             Some(span) => span.reasons += 1,
@@ -249,8 +251,9 @@ impl Simulator {
         spans.find(|span| span.until.is_none() && span.who.as_ref() == Some(who))
     }
 
-    /// Records an event that no holder could foresee.
-    pub(super) fn excuse_all_holders(&mut self) {
+    /// Records a zero-length `UnawareSpan` for every holder, after an event that none could
+    /// foresee.
+    pub(super) fn mark_all_holders_unaware(&mut self) {
         self.claims.unaware.push(UnawareSpan {
             who: None,
             from: self.now,
@@ -264,10 +267,10 @@ impl Simulator {
         self.claims.early_until = self.now.plus(EARLY_US);
     }
 
-    /// Excuses the holders whose session expired early, until they lose their connection.
-    pub(super) fn excuse_early_ends(&mut self) {
-        // This runs after every event, so skip it unless there are claims. Local sessions are not
-        // in the committed log.
+    /// Starts an `UnawareSpan` for each connected holder whose session expired early.
+    pub(super) fn begin_early_expiry_spans(&mut self) {
+        // This runs after every event, so skip it unless there are claims. Also skip it with local
+        // sessions, because the committed log does not show whether they are open.
         let is_early = self.now <= self.claims.early_until;
         if !is_early || !self.claims.has_open() || self.plan.ensemble.local_sessions {
             return;
@@ -286,9 +289,9 @@ impl Simulator {
         }
     }
 
-    /// Ends a client's excuse when it loses its connection, since it must then assume that its
-    /// session may have expired.
-    pub(super) fn end_expiry_excuse(&mut self, client: usize) {
+    /// Ends the `UnawareSpan` that an early expiry started. Call it when the client loses its
+    /// connection, because the client must then assume that its session may have expired.
+    pub(super) fn end_early_expiry_span(&mut self, client: usize) {
         let unnotified = &mut self.claims.unnotified;
         let before = unnotified.len();
         unnotified.retain(|(other, _)| *other != client);
@@ -311,8 +314,8 @@ impl Simulator {
         }
     }
 
-    /// Returns the periods in which holders could not know of a loss. The result is empty if the
-    /// run had no claims.
+    /// Returns the periods in which holders could not detect a lost claim. The result is empty if
+    /// the run had no claims.
     pub(crate) fn unaware(&self) -> Vec<Unaware> {
         let is_claim = |event: &HistoryEvent| matches!(event.kind, HistoryKind::Claim(_));
         if !self.records.history.iter().any(is_claim) {
@@ -320,7 +323,7 @@ impl Simulator {
         }
         let spans = self.claims.unaware.iter();
         let spans = spans.map(|span| Unaware {
-            who: span.who.as_ref().map(name),
+            who: span.who.as_ref().map(claimant_name),
             from: span.from,
             until: span.until.unwrap_or(self.now),
         });
@@ -328,7 +331,7 @@ impl Simulator {
     }
 }
 
-fn name(who: &Claimant) -> Arc<str> {
+fn claimant_name(who: &Claimant) -> Arc<str> {
     match who {
         Claimant::Client(client) => format!("client {}", client + 1).into(),
         Claimant::Named(name) => name.clone(),

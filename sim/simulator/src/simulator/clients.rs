@@ -9,7 +9,7 @@ use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::faults::EventKind;
 use crate::plan::{SCRIPTED, scripted_call};
 use crate::record::trace::{Entry, Place, ProcessEvent};
-use zabsim_client::{Command, Effect, Input, Outcome as Answered};
+use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
 use zabsim_types::{
     CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerId,
@@ -25,6 +25,7 @@ fn client_clock() -> Clock {
 }
 
 impl Simulator {
+    /// Returns the client's identity in the trace.
     fn client_place(&self, client: usize) -> Place {
         Place::Client(self.clients[client].id.0)
     }
@@ -60,6 +61,7 @@ impl Simulator {
         self.step_client(client, input);
     }
 
+    /// Handles a session timer event, or queues it while the client is paused.
     pub(super) fn client_timer(&mut self, client: usize, generation: u32) {
         let process = &mut self.clients[client];
         if process.paused > 0 {
@@ -82,6 +84,7 @@ impl Simulator {
         }
     }
 
+    /// Passes an input to the session state machine and performs the resulting effects.
     fn step_client(&mut self, client: usize, input: Input) {
         self.record(self.client_place(client), &Entry::ClientInput(&input));
         let mut effects = std::mem::take(&mut self.client_effects);
@@ -122,11 +125,11 @@ impl Simulator {
                 let process = &mut self.clients[client];
                 let former = std::mem::replace(&mut process.link, process.probe.take());
                 self.close_client_link(node, former);
-                self.reached("read-only-left");
+                self.count_mark("read-only-left");
             }
-            Effect::Send(frame) => self.client_sends(node, self.clients[client].link, frame),
+            Effect::Send(frame) => self.send_client_frame(node, self.clients[client].link, frame),
             Effect::TrialSend(frame) => {
-                self.client_sends(node, self.clients[client].probe, frame);
+                self.send_client_frame(node, self.clients[client].probe, frame);
             }
             Effect::SetTimer { at } => {
                 self.clients[client].timer.set(
@@ -153,13 +156,14 @@ impl Simulator {
                 let is_notification = !event.kind.is_local();
                 self.clients[client].port.event(zxid, conn, event);
                 if is_notification {
-                    self.triggered_at_client(client, |client| EventKind::Notified { client });
+                    self.fire_client_triggers(client, |client| EventKind::Notified { client });
                 }
             }
             Effect::Changed { session, change } => self.session_changed(client, session, change),
         }
     }
 
+    /// Starts a connection attempt and returns its link number.
     fn connect_client(&mut self, node: Node, server: ServerId) -> u32 {
         let to = u32::from(server.0) - 1;
         let kind = LinkKind::Client;
@@ -172,19 +176,20 @@ impl Simulator {
         }
     }
 
-    fn client_sends(&mut self, node: Node, link: Option<u32>, frame: ClientFrame) {
+    fn send_client_frame(&mut self, node: Node, link: Option<u32>, frame: ClientFrame) {
         if let Some(link) = link {
             let item = Item::ToServer(Box::new(frame));
             self.net.send(&mut self.queue, self.now, link, node, item);
         }
     }
 
-    pub(super) fn complete(&mut self, client: usize, call: CallId, outcome: Answered) {
+    /// Records a request's outcome in the history and passes it to the program or script.
+    pub(super) fn complete(&mut self, client: usize, call: CallId, outcome: CallOutcome) {
         let process = &mut self.clients[client];
         let id = process.history_id(call);
         process.open_calls.retain(|open| *open != id);
         let kind = match &outcome {
-            Answered::Replied {
+            CallOutcome::Replied {
                 xid,
                 conn,
                 zxid,
@@ -197,7 +202,7 @@ impl Simulator {
                 }
                 HistoryKind::answered(id, (*xid, *conn, *zxid), result.clone())
             }
-            Answered::Lost { error, sent, xid } => {
+            CallOutcome::Lost { error, sent, xid } => {
                 self.records.ops.unknown += 1;
                 HistoryKind::Info {
                     id,
@@ -213,7 +218,7 @@ impl Simulator {
             session => session,
         };
         self.record_history_in(client, session, kind);
-        let replied = matches!(outcome, Answered::Replied { .. });
+        let replied = matches!(outcome, CallOutcome::Replied { .. });
         if call.0 >= SCRIPTED {
             let op = (call.0 - SCRIPTED) as usize;
             self.has_runnable_tasks |= self.scripted.done(op, outcome);
@@ -221,10 +226,11 @@ impl Simulator {
             self.clients[client].port.complete(call, outcome);
         }
         if replied {
-            self.triggered_at_client(client, |client| EventKind::Reply { client });
+            self.fire_client_triggers(client, |client| EventKind::Reply { client });
         }
     }
 
+    /// Records a change of the session's state in the history and notifies the program.
     pub(super) fn session_changed(
         &mut self,
         client: usize,
@@ -236,7 +242,7 @@ impl Simulator {
                 self.abandoned_sessions.push(session);
             }
             SessionChange::Connected { .. } => self.clients[client].opened = true,
-            SessionChange::Disconnected => self.end_expiry_excuse(client),
+            SessionChange::Disconnected => self.end_early_expiry_span(client),
             _ => {}
         }
         self.record_history_in(
@@ -278,6 +284,7 @@ impl Simulator {
         });
     }
 
+    /// Handles an item that the network delivered to a client.
     pub(super) fn arrive_at_client(&mut self, arrival: Arrival) {
         let client = arrival.to as usize - self.servers.len();
         match arrival.kind {
@@ -324,7 +331,7 @@ impl Simulator {
             }
             let mut from = 0;
             while let Some(client) = self.calling.next(from) {
-                self.take_commands(client as usize);
+                self.perform_commands(client as usize);
                 from = client + 1;
             }
             if self.step_counter.take_ended() {
@@ -334,6 +341,7 @@ impl Simulator {
         }
     }
 
+    /// Halts the run if the client's program has panicked or livelocked.
     fn check_program_end(&mut self, client: usize) {
         let process = &self.clients[client];
         let panic = process
@@ -362,22 +370,22 @@ impl Simulator {
         }
     }
 
-    fn take_commands(&mut self, client: usize) {
+    fn perform_commands(&mut self, client: usize) {
         let process = &self.clients[client];
-        // A client that was paused at a response has still run. Its requests are queued until it
-        // resumes.
+        // A paused client is not skipped: its program still runs on the response that triggered the
+        // pause. Its requests are queued until it resumes.
         if !process.alive {
             return;
         }
         let mut commands = std::mem::take(&mut self.commands);
         process.port.take_commands(&mut commands);
         for command in commands.drain(..) {
-            self.command(client, command);
+            self.perform_command(client, command);
         }
         self.commands = commands;
     }
 
-    fn command(&mut self, client: usize, command: Command) {
+    fn perform_command(&mut self, client: usize, command: Command) {
         match command {
             Command::Submit { call, op } => self.submit(client, call, op),
             Command::Open => self.client_input(client, None, Input::Open),
@@ -424,6 +432,7 @@ impl Simulator {
         self.client_input(client, None, Input::Submit { call, op });
     }
 
+    /// Ends a program's sleep, or queues the wake-up while the client is paused.
     pub(super) fn wake_sleeper(&mut self, client: usize, sleeper: u32) {
         let process = &mut self.clients[client];
         if !process.alive {
@@ -452,7 +461,7 @@ impl Simulator {
     /// Submits a scripted operation that is due.
     pub(super) fn scripted_op_due(&mut self, op: usize) {
         self.ops_due -= 1;
-        self.scripted_op(op);
+        self.submit_scripted_op(op);
         self.end_scripted_ops();
     }
 
@@ -464,7 +473,7 @@ impl Simulator {
         }
     }
 
-    fn scripted_op(&mut self, op: usize) {
+    fn submit_scripted_op(&mut self, op: usize) {
         let scripted = &self.plan.ops[op];
         let call = scripted_call(op);
         let client = scripted.client as usize - 1;
@@ -553,7 +562,7 @@ impl Simulator {
                 Some(Waiting::Input { link, input }) => self.client_input(client, link, input),
                 Some(Waiting::Timer { generation }) => self.client_timer(client, generation),
                 Some(Waiting::Wake { sleeper }) => self.wake_sleeper(client, sleeper),
-                Some(Waiting::Op { op }) => self.scripted_op(op),
+                Some(Waiting::Op { op }) => self.submit_scripted_op(op),
                 None => break,
             }
             self.run_programs();
@@ -561,13 +570,14 @@ impl Simulator {
         self.has_runnable_tasks = true;
     }
 
-    /// Handles an arrival on a duplicate connection, which takes over the session once it is
-    /// established and ignores everything else.
+    /// Handles an arrival on a duplicate connection. Once the server accepts the connection, it
+    /// takes over the client's session. Later arrivals are ignored, unless the connection's purpose
+    /// is to close the session.
     fn arrive_at_duplicate(&mut self, client: usize, arrival: Arrival) {
         if self.session_closers.contains_key(&arrival.link) {
             self.arrive_at_session_closer(arrival);
         } else if let (Item::Accepted, true) = (arrival.item, self.clients[client].alive) {
-            self.attach_ghost(client, arrival.link);
+            self.attach_duplicate(client, arrival.link);
         }
     }
 }

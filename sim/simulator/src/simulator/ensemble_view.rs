@@ -8,10 +8,11 @@ use zab::PeerState;
 use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
-/// The fields of the simulator that the nemesis reads while it is mutably borrowed.
+/// The parts of the simulator's state that the nemesis reads.
 pub(super) struct EnsembleView<'a> {
     pub(super) servers: &'a [ServerProcess],
     pub(super) voters: &'a [ServerId],
+    /// The servers that are not voters.
     pub(super) others: &'a [ServerId],
     pub(super) memberships: &'a MembershipHistory,
 }
@@ -84,8 +85,8 @@ impl EnsembleView<'_> {
     }
 }
 
-/// Returns the established leader with the highest epoch, or else the prospective one with the
-/// highest.
+/// Returns the established leader with the highest epoch. If no leader is established, returns the
+/// prospective leader with the highest epoch.
 pub(super) fn leader_of(servers: &[ServerProcess]) -> Option<ServerId> {
     servers
         .iter()

@@ -15,7 +15,7 @@ impl Simulator {
     // Fault triggers.
 
     /// Fires the faults that wait for an input that a server is about to receive.
-    pub(super) fn triggered_by_input(&mut self, server: usize, input: &zab::Input) {
+    pub(super) fn fire_input_triggers(&mut self, server: usize, input: &zab::Input) {
         match input {
             zab::Input::Message { link, message } => {
                 let peer = self.net.other_end(link.0 as u32, server as Node);
@@ -31,7 +31,7 @@ impl Simulator {
     }
 
     /// Fires the faults that wait for an effect that is about to be performed.
-    pub(super) fn triggered_by_effect(&mut self, server: usize, effect: &Effect) {
+    pub(super) fn fire_effect_triggers(&mut self, server: usize, effect: &Effect) {
         let (peer, kind) = match effect {
             Effect::Zab(zab::Effect::Send { link, message }) => {
                 let peer = self.net.other_end(link.0 as u32, server as Node);
@@ -67,7 +67,7 @@ impl Simulator {
     }
 
     /// Fires the faults that wait for a client's response or watch notification.
-    pub(super) fn triggered_at_client(
+    pub(super) fn fire_client_triggers(
         &mut self,
         client: usize,
         kind: fn(u32) -> EventKind<'static>,
@@ -80,6 +80,7 @@ impl Simulator {
         }
     }
 
+    /// Fires the faults that wait for this protocol event.
     #[inline]
     pub(super) fn triggered(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
         if self.nemesis.waits_for(&kind, self.now) {
@@ -108,13 +109,13 @@ impl Simulator {
     /// Passes an observation to the checks. A violation ends the run after the current event. Some
     /// calls are timed, which never affects the trace.
     #[inline]
-    pub(super) fn observed(&mut self, server: usize, observed: &Observed<'_>) {
+    pub(super) fn check_observation(&mut self, server: usize, observed: &Observed<'_>) {
         if !self.checks_invariants {
             return;
         }
         let id = self.servers[server].id;
         self.observations += 1;
-        if self.observations.is_multiple_of(SAMPLE) {
+        if self.observations.is_multiple_of(SAMPLE_INTERVAL) {
             let start = real_time::now();
             self.checks.observe(self.now, id, observed);
             self.sampled_ns += (start.elapsed().as_nanos() as u64).min(SAMPLE_NS_MAX);
@@ -124,43 +125,49 @@ impl Simulator {
         self.violated |= self.checks.is_violated();
     }
 
+    /// Passes a server's effect to the checks before it is performed.
     pub(super) fn check_effect(&mut self, server: usize, effect: &Effect) {
         match effect {
             Effect::Zab(zab::Effect::Send { link, message }) => {
                 let to = self.net.other_end(link.0 as u32, server as Node);
                 let (to, link) = (ServerId(to as u8 + 1), *link);
-                self.observed(server, &Observed::Sent { to, link, message });
+                self.check_observation(server, &Observed::Sent { to, link, message });
             }
-            Effect::Zab(zab::Effect::Disk(op)) => self.observed(server, &Observed::Disk(op)),
+            Effect::Zab(zab::Effect::Disk(op)) => {
+                self.check_observation(server, &Observed::Disk(op))
+            }
             Effect::Zab(zab::Effect::Note(note)) => {
-                self.observed(server, &Observed::Zab(note));
+                self.check_observation(server, &Observed::Zab(note));
                 if matches!(note, zab::Note::SnapshotTaken { .. }) {
                     self.check_disk(server, Checks::at_snapshot);
                 }
             }
             Effect::Zab(zab::Effect::Fatal { reason }) => {
-                self.observed(server, &Observed::Fatal(reason));
+                self.check_observation(server, &Observed::Fatal(reason));
             }
             Effect::Zab(zab::Effect::CloseLink { link }) => {
                 let (link, node) = (link.0 as u32, server as Node);
                 if self.net.is_open(link, node) {
                     let other = ServerId(self.net.other_end(link, node) as u8 + 1);
                     let what = Restless::ClosesLink(other);
-                    self.observed(server, &Observed::Restless(what, self.is_quiet()));
+                    self.check_observation(server, &Observed::Restless(what, self.is_quiet()));
                 }
             }
             Effect::Zab(zab::Effect::RoleChanged(role)) => {
                 if self.servers[server].serves() && role.phase != zab::Phase::Broadcast {
                     let quiet = self.is_quiet();
-                    self.observed(server, &Observed::Restless(Restless::LeavesRole, quiet));
+                    self.check_observation(
+                        server,
+                        &Observed::Restless(Restless::LeavesRole, quiet),
+                    );
                 }
-                self.observed(server, &Observed::Role(role));
+                self.check_observation(server, &Observed::Role(role));
                 self.check_disk(server, Checks::at_role_change);
             }
             Effect::Schedule(Stage::Apply) => {
                 self.checks.awaits_turn(self.servers[server].id, true)
             }
-            Effect::Note(note) => self.observed(server, &Observed::Service(note)),
+            Effect::Note(note) => self.check_observation(server, &Observed::Service(note)),
             Effect::Frame { conn, frame } => {
                 if let ServerFrame::Reply {
                     xid,
@@ -169,21 +176,24 @@ impl Simulator {
                 } = **frame
                 {
                     let what = AtClients::RefusesMembers(*conn, xid, self.disturbed_at);
-                    self.observed(server, &Observed::Client(&what));
+                    self.check_observation(server, &Observed::Client(&what));
                 }
-                self.observed(server, &Observed::Client(&AtClients::Answers(*conn, frame)));
+                self.check_observation(
+                    server,
+                    &Observed::Client(&AtClients::Answers(*conn, frame)),
+                );
             }
             Effect::CloseClient { conn } => {
                 let link = conn.0 as u32;
                 // Closing is harmless if the client has already disconnected.
                 let quiet = self.is_quiet() && self.net.is_open(link, self.net.initiator(link));
-                self.observed(server, &Observed::Client(&AtClients::Closes(*conn, quiet)));
+                self.check_observation(server, &Observed::Client(&AtClients::Closes(*conn, quiet)));
             }
             _ => {}
         }
     }
 
-    /// Shows the checks a client-related input before the server processes it.
+    /// Passes a client-related input to the checks before the server processes it.
     #[inline]
     pub(super) fn check_input(&mut self, server: usize, clock: zab::Time, input: &Input) {
         self.checks.steps(self.servers[server].id, clock);
@@ -197,7 +207,7 @@ impl Simulator {
                     && self.is_idle()
                 {
                     let what = AtClients::AskedInQuiet(*conn, *xid, op, self.disturbed_at);
-                    self.observed(server, &Observed::Client(&what));
+                    self.check_observation(server, &Observed::Client(&what));
                 }
                 AtClients::Asks(*conn, frame)
             }
@@ -219,15 +229,17 @@ impl Simulator {
             }
             _ => return,
         };
-        self.observed(server, &Observed::Client(&what));
+        self.check_observation(server, &Observed::Client(&what));
     }
 
+    /// If the ensemble is idle, reports each of the server's connections to the checks. A request
+    /// that is still pending then will never get a response.
     fn check_idle(&mut self, server: usize) {
         if self.is_recorded && self.is_idle() {
             let quiet = self.is_quiet();
             for link in self.net.live_at(server as Node).to_vec() {
                 let what = AtClients::Idles(ConnId(u64::from(link)), quiet);
-                self.observed(server, &Observed::Client(&what));
+                self.check_observation(server, &Observed::Client(&what));
             }
         }
     }
@@ -236,21 +248,22 @@ impl Simulator {
     pub(super) fn check_dropped_connection(&mut self, client: usize, link: u32, why: &str) {
         let server = self.net.other_end(link, self.client_node(client)) as usize;
         let client = self.clients[client].id;
-        self.observed(server, &Observed::Client(&AtClients::GivenUp(client, why)));
+        self.check_observation(server, &Observed::Client(&AtClients::GivenUp(client, why)));
     }
 
     /// Reports a disk completion. The data is durable whether or not the server receives the
     /// completion.
     pub(super) fn check_completion(&mut self, server: usize, input: &zab::Input) {
         if let zab::Input::DiskDone { ticket } = input {
-            self.observed(server, &Observed::DiskDone(*ticket));
+            self.check_observation(server, &Observed::DiskDone(*ticket));
         }
     }
 
-    /// Reports a disk failure when the server receives it, which is later if the server is paused.
+    /// Reports a disk failure when the server receives it. A paused server receives it only after
+    /// it resumes.
     pub(super) fn check_failure(&mut self, server: usize, input: &Input) {
         if let Input::Zab(zab::Input::DiskFailed { .. }) = input {
-            self.observed(server, &Observed::DiskFailed);
+            self.check_observation(server, &Observed::DiskFailed);
         }
     }
 
@@ -259,7 +272,7 @@ impl Simulator {
         self.check_disk(server, Checks::at_crash);
     }
 
-    /// Shows the checks the files that a restart would read.
+    /// Runs `check` on the files that a restart would read.
     fn check_disk(&mut self, server: usize, check: fn(&mut Checks, Time, ServerId, &Files)) {
         if !self.checks_invariants {
             return;
@@ -277,9 +290,9 @@ impl Simulator {
     }
 
     /// Reports that a server's durable data is about to be destroyed.
-    pub(super) fn notify_checks_of_damage(&mut self, server: usize, harm: Damage) {
+    pub(super) fn notify_checks_of_damage(&mut self, server: usize, damage: Damage) {
         self.servers[server].damaged = true;
-        self.observed(server, &Observed::Damaged(harm));
+        self.check_observation(server, &Observed::Damaged(damage));
     }
 
     /// Clears a server's damaged flag after a leader has synchronized it. The leader's note may
@@ -293,19 +306,19 @@ impl Simulator {
             .contains_key(&zab::FileName::Initialized);
         if process.damaged && marked && !process.disk.is_corrupt() {
             process.damaged = false;
-            self.observed(server, &Observed::Resynchronized);
+            self.check_observation(server, &Observed::Resynchronized);
         }
     }
 
     /// Estimates the real time spent in step checks, in nanoseconds.
     pub(crate) fn checks_ns(&self) -> u64 {
-        self.sampled_ns * SAMPLE + self.full_checks_ns
+        self.sampled_ns * SAMPLE_INTERVAL + self.full_checks_ns
     }
 }
 
 /// One observation in this many is timed.
-const SAMPLE: u64 = 64;
+const SAMPLE_INTERVAL: u64 = 64;
 
-/// Cap on one sample, in nanoseconds. A longer one means that the thread was preempted, and would
-/// be counted 64 times.
+/// Upper limit for one timing sample, in nanoseconds. A longer sample means that the thread was
+/// preempted, and the estimate would multiply that delay by `SAMPLE_INTERVAL`.
 const SAMPLE_NS_MAX: u64 = 50_000;

@@ -2,7 +2,7 @@
 
 mod connections;
 
-use super::faults::Hampered;
+use super::faults::Disruption;
 use super::programs::ProgramProcess;
 use super::{CLOCK_START_US, Simulator, record_size};
 use crate::environment::external::{
@@ -28,9 +28,13 @@ pub(crate) struct External {
     pub(super) by_session: Lookup<SessionId, usize>,
     /// Clients that never got a session. They are reused for new connections.
     unused: Vec<usize>,
+    /// Number of connections opened so far, which is also the newest connection's ID.
     opened: u32,
+    /// Number of faults that control commands have requested. It numbers their labels.
     faults: u32,
+    /// The outputs that the driver has not taken yet.
     outputs: Vec<ExternalOutput>,
+    /// The recorded inputs with their virtual times.
     inputs: Vec<(Time, ExternalInput)>,
     /// Estimated size of the external clients' data in a saved run, in bytes.
     recorded_bytes: u64,
@@ -43,7 +47,7 @@ pub(crate) struct External {
     /// Pending instructions for the programs' processes.
     pub(super) orders: Vec<(ProgramId, HostOrder)>,
     /// Active faults that also apply to new clients, as (injection, effect).
-    pub(super) new_client_faults: Vec<(usize, Hampered)>,
+    pub(super) new_client_faults: Vec<(usize, Disruption)>,
 }
 
 /// The client's end of an external connection.
@@ -59,6 +63,7 @@ pub(super) struct Connection {
     waiting: VecDeque<Waiting>,
 }
 
+/// The stage of an external connection's life cycle.
 #[derive(Clone, PartialEq, Debug)]
 enum State {
     /// The server has not accepted the connection yet.
@@ -74,6 +79,7 @@ enum State {
     Left,
 }
 
+/// A client frame that awaits its response.
 enum Waiting {
     Request {
         /// The xid that the client chose.
@@ -83,10 +89,12 @@ enum Waiting {
         /// The call in the history, or `None` if the request is unrecorded or already recorded as
         /// lost.
         call: Option<CallId>,
+        /// Whether the request is a `closeSession`.
         closes: bool,
     },
     Ping,
     SetWatches {
+        /// The last zxid that the client has seen.
         relative: Zxid,
     },
 }
@@ -157,7 +165,9 @@ impl Simulator {
         external.expect("external clients are enabled")
     }
 
-    /// Records and applies an external input.
+    /// Records and applies an external input. For a command, returns a description of its effect or
+    /// the reason for a refusal. Returns `None` for other inputs and for a command without a
+    /// target.
     pub(crate) fn external_input(
         &mut self,
         input: ExternalInput,
@@ -220,7 +230,7 @@ impl Simulator {
         self.run_programs();
         self.record_server_states();
         self.schedule_hosts();
-        self.forget();
+        self.drop_unrecorded_data();
         result
     }
 
@@ -231,7 +241,7 @@ impl Simulator {
             if self.halted() || self.is_record_full() || self.is_history_full() {
                 return;
             }
-            self.forget();
+            self.drop_unrecorded_data();
         }
         self.now = self.now.max(until);
     }
@@ -243,6 +253,7 @@ impl Simulator {
         self.external.as_deref().is_some_and(is_full)
     }
 
+    /// Adds `bytes` to the record's estimated size. The timeline notes when it reaches the limit.
     pub(super) fn add_to_record(&mut self, bytes: u64) {
         let was_full = self.is_record_full();
         let external = self.external_mut();
@@ -271,7 +282,7 @@ impl Simulator {
         let any = self.servers.iter().find(|server| server.serves());
         let any = any.filter(|_| self.plan.ensemble.is_opaque());
         let leader = self.established_leader().or(any.map(|server| server.id))?;
-        self.excuse_all_holders();
+        self.mark_all_holders_unaware();
         let mut clients = self.clients.iter();
         let client = clients.position(|client| client.session_id() == session);
         let home = client.and_then(|client| self.clients[client].attached_to());

@@ -14,7 +14,7 @@ pub(crate) struct FaultPeriods {
 impl FaultPeriods {
     /// Records an injection. An instantaneous fault ends immediately, although its effects may take
     /// longer to be noticed.
-    pub(crate) fn begins(&mut self, injection: usize, now: Time, lasts: bool) {
+    pub(crate) fn record_start(&mut self, injection: usize, now: Time, lasts: bool) {
         if lasts {
             self.open.insert(injection, self.spans.len());
         }
@@ -22,7 +22,7 @@ impl FaultPeriods {
     }
 
     /// Records the end of an injection.
-    pub(crate) fn ends(&mut self, injection: usize, now: Time) {
+    pub(crate) fn record_end(&mut self, injection: usize, now: Time) {
         if let Some(span) = self.open.remove(&injection) {
             self.spans[span].1 = Some(now);
         }
@@ -42,11 +42,11 @@ mod tests {
     #[test]
     fn a_span_lasts_until_its_injection_is_undone() {
         let mut fault_periods = FaultPeriods::default();
-        fault_periods.begins(0, Time(10), true);
-        fault_periods.begins(1, Time(20), false);
-        fault_periods.begins(2, Time(30), true);
-        fault_periods.ends(0, Time(40));
-        fault_periods.ends(1, Time(50));
+        fault_periods.record_start(0, Time(10), true);
+        fault_periods.record_start(1, Time(20), false);
+        fault_periods.record_start(2, Time(30), true);
+        fault_periods.record_end(0, Time(40));
+        fault_periods.record_end(1, Time(50));
         let spans = [(10, 40), (20, 20), (30, 60)].map(|(from, to)| (Time(from), Time(to)));
         assert_eq!(fault_periods.spans(Time(60)), spans);
     }

@@ -27,8 +27,9 @@ impl HistorySize {
 }
 
 impl Simulator {
-    /// Adds the size of what the last event recorded. External clients have their own limit, and a
-    /// test decides when its run ends.
+    /// Adds the newest history and timeline entries to the size estimate. External clients are not
+    /// counted, because they have their own limit. Runs driven by a test are exempt, because the
+    /// test decides when they end.
     pub(super) fn count_history(&mut self) {
         let lengths = (self.records.history.len(), self.records.timeline.len());
         if lengths == self.history_size.counted

@@ -78,7 +78,9 @@ pub(crate) struct Records {
     pub(crate) elections: u32,
     pub(crate) faults: Vec<FaultRecord>,
     pub(crate) fault_periods: fault_periods::FaultPeriods,
+    /// The faults that were skipped, with the reasons.
     pub(crate) refused: Vec<RefusalRecord>,
+    /// How often each coverage mark was reached.
     pub(crate) reached: BTreeMap<&'static str, u64>,
     pub(crate) timeline: Vec<TimelineEntry>,
 }
@@ -117,6 +119,7 @@ pub(crate) struct Simulator {
     /// The voters of the active and pending configurations. `others` holds the remaining servers.
     voters: Vec<ServerId>,
     others: Vec<ServerId>,
+    /// Every injection so far, including those that have ended, indexed by injection number.
     active_faults: Vec<ActiveFault>,
     /// The faults that are waiting for a target, with the time at which each was due.
     waits_since: BTreeMap<usize, Time>,
@@ -130,6 +133,7 @@ pub(crate) struct Simulator {
     disturbed_at: Time,
     /// The server whose effects are being performed, if any.
     stepping: Option<usize>,
+    /// Whether a step check has failed.
     pub(crate) violated: bool,
     /// The message of a panic or fatal simulation error, if there was one.
     pub(crate) panicked: Option<Diagnosis>,
@@ -147,10 +151,11 @@ pub(crate) struct Simulator {
     claims: Claims,
     /// The committed log.
     pub(crate) log: Log,
-    /// Number of observations passed to the checks. `sampled_ns` is the real time of a sample of
-    /// them, and `full_checks_ns` that of the disk checks.
+    /// Number of observations passed to the checks.
     observations: u64,
+    /// The real time that the checks spent on the sampled observations.
     sampled_ns: u64,
+    /// The real time spent on checking disk contents.
     full_checks_ns: u64,
     /// The implementation of the servers.
     pub(crate) backend: &'static dyn backend::ServerBackend,
@@ -169,7 +174,8 @@ pub(crate) struct Simulator {
     test_driver: Option<TestDriver>,
     /// Whether events are recorded and checked.
     pub(crate) is_recorded: bool,
-    /// Whether the invariants are checked. They need every step of every server.
+    /// Whether the step checks run. They need to observe every step of every server, so they are
+    /// off for real servers and after recording has stopped.
     checks_invariants: bool,
     /// The external clients, or `None` if the run does not accept any.
     pub(crate) external: Option<Box<External>>,
@@ -354,6 +360,7 @@ impl Simulator {
         self.spawn(client, program(context));
     }
 
+    /// Starts `future` as the client's program and runs it until it blocks.
     fn spawn(&mut self, client: usize, future: BoxFuture) {
         let (future, outcome) = guarded(future, &self.step_counter);
         self.clients[client].program = Some(outcome);
@@ -413,6 +420,7 @@ impl Simulator {
         self.halted() || self.is_record_full() || self.is_history_full()
     }
 
+    /// Dispatches an event to its handler, and then runs the programs that it woke.
     fn handle(&mut self, event: Event) {
         match event {
             Event::Link { link, direction } => self.link_due(link, direction),
@@ -468,7 +476,8 @@ impl Simulator {
                     self.start_server(usize::from(server));
                 }
             }
-            // A replay lacks the events of programs, so nothing below may depend on them.
+            // A replay has no events for the hosts of programs. Those events return early, so that
+            // the code after this `match` runs equally often in a replay.
             Event::Exchange => return self.exchange_due(),
             Event::Host { host } => {
                 if !self.host_due(host as usize) {
@@ -490,16 +499,17 @@ impl Simulator {
             Event::Inject { fault } => self.fire_fault(fault as usize, Ends::default()),
             Event::Undo { injection } => self.undo(injection as usize),
             Event::Continue { injection, step } => self.continue_injection(injection, step),
-            Event::CloseDuplicate { link } => self.end_ghost(link),
+            Event::CloseDuplicate { link } => self.close_duplicate(link),
         }
         self.end_claims_with_sessions();
-        self.excuse_early_ends();
+        self.begin_early_expiry_spans();
         self.complete_leader_requests();
         self.run_programs();
         self.record_server_states();
         self.schedule_hosts();
     }
 
+    /// Delivers the next item in one direction of a link.
     fn link_due(&mut self, link: u32, direction: u8) {
         let (servers, clients, hosts) = (&self.servers, &self.clients, self.hosts.as_deref());
         let alive = |node: Node| match servers.get(node as usize) {
@@ -517,6 +527,7 @@ impl Simulator {
         }
     }
 
+    /// Reports a connect timeout to the initiator `from` as a refusal.
     fn connect_failed(&mut self, link: u32, from: Node, to: Node, kind: LinkKind) {
         let refused = Arrival {
             link,
@@ -543,6 +554,7 @@ impl Simulator {
         self.records.timeline.push(entry);
     }
 
+    /// Adds an entry to the trace, and to the diagram if one is recorded.
     #[inline]
     fn record(&mut self, place: Place, entry: &Entry<'_>) {
         self.trace.record(self.now, place, entry);

@@ -72,8 +72,8 @@ impl Simulator {
         self.record_server_states();
     }
 
-    /// Selects the crashed or paused servers that can stay so while the others can still elect a
-    /// leader.
+    /// Selects the crashed or paused servers that stay unavailable after the heal. The remaining
+    /// servers must still be able to elect a leader.
     fn servers_to_keep_down(&mut self) -> Vec<usize> {
         let servers = &self.servers;
         self.damage_budget
@@ -112,7 +112,8 @@ impl Simulator {
         }
     }
 
-    /// Whether a leader is established, or there are no servers whose leader could be known.
+    /// Whether a leader is established. Also true if the servers are opaque or there are none,
+    /// because no leader can be observed then.
     pub(crate) fn has_leader_if_observable(&self) -> bool {
         self.established_leader().is_some()
             || self.plan.ensemble.is_opaque()
@@ -128,12 +129,12 @@ impl Simulator {
             })
     }
 
-    /// Describes why the run cannot finish, or returns `None` if it can. Programs must have
-    /// returned and requests must have completed. A test's client may keep sending requests as long
-    /// as it gets responses.
-    pub(crate) fn stuck(&self) -> Option<Diagnosis> {
+    /// Describes why the run is stuck, or returns `None` if it is not. A run is stuck if it has no
+    /// leader, a program has not returned, or a request is still in flight. A test's client may
+    /// have requests in flight if it has received a response since the heal.
+    pub(crate) fn diagnose_stuck(&self) -> Option<Diagnosis> {
         if !self.has_leader_if_observable() {
-            return Some(self.with_servers(self.no_leader()));
+            return Some(self.with_server_waits(self.diagnose_no_leader()));
         }
         let stuck = self.clients.iter().find(|client| {
             let waits = !client.open_calls.is_empty();
@@ -143,7 +144,7 @@ impl Simulator {
                 false => client.runs_program() || client.alive && waits,
             }
         })?;
-        Some(self.with_servers(self.client_stuck(stuck)))
+        Some(self.with_server_waits(self.diagnose_stuck_client(stuck)))
     }
 
     /// Describes a pending reconfiguration that can never complete, or returns `None`.
@@ -159,11 +160,11 @@ impl Simulator {
         let is_lost = |id: &ServerId| {
             self.damage_budget.is_damaged(*id) || servers[usize::from(id.0) - 1].stays_broken
         };
-        let fit = self.voters.iter().copied().filter(|id| !is_lost(id));
+        let usable = self.voters.iter().copied().filter(|id| !is_lost(id));
         let was_reconfigured = self.memberships.was_changed();
         if !was_reconfigured
             || self.established_leader().is_some()
-            || self.memberships.is_quorum(fit)
+            || self.memberships.is_quorum(usable)
         {
             return None;
         }
@@ -186,7 +187,7 @@ impl Simulator {
         let leader = self.established_leader();
         let leadership = match leader {
             Some(leader) => format!("{leader} leads"),
-            None => self.no_leader().message,
+            None => self.diagnose_no_leader().message,
         };
         let dead = self.dead_clients();
         let alive = self.clients.iter().filter(|client| client.alive);
@@ -208,7 +209,7 @@ impl Simulator {
                 clauses.pop();
             }
             let busy = self.servers.iter().filter(|server| !is_idle(server));
-            clauses.extend(busy.map(|server| self.server_waits_for(server)));
+            clauses.extend(busy.map(|server| self.describe_server_wait(server)));
             clauses.push(wait.describe(who));
             let others: Vec<_> = waits.iter().filter(|(other, _)| other != who).collect();
             let others = match &others[..] {
@@ -224,7 +225,7 @@ impl Simulator {
             .into_iter()
             .map(|(who, wait)| WaitingClient::new(who, Some(wait.since), wait.what));
         let found = diagnosis!("test-timeout", "{}", clauses.join(CLAUSE_SEPARATOR));
-        self.with_servers(found).with_presentation(|shown| {
+        self.with_server_waits(found).with_presentation(|shown| {
             shown.condensed = condensed;
             shown.waiting = waiting.collect();
             shown.timed_out = self.healed && leader.is_none();
@@ -232,7 +233,7 @@ impl Simulator {
     }
 
     /// Reports that there is no leader, and whether a quorum is up.
-    fn no_leader(&self) -> Diagnosis {
+    fn diagnose_no_leader(&self) -> Diagnosis {
         let up: Vec<ServerId> = self
             .voters
             .iter()
@@ -263,7 +264,7 @@ impl Simulator {
     }
 
     /// Describes what a client is waiting for, based on the history.
-    fn client_stuck(&self, client: &ClientProcess) -> Diagnosis {
+    fn diagnose_stuck_client(&self, client: &ClientProcess) -> Diagnosis {
         let who = client.name();
         let connection = match client.attached_to() {
             Some(server) => format!("{who} is connected to {server}"),
@@ -300,17 +301,17 @@ impl Simulator {
     }
 
     /// Appends what each server is waiting for, unless all of them are idle.
-    pub(crate) fn with_servers(&self, mut found: Diagnosis) -> Diagnosis {
+    pub(crate) fn with_server_waits(&self, mut found: Diagnosis) -> Diagnosis {
         if !self.servers.iter().all(is_idle) {
             for server in &self.servers {
                 found.message += CLAUSE_SEPARATOR;
-                found.message += &self.server_waits_for(server);
+                found.message += &self.describe_server_wait(server);
             }
         }
         found
     }
 
-    fn server_waits_for(&self, server: &ServerProcess) -> String {
+    fn describe_server_wait(&self, server: &ServerProcess) -> String {
         match (&server.machine, &server.fatal) {
             (Some(_), _) if server.paused > 0 => format!("{} is paused", server.id),
             (Some(_), _) => self.backend.describe(server),

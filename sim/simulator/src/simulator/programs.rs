@@ -17,7 +17,7 @@ use zabsim_types::run::{Topic, Verdict, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 
-/// Number of failures after the heal from which a restart no longer clears a program's failure.
+/// After this many failures since the heal, a restart no longer clears a program's failure.
 const FAILURES_MAX: u32 = 3;
 
 /// The state of an unmodified program.
@@ -31,12 +31,12 @@ pub(crate) struct ProgramProcess {
     has_started: bool,
     /// Whether it has communicated with another host.
     has_peers: bool,
-    /// The first requirement of its supervisor that it did not meet.
+    /// The program's first `NeverReady`, `NotRunning` or `NotFinished` event, with its time.
     unmet: Option<(Time, HostEvent)>,
     /// When and how the program ended for good, if it has.
     end: Option<Ended>,
-    /// When and how the program last failed. A restart clears this, up to `FAILURES_MAX` times
-    /// after the heal.
+    /// When and how the program last failed. A restart clears this, unless the program has failed
+    /// `FAILURES_MAX` times since the heal.
     failing: Option<Ended>,
     /// The last lines that it printed since it started.
     output: LastOutput,
@@ -206,6 +206,7 @@ impl Simulator {
             .get_or_insert(Diagnosis::new("not-simulated", message).with_error(why));
     }
 
+    /// Handles a host's event. `recorded` is the same event in its encoded form, for the trace.
     fn host_event(&mut self, id: ProgramId, event: HostEvent, recorded: &ProgramEvent) {
         if let HostEvent::Declared {
             name,
@@ -232,7 +233,7 @@ impl Simulator {
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
-            // These three are prose, which stays out of the trace hash.
+            // The first three events contain prose, which stays out of the trace hash.
             HostEvent::Limitation(why) => return self.halt_at_limitation(&name, &why),
             HostEvent::Warning(summary) => {
                 return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
@@ -461,6 +462,7 @@ const FINGERPRINT_TEXTS: [(&str, &str); 7] = [
     ("is in a busy loop", "goes on without end"),
 ];
 
+/// Returns `reason` in the original wording that fingerprints use.
 fn fingerprint_text(reason: &str) -> String {
     let phrases = FINGERPRINT_TEXTS.iter();
     phrases.fold(reason.to_string(), |text, (current, original)| {

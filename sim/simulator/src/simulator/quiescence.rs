@@ -12,16 +12,16 @@ use zabsim_types::{ServerId, Time};
 impl Simulator {
     /// Records a disturbance that may have consequences: the start or end of a fault, a crash,
     /// start or pause, or a change of role or configuration.
-    pub(super) fn disturbed(&mut self) {
+    pub(super) fn record_disturbance(&mut self) {
         self.disturbed_at = self.now;
     }
 
     /// Counts a step-down as a disturbance if the protocol requires it, because the epoch's counter
     /// is exhausted or a reconfiguration changed the server's role.
-    pub(super) fn steps_down(&mut self, reason: &StepDownReason) {
+    pub(super) fn record_step_down(&mut self, reason: &StepDownReason) {
         use StepDownReason::{CounterUsedUp, HandedOver, NewRole, NoVoter};
         if matches!(reason, CounterUsedUp | HandedOver | NewRole | NoVoter) {
-            self.disturbed();
+            self.record_disturbance();
         }
     }
 

@@ -23,7 +23,7 @@ impl Simulator {
     }
 
     /// If recording has stopped, drops the data that only a record needs.
-    pub(super) fn forget(&mut self) {
+    pub(super) fn drop_unrecorded_data(&mut self) {
         if self.is_recorded {
             return;
         }
@@ -43,7 +43,7 @@ impl Simulator {
             return None;
         }
         let disrupted: Vec<bool> = (0..self.clients.len())
-            .map(|client| self.is_hampered(client))
+            .map(|client| self.is_disrupted(client))
             .collect();
         let (log, external) = (&mut self.log, self.external.as_mut()?);
         let is_over = |(index, client): &(usize, &mut ClientProcess)| {

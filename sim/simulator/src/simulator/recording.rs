@@ -34,7 +34,7 @@ impl Simulator {
         }
     }
 
-    /// Records the servers' progress and the cut paths after an event.
+    /// Records each server's progress and the blocked network paths. Call it after each event.
     pub(super) fn record_server_states(&mut self) {
         if let Some(mut recorder) = self.recorder.take() {
             self.feed_server_states(&mut recorder);

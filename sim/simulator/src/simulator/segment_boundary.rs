@@ -22,9 +22,10 @@ impl Simulator {
             && !self.has_lost_a_request_since(Time(self.now.0.saturating_sub(IN_FLIGHT_US)))
     }
 
+    /// Whether a sent request ended with an unknown outcome at or after `since`.
     fn has_lost_a_request_since(&self, since: Time) -> bool {
         let events = self.records.history.iter().rev();
-        let mut late = events.take_while(|event| event.time >= since);
-        late.any(|event| matches!(event.kind, HistoryKind::Info { sent: true, .. }))
+        let mut recent = events.take_while(|event| event.time >= since);
+        recent.any(|event| matches!(event.kind, HistoryKind::Info { sent: true, .. }))
     }
 }

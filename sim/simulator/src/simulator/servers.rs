@@ -34,12 +34,12 @@ impl Simulator {
         process.start_at = None;
         let id = process.id;
         let had_crashed = process.incarnation > 0;
-        self.disturbed();
+        self.record_disturbance();
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Starts));
         if had_crashed {
             self.log_event(Topic::Process, id, &TimelineEvent::Restarted);
         }
-        self.observed(server, &Observed::Booted);
+        self.check_observation(server, &Observed::Booted);
         self.backend.boot(self, server);
     }
 
@@ -56,6 +56,7 @@ impl Simulator {
         self.step_server(server, input);
     }
 
+    /// Handles a timer event, or queues it while the server is paused.
     pub(super) fn server_timer(&mut self, server: usize, slot: u8, generation: u32) {
         let process = &mut self.servers[server];
         if process.paused > 0 {
@@ -73,6 +74,7 @@ impl Simulator {
         }
     }
 
+    /// Passes an input to the server's state machine and performs the resulting effects.
     fn step_server(&mut self, server: usize, input: Input) {
         let place = Place::Server(self.servers[server].id.0);
         self.record(place, &Entry::ServerInput(&input));
@@ -81,7 +83,7 @@ impl Simulator {
         if self.nemesis.has_event_triggers()
             && let Input::Zab(input) = &input
         {
-            self.triggered_by_input(server, input);
+            self.fire_input_triggers(server, input);
         }
         let local = zab::Time(self.servers[server].clock.read(self.now));
         self.check_input(server, local, &input);
@@ -145,7 +147,7 @@ impl Simulator {
         let id = self.servers[server].id;
         self.record(Place::Server(id.0), &Entry::ServerEffect(&effect));
         if self.nemesis.has_event_triggers() {
-            self.triggered_by_effect(server, &effect);
+            self.fire_effect_triggers(server, &effect);
         }
         self.check_effect(server, &effect);
         match effect {
@@ -188,7 +190,7 @@ impl Simulator {
                 self.net
                     .close_gracefully(&mut self.queue, self.now, conn.0 as u32, server as u32);
             }
-            Effect::Note(note) => self.service_note(server, &note),
+            Effect::Note(note) => self.handle_service_note(server, &note),
         }
     }
 
@@ -232,7 +234,7 @@ impl Simulator {
             }
             zab::Effect::RoleChanged(role) => self.role_changed(server, role),
             zab::Effect::Fatal { reason } => self.server_stopped(server, &reason.to_string()),
-            zab::Effect::Note(note) => self.zab_note(server, &note),
+            zab::Effect::Note(note) => self.handle_zab_note(server, &note),
             zab::Effect::SetTimer { .. }
             | zab::Effect::Deliver { .. }
             | zab::Effect::SyncDone { .. }
@@ -248,6 +250,7 @@ impl Simulator {
         }
     }
 
+    /// Stores a server's new role and adds it to the timeline.
     pub(super) fn role_changed(&mut self, server: usize, role: zab::Role) {
         let process = &mut self.servers[server];
         let (id, before) = (process.id, process.role);
@@ -260,7 +263,7 @@ impl Simulator {
         if role.phase == zab::Phase::Broadcast {
             process.failed_starts = 0;
         }
-        // A step-down has just added its own entry, with the reason.
+        // Skip the timeline entry if a step-down has just added one, which includes the reason.
         let is_logged = self.records.timeline.last().is_some_and(|line| {
             line.at == self.now && line.topic == Topic::Role && line.who == id.to_string()
         });
@@ -279,7 +282,7 @@ impl Simulator {
 
     /// Updates the list of voters after a membership change and adds a timeline entry.
     pub(super) fn voters_changed(&mut self, by: ServerId, note: &Note) {
-        self.disturbed();
+        self.record_disturbance();
         self.voters = self.memberships.voters();
         let voters = &self.voters;
         let ids = self.servers.iter().map(|server| server.id);
@@ -295,7 +298,8 @@ impl Simulator {
         self.log_text(Topic::Leader, by, what);
     }
 
-    fn zab_note(&mut self, server: usize, note: &Note) {
+    /// Updates the damage budget, membership, committed log, coverage and timeline from a ZAB note.
+    fn handle_zab_note(&mut self, server: usize, note: &Note) {
         let id = self.servers[server].id;
         self.damage_budget.observe(id, note);
         if self.memberships.observe(note) {
@@ -326,9 +330,9 @@ impl Simulator {
                 ..
             } => {
                 let (name, from_disk) = sync_marks(*kind, *source);
-                self.reached(name);
+                self.count_mark(name);
                 if let Some(mark) = from_disk {
-                    self.reached(mark);
+                    self.count_mark(mark);
                 }
                 self.servers[server]
                     .synchronizing
@@ -346,7 +350,7 @@ impl Simulator {
                 self.mark_resynchronized(usize::from(learner.0) - 1);
             }
             Note::SteppedDown { reason } => {
-                self.steps_down(reason);
+                self.record_step_down(reason);
                 let reason = reason.to_string();
                 let event = match self.servers[server].role.state {
                     zab::PeerState::Leading => TimelineEvent::SteppedDown { reason },
@@ -372,25 +376,26 @@ impl Simulator {
                     format!("recovers from disk up to {last}{torn}"),
                 );
             }
-            Note::SnapshotInstalled { .. } => self.reached("snapshot-installed"),
-            Note::SnapshotTaken { .. } => self.reached("snapshot-taken"),
+            Note::SnapshotInstalled { .. } => self.count_mark("snapshot-installed"),
+            Note::SnapshotTaken { .. } => self.count_mark("snapshot-taken"),
             Note::Mark("blank-ready") => {
-                self.reached("blank-ready");
+                self.count_mark("blank-ready");
                 self.mark_resynchronized(server);
             }
-            Note::Mark(name) => self.reached(name),
+            Note::Mark(name) => self.count_mark(name),
             _ => {}
         }
     }
 
-    fn service_note(&mut self, server: usize, note: &zabsim_server::Note) {
+    /// Updates the applied zxid, coverage and timeline from a note of the service layer.
+    fn handle_service_note(&mut self, server: usize, note: &zabsim_server::Note) {
         let id = self.servers[server].id;
         match note {
             zabsim_server::Note::Applied { zxid, .. } | zabsim_server::Note::Restored { zxid } => {
                 self.servers[server].applied = *zxid;
             }
             zabsim_server::Note::SessionExpiring { session } => {
-                self.reached("session-expired");
+                self.count_mark("session-expired");
                 let event = TimelineEvent::LeaderExpiredSession {
                     session: *session,
                     owner: None,
@@ -398,14 +403,14 @@ impl Simulator {
                 };
                 self.log_event(Topic::Session, id, &event);
             }
-            zabsim_server::Note::RefusedFromFuture { .. } => self.reached("refused-from-future"),
-            zabsim_server::Note::SessionMoved { .. } => self.reached("session-moved"),
-            zabsim_server::Note::Mark(name) => self.reached(name),
+            zabsim_server::Note::RefusedFromFuture { .. } => self.count_mark("refused-from-future"),
+            zabsim_server::Note::SessionMoved { .. } => self.count_mark("session-moved"),
+            zabsim_server::Note::Mark(name) => self.count_mark(name),
         }
     }
 
     /// Counts a coverage mark.
-    pub(crate) fn reached(&mut self, mark: &'static str) {
+    pub(crate) fn count_mark(&mut self, mark: &'static str) {
         *self.records.reached.entry(mark).or_default() += 1;
     }
 
@@ -420,7 +425,7 @@ impl Simulator {
             .max(1_000);
         let wait = restart << process.failed_starts.min(8);
         self.log_text(Topic::Process, id, format!("stops: {reason}"));
-        self.reached("fatal");
+        self.count_mark("fatal");
         self.damage_budget.fatal(id);
         self.servers[server].fatal = Some(reason.to_string());
         self.crash_server(server, Unsynced::Kept, Some(wait));
@@ -453,12 +458,12 @@ impl Simulator {
             in_flight: 0,
         };
         self.log_event(Topic::Death, id, &event);
-        self.observed(server, &Observed::Crashed);
+        self.check_observation(server, &Observed::Crashed);
         self.check_disk_after_crash(server);
         if let Some(after) = restart_after_us {
             self.start_server_at(server, after);
         }
-        self.harm_that_waited(server);
+        self.inject_deferred_damage(server);
     }
 
     /// Schedules the start of a crashed server in `after_us` microseconds.
@@ -484,8 +489,8 @@ impl Simulator {
         self.order_host(server, HostOrder::Pause);
         let id = self.servers[server].id;
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
-        self.disturbed();
-        self.observed(server, &Observed::Paused(true));
+        self.record_disturbance();
+        self.check_observation(server, &Observed::Paused(true));
     }
 
     /// Ends one pause. After the last one, the server finishes its interrupted step and then
@@ -496,9 +501,9 @@ impl Simulator {
         process.paused -= 1;
         let id = process.id;
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Resumes));
-        self.disturbed();
+        self.record_disturbance();
         if self.servers[server].paused == 0 {
-            self.observed(server, &Observed::Paused(false));
+            self.check_observation(server, &Observed::Paused(false));
         }
         let suspended: VecDeque<Effect> = std::mem::take(&mut self.servers[server].suspended);
         // As in any step, a crash that an effect triggers occurs after that effect.

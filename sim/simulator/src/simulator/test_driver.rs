@@ -18,9 +18,11 @@ use zabsim_types::{ClientFrame, ServerId};
 /// The simulator's state for a running test.
 pub(super) struct TestDriver {
     channel: TestChannel,
+    /// The outcomes of the test's body and of the tasks that it spawned.
     tasks: Vec<Outcome>,
     /// The IDs of the requests that are waiting for an established leader.
     leader_wanted: Vec<u32>,
+    /// Number of faults that the test has requested. It numbers their labels.
     faults: u32,
 }
 
@@ -52,14 +54,14 @@ impl Simulator {
         let end = self.now.plus(us_max);
         while !outcome.ended() && !self.halted() {
             if !self.fire_executor_timers(end) && !self.handle_next(end) {
-                return Err(self.overdue(us_max));
+                return Err(self.timeout_ending(us_max));
             }
         }
         Ok(())
     }
 
     /// Returns the ending of a test that is still waiting after `us_max` microseconds.
-    fn overdue(&self, us_max: u64) -> Ending {
+    fn timeout_ending(&self, us_max: u64) -> Ending {
         Ending::Stuck(self.test_timeout(us_max))
     }
 
@@ -140,7 +142,7 @@ impl Simulator {
                 TestResponse::Injected(self.inject_for_test(*action, lasts_us))
             }
             TestRequest::ClientFault(client, action, lasts_us) => {
-                let clients = self.number_of(&client).into_iter().collect();
+                let clients = self.client_number(&client).into_iter().collect();
                 TestResponse::Injected(self.inject_for_test(action(clients), lasts_us))
             }
             TestRequest::Expire(client) => TestResponse::Injected(self.expire_for_test(&client)),
@@ -168,6 +170,7 @@ impl Simulator {
         self.has_runnable_tasks = true;
     }
 
+    /// Completes a test's sleep request.
     pub(super) fn wake_test(&mut self, request_id: u32) {
         if let Some(test_driver) = &self.test_driver {
             test_driver
@@ -182,14 +185,15 @@ impl Simulator {
     }
 
     /// Returns the client number that faults use for a test's client.
-    fn number_of(&self, client: &Client) -> Option<u32> {
+    fn client_number(&self, client: &Client) -> Option<u32> {
         let mut clients = (1..).zip(&self.clients);
         let found = clients.find(|(_, process)| client.is_of(&process.port));
         found.map(|(number, _)| number)
     }
 
+    /// Expires a client's session. Returns a description, or `None` if that is not possible now.
     fn expire_for_test(&mut self, client: &Client) -> Option<String> {
-        let number = self.number_of(client)?;
+        let number = self.client_number(client)?;
         let what = self.expire_external(client.session())?;
         self.records.faults.push(FaultRecord {
             at_ms: self.now.as_ms(),
@@ -200,6 +204,8 @@ impl Simulator {
         Some(what)
     }
 
+    /// Injects a test's fault. Returns its effect or the reason for a refusal, or `None` if it had
+    /// no target.
     fn inject_for_test(&mut self, action: Action, lasts_us: Option<u64>) -> Option<String> {
         let test_driver = self.test_driver.as_mut()?;
         test_driver.faults += 1;

@@ -69,7 +69,7 @@ pub(crate) struct TestChannel(Arc<Mutex<Inner>>);
 #[derive(Default)]
 struct Inner {
     now: Time,
-    next: u32,
+    next_request_id: u32,
     requests: Vec<(u32, TestRequest)>,
     responses: BTreeMap<u32, TestResponse>,
     /// The IDs of the requests whose responses are discarded.
@@ -99,8 +99,8 @@ impl TestChannel {
     /// Queues a request, which the simulator receives when the test next awaits.
     pub(crate) fn request(&self, request: TestRequest) -> PendingRequest {
         let mut inner = self.lock();
-        let request_id = inner.next;
-        inner.next += 1;
+        let request_id = inner.next_request_id;
+        inner.next_request_id += 1;
         inner.requests.push((request_id, request));
         PendingRequest {
             channel: self.clone(),
@@ -111,8 +111,8 @@ impl TestChannel {
     /// Queues a request and discards its response.
     pub(crate) fn command(&self, request: TestRequest) {
         let mut inner = self.lock();
-        let request_id = inner.next;
-        inner.next += 1;
+        let request_id = inner.next_request_id;
+        inner.next_request_id += 1;
         inner.unawaited.insert(request_id);
         inner.requests.push((request_id, request));
     }
@@ -170,6 +170,7 @@ pub(crate) struct Mailbox {
     inbox: Arc<Mutex<Inbox>>,
 }
 
+/// The shared state of a [`Mailbox`].
 #[derive(Default)]
 pub(crate) struct Inbox {
     pub(crate) frames: VecDeque<ServerFrame>,

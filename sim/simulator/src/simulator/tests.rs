@@ -105,7 +105,7 @@ fn executors() -> [Box<dyn Executor>; 2] {
 
 /// Runs on both executors and asserts that the traces match. Returns the trace hash, the event
 /// count and the history.
-fn on_both(
+fn run_on_both_executors(
     plan: &Plan,
     seed: u64,
     programs: impl Fn() -> Vec<Program>,
@@ -137,18 +137,30 @@ fn explicit_operations_have_the_same_trace_bare_and_under_madsim() {
             op: create(&format!("/a{n}")),
         });
     }
-    let (hash, events, history) = on_both(&plan, 1, Vec::new);
+    let (hash, events, history) = run_on_both_executors(&plan, 1, Vec::new);
     assert!(events > 200, "{events}");
     let completed = history
         .iter()
         .filter(|event| matches!(event.kind, HistoryKind::Ok { .. }))
         .count();
     assert_eq!(completed, 40);
-    assert_eq!(on_both(&plan, 1, Vec::new).0, hash, "the same seed again");
-    assert_ne!(on_both(&plan, 2, Vec::new).0, hash, "another seed");
+    assert_eq!(
+        run_on_both_executors(&plan, 1, Vec::new).0,
+        hash,
+        "the same seed again"
+    );
+    assert_ne!(
+        run_on_both_executors(&plan, 2, Vec::new).0,
+        hash,
+        "another seed"
+    );
     plan.ops.swap(3, 4);
     plan.ops[3].at = Trigger::At(Time(4 * 37_000 + 1));
-    assert_ne!(on_both(&plan, 1, Vec::new).0, hash, "another script");
+    assert_ne!(
+        run_on_both_executors(&plan, 1, Vec::new).0,
+        hash,
+        "another script"
+    );
 }
 
 /// Programs that sleep, send concurrent requests and share memory run in the same order on both
@@ -171,7 +183,7 @@ fn programs_have_the_same_trace_bare_and_under_madsim() {
                             let two = client.submit(create(&format!("{path}b")));
                             let (one, two) = zabsim_client::join(one, two).await;
                             let order = {
-                                let mut shared = shared.lock().expect("no panic");
+                                let mut shared = shared.lock().expect("the mutex is not poisoned");
                                 shared.push((one, two));
                                 shared.len() as u64
                             };
@@ -184,7 +196,7 @@ fn programs_have_the_same_trace_bare_and_under_madsim() {
             })
             .collect()
     };
-    let (_, events, history) = on_both(&plan(3, 4), 5, programs);
+    let (_, events, history) = run_on_both_executors(&plan(3, 4), 5, programs);
     assert!(events > 1_000, "{events}");
     let completed = history
         .iter()
@@ -195,36 +207,36 @@ fn programs_have_the_same_trace_bare_and_under_madsim() {
 
 /// A wait queue that wakes all of its tasks at once.
 #[derive(Default)]
-struct Room {
+struct WaitQueue {
     waiting: Mutex<Vec<Waker>>,
     woken: Mutex<u32>,
 }
 
-impl Room {
+impl WaitQueue {
     /// Waits for the next `open` and returns the caller's position in the wake-up order.
     async fn wait(&self) -> u32 {
         let mut waits = true;
         poll_fn(|context| match std::mem::take(&mut waits) {
             true => {
-                let mut waiting = self.waiting.lock().expect("no panic");
+                let mut waiting = self.waiting.lock().expect("the mutex is not poisoned");
                 waiting.push(context.waker().clone());
                 Poll::Pending
             }
             false => Poll::Ready(()),
         })
         .await;
-        let mut woken = self.woken.lock().expect("no panic");
+        let mut woken = self.woken.lock().expect("the mutex is not poisoned");
         *woken += 1;
         *woken
     }
 
     fn open(&self) {
-        let waiting = std::mem::take(&mut *self.waiting.lock().expect("no panic"));
+        let waiting = std::mem::take(&mut *self.waiting.lock().expect("the mutex is not poisoned"));
         waiting.into_iter().for_each(Waker::wake);
     }
 }
 
-struct OpensWhenDropped(Arc<Room>);
+struct OpensWhenDropped(Arc<WaitQueue>);
 
 impl Drop for OpensWhenDropped {
     fn drop(&mut self) {
@@ -239,8 +251,8 @@ impl Drop for OpensWhenDropped {
 fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
     let (clients, rounds) = (8, 10);
     let programs = || -> Vec<Program> {
-        let room = Arc::new(Room::default());
-        let opener = OpensWhenDropped(room.clone());
+        let wait_queue = Arc::new(WaitQueue::default());
+        let opener = OpensWhenDropped(wait_queue.clone());
         let opener: Program = Box::new(move |context| {
             Box::pin(async move {
                 for _ in 0..rounds {
@@ -251,12 +263,12 @@ fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
             })
         });
         let follower = |_| -> Program {
-            let room = room.clone();
+            let wait_queue = wait_queue.clone();
             Box::new(move |context| {
                 Box::pin(async move {
                     context.client.open().await;
                     for _ in 0..=rounds {
-                        let place = room.wait().await;
+                        let place = wait_queue.wait().await;
                         let _ = context.client.submit(create(&format!("/{place}"))).await;
                     }
                 })
@@ -272,7 +284,7 @@ fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
         action: Action::ClientCrash { clients: vec![1] },
         lasts_us: None,
     });
-    let (_, _, history) = on_both(&plan, 1, programs);
+    let (_, _, history) = run_on_both_executors(&plan, 1, programs);
     let completed = history
         .iter()
         .filter(|event| matches!(event.kind, HistoryKind::Ok { .. }))
@@ -293,7 +305,7 @@ fn a_crash_between_two_effects_performs_only_the_first() {
         at: Trigger::At(Time(0)),
         op: create("/a"),
     });
-    for (after_effects, said) in [(0, false), (1, true)] {
+    for (after_effects, has_replied) in [(0, false), (1, true)] {
         let mut simulator = Simulator::new(
             plan.clone(),
             1,
@@ -322,11 +334,15 @@ fn a_crash_between_two_effects_performs_only_the_first() {
             None,
             "the client is disconnected"
         );
-        let lines = simulator.trace.finish().1.expect("kept");
+        let lines = simulator.trace.finish().1.expect("the trace is kept");
         let replies = lines
             .iter()
             .filter(|line| line.who == "s1" && line.what.contains(" reply "));
-        assert_eq!(replies.count(), usize::from(said), "after {after_effects}");
+        assert_eq!(
+            replies.count(),
+            usize::from(has_replied),
+            "after {after_effects}"
+        );
     }
 }
 
@@ -386,7 +402,7 @@ fn no_sentence_is_hashed() {
         std::mem::take(&mut simulator.trace.hashed),
         &simulator.records,
     );
-    let holds = |text: &str| {
+    let is_hashed = |text: &str| {
         let mut windows = hashed.windows(text.len());
         windows.any(|window| window == text.as_bytes())
     };
@@ -396,9 +412,9 @@ fn no_sentence_is_hashed() {
             .plan
             .faults
             .iter()
-            .any(|fault| holds(&fault.label))
+            .any(|fault| is_hashed(&fault.label))
     );
-    assert!(records.reached.keys().any(|mark| holds(mark)));
+    assert!(records.reached.keys().any(|mark| is_hashed(mark)));
 
     let lines = records.timeline.iter();
     let with_topic = |topic| lines.clone().filter(move |line| line.topic == topic);
@@ -415,7 +431,7 @@ fn no_sentence_is_hashed() {
     let marks = crate::marks();
     sentences.extend(marks.iter().map(|(_, about)| *about));
     for sentence in sentences {
-        assert!(!holds(sentence), "hashed: {sentence}");
+        assert!(!is_hashed(sentence), "hashed: {sentence}");
     }
 }
 
@@ -436,7 +452,7 @@ fn every_observation_may_end_the_run() {
     let epoch = zab::Epoch(1);
     let established = zab::Note::Established { epoch, history };
     for server in [0, 1] {
-        simulator.observed(server, &zabsim_invariants::Observed::Zab(&established));
+        simulator.check_observation(server, &zabsim_invariants::Observed::Zab(&established));
     }
     assert!(simulator.violated, "two leaders of one epoch");
 }

@@ -101,6 +101,7 @@ impl File {
         content
     }
 
+    /// Appends to the page cache. `number` is the append's disk-wide sequence number.
     pub(super) fn append(&mut self, number: u64, bytes: Payload) {
         if !bytes.is_empty() {
             self.unsynced.push((number, bytes));
@@ -128,6 +129,7 @@ impl File {
         self.has_failed_sync = true;
     }
 
+    /// Syncs the file and then shortens it to `len` bytes.
     pub(super) fn truncate(&mut self, len: usize) {
         self.sync();
         assert!(
@@ -170,7 +172,7 @@ impl File {
             tail.extend_from_slice(&bytes);
         }
         let unsynced = tail.len();
-        let survival = survival(effect, start, &appends, stream);
+        let survival = sample_survival(effect, start, &appends, stream);
         tail.truncate(survival.surviving_len);
         let zeroed = survival.zeros.iter().map(Range::len).sum();
         for zeros in survival.zeros {
@@ -207,7 +209,7 @@ struct Survival {
 }
 
 impl Survival {
-    fn of(surviving_len: usize) -> Survival {
+    fn prefix(surviving_len: usize) -> Survival {
         Survival {
             surviving_len,
             zeros: Vec::new(),
@@ -216,30 +218,36 @@ impl Survival {
 }
 
 /// Decides which bytes survive, given the lengths of the `appends` after `start` durable bytes.
-fn survival(effect: CrashEffect, start: usize, appends: &[usize], stream: &mut Stream) -> Survival {
+fn sample_survival(
+    effect: CrashEffect,
+    start: usize,
+    appends: &[usize],
+    stream: &mut Stream,
+) -> Survival {
     let total: usize = appends.iter().sum();
     if total == 0 {
-        return Survival::of(0);
+        return Survival::prefix(0);
     }
     match effect {
-        CrashEffect::Lost => Survival::of(0),
-        CrashEffect::Kept => Survival::of(total),
+        CrashEffect::Lost => Survival::prefix(0),
+        CrashEffect::Kept => Survival::prefix(total),
         CrashEffect::LastTorn => {
             let last = appends[appends.len() - 1];
-            torn(start, total - last, last, stream)
+            tear_append(start, total - last, last, stream)
         }
-        // Four cases in five are the common ones. The fifth loses arbitrary sectors.
+        // Picks one of five equally likely results: nothing survives, everything survives, a prefix
+        // of whole appends survives, one append is torn, or arbitrary sectors are lost.
         CrashEffect::Random => match stream.below(5) {
-            0 => Survival::of(0),
-            1 => Survival::of(total),
+            0 => Survival::prefix(0),
+            1 => Survival::prefix(total),
             2 => {
                 let kept = stream.below(appends.len() as u64 + 1) as usize;
-                Survival::of(appends[..kept].iter().sum())
+                Survival::prefix(appends[..kept].iter().sum())
             }
             3 => {
                 let whole = stream.below(appends.len() as u64) as usize;
                 let before = appends[..whole].iter().sum();
-                torn(start, before, appends[whole], stream)
+                tear_append(start, before, appends[whole], stream)
             }
             _ => random_sectors(start, total, stream),
         },
@@ -248,7 +256,7 @@ fn survival(effect: CrashEffect, start: usize, appends: &[usize], stream: &mut S
 
 /// Keeps `before` bytes and tears the next append, of `len` bytes, at a sector boundary. If that
 /// append is within one sector, its length reaches the disk but its data does not.
-fn torn(start: usize, before: usize, len: usize, stream: &mut Stream) -> Survival {
+fn tear_append(start: usize, before: usize, len: usize, stream: &mut Stream) -> Survival {
     let begin = start + before;
     let first_boundary = begin / SECTOR + 1;
     let last_boundary = (begin + len - 1) / SECTOR;
@@ -259,7 +267,7 @@ fn torn(start: usize, before: usize, len: usize, stream: &mut Stream) -> Surviva
         };
     }
     let boundary = stream.range((first_boundary as u64, last_boundary as u64)) as usize;
-    Survival::of(boundary * SECTOR - start)
+    Survival::prefix(boundary * SECTOR - start)
 }
 
 /// Keeps a random length and a random subset of its sectors, because file systems write metadata

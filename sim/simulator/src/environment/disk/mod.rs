@@ -62,6 +62,7 @@ pub(crate) struct Disk {
     failed: Option<(DiskError, DiskFault)>,
     /// Extra fsync latencies, as (injection, range in microseconds).
     slow: Vec<(u32, (u64, u64))>,
+    /// The error that is armed for the next fsync, if any.
     fail_next_sync: Option<DiskFault>,
     /// The injections that currently make the disk full.
     full: Vec<u32>,
@@ -163,6 +164,7 @@ impl Disk {
         Some(due)
     }
 
+    /// Samples the duration of `op`, in microseconds.
     fn sample_latency(&mut self, op: &DiskOp, environment: &Environment) -> u64 {
         match op {
             DiskOp::List { .. } | DiskOp::Read { .. } => self.latency.range(environment.read_us),
@@ -206,9 +208,10 @@ impl Disk {
         next.expect("a completion has an in-flight operation")
     }
 
+    /// Performs a due operation and returns its result. `refused` marks an append to a full disk.
     fn execute(&mut self, op: DiskOp, refused: bool) -> Input {
         if let Some((error, _)) = self.failed {
-            return failed(&op, error);
+            return failure_input(&op, error);
         }
         match op {
             DiskOp::List { ticket } => Input::ReadDone {
@@ -224,8 +227,8 @@ impl Disk {
                 ref bytes,
             } => {
                 assert!(refused, "only a failed append has a completion");
-                let through = self.crash_stream.below(bytes.len() as u64 + 1) as usize;
-                self.append(*file, bytes[..through].into());
+                let written = self.crash_stream.below(bytes.len() as u64 + 1) as usize;
+                self.append(*file, bytes[..written].into());
                 self.fail(&op, DiskError::Full, DiskFault::Persistent)
             }
             DiskOp::Replace { .. } if self.is_full() => {
@@ -251,9 +254,10 @@ impl Disk {
         }
     }
 
+    /// Puts the disk into the failed state and returns the error for `op`.
     fn fail(&mut self, op: &DiskOp, error: DiskError, fault: DiskFault) -> Input {
         self.failed = Some((error, fault));
-        failed(op, error)
+        failure_input(op, error)
     }
 
     /// Applies an operation without producing a result.
@@ -303,8 +307,8 @@ impl Disk {
             .unwrap_or_else(|| panic!("cannot rename {from} to {to}: no such file"));
         file.link();
         self.files.insert(to, file);
-        let seen = self.view.remove(&from);
-        match seen {
+        let cached = self.view.remove(&from);
+        match cached {
             Some(bytes) if !self.stale.remove(&from) => {
                 self.view.insert(to, bytes);
                 self.stale.remove(&to);
@@ -337,6 +341,8 @@ impl Disk {
         }
     }
 
+    /// Returns a wrong version of `content`: either one sector is misdirected, or the data is cut
+    /// short.
     fn misread(&mut self, name: FileName, content: &[u8]) -> Payload {
         let others: Vec<FileName> = self.files.keys().copied().filter(|&n| n != name).collect();
         if !others.is_empty() && self.crash_stream.per_mille(500) {
@@ -456,8 +462,7 @@ impl Disk {
         self.bad_read_in = None;
     }
 
-    /// Makes the disk full until `injection` ends. Truncation and deletion still
-    /// succeed.
+    /// Makes the disk full until `injection` ends. Truncation and deletion still succeed.
     pub(crate) fn fill(&mut self, injection: u32) {
         self.full.push(injection);
     }
@@ -563,7 +568,7 @@ fn file_of(op: &DiskOp) -> Option<FileName> {
     }
 }
 
-fn failed(op: &DiskOp, error: DiskError) -> Input {
+fn failure_input(op: &DiskOp, error: DiskError) -> Input {
     Input::DiskFailed {
         file: file_of(op),
         error,

@@ -72,25 +72,26 @@ fn read(file: FileName) -> DiskOp {
 }
 
 /// Submits an operation and completes it.
-fn done(disk: &mut Disk, op: DiskOp) -> Input {
+fn submit_and_complete(disk: &mut Disk, op: DiskOp) -> Input {
     let due = disk
         .submit(Time::ZERO, op, &environment())
         .expect("the operation has a completion");
     disk.complete(due)
 }
 
-fn put(disk: &mut Disk, op: DiskOp) {
+/// Submits an append and asserts that it has no completion.
+fn submit_append(disk: &mut Disk, op: DiskOp) {
     assert_eq!(disk.submit(Time::ZERO, op, &environment()), None);
 }
 
-fn ok(ticket: u64) -> Input {
+fn disk_done(ticket: u64) -> Input {
     Input::DiskDone {
         ticket: Ticket(ticket),
     }
 }
 
 fn read_bytes(disk: &mut Disk, file: FileName) -> Option<Payload> {
-    match done(disk, read(file)) {
+    match submit_and_complete(disk, read(file)) {
         Input::ReadDone {
             data: DiskData::Bytes(bytes),
             ..
@@ -102,12 +103,12 @@ fn read_bytes(disk: &mut Disk, file: FileName) -> Option<Payload> {
 #[test]
 fn a_crash_keeps_synced_data_and_loses_unsynced_appends() {
     let mut disk = disk(1);
-    put(&mut disk, append(1, 700));
+    submit_append(&mut disk, append(1, 700));
     assert_eq!(disk.durable().get(&LOG), None);
-    assert_eq!(done(&mut disk, sync(1)), ok(1));
+    assert_eq!(submit_and_complete(&mut disk, sync(1)), disk_done(1));
     assert_eq!(disk.durable()[&LOG], bytes(1, 700));
 
-    put(&mut disk, append(2, 300));
+    submit_append(&mut disk, append(2, 300));
     assert_eq!(disk.durable()[&LOG].len(), 700);
     assert_eq!(read_bytes(&mut disk, LOG).map(|b| b.len()), Some(1_000));
 
@@ -123,15 +124,15 @@ fn a_crash_keeps_synced_data_and_loses_unsynced_appends() {
 #[test]
 fn a_sync_covers_what_was_appended_before_it_only() {
     let mut disk = disk(1);
-    put(&mut disk, append(1, 100));
+    submit_append(&mut disk, append(1, 100));
     let due = disk.submit(Time(10), sync(1), &environment()).unwrap();
-    put(&mut disk, append(2, 100));
+    submit_append(&mut disk, append(2, 100));
     assert_eq!(due, Time(510));
     assert!(
         disk.durable().is_empty(),
         "an in-flight fsync makes nothing durable"
     );
-    assert_eq!(disk.complete(due), ok(1));
+    assert_eq!(disk.complete(due), disk_done(1));
     assert_eq!(disk.durable()[&LOG], bytes(1, 100));
     // By now, the second append has reached the page cache.
     assert_eq!(disk.crash(Unsynced::Kept).lost_bytes(), 0);
@@ -156,7 +157,7 @@ fn operations_complete_sequentially() {
         Some(Time(9_500))
     );
     for (due, ticket) in [(first, 1), (second, 2), (third, 3)] {
-        assert_eq!(disk.complete(due), ok(ticket));
+        assert_eq!(disk.complete(due), disk_done(ticket));
     }
 }
 
@@ -173,8 +174,8 @@ fn a_torn_append_ends_at_a_sector_and_those_before_it_are_whole() {
     let mut lengths = BTreeSet::new();
     for seed in 0..40 {
         let mut disk = disk(seed);
-        put(&mut disk, append(1, 100));
-        put(&mut disk, append(2, 2_000));
+        submit_append(&mut disk, append(1, 100));
+        submit_append(&mut disk, append(2, 2_000));
         // This in-flight sync would make the last append durable, so the crash must drop it.
         disk.submit(Time::ZERO, sync(1), &environment());
         let report = disk.crash(Unsynced::Torn);
@@ -188,12 +189,12 @@ fn a_torn_append_ends_at_a_sector_and_those_before_it_are_whole() {
 }
 
 #[test]
-fn a_torn_append_within_one_sector_has_its_length_and_not_its_bytes() {
+fn a_torn_append_within_one_sector_reads_as_zeros() {
     let mut disk = disk(1);
-    put(&mut disk, append(1, 100));
-    assert_eq!(done(&mut disk, sync(1)), ok(1));
-    put(&mut disk, append(2, 50));
-    put(&mut disk, append(3, 60));
+    submit_append(&mut disk, append(1, 100));
+    assert_eq!(submit_and_complete(&mut disk, sync(1)), disk_done(1));
+    submit_append(&mut disk, append(2, 50));
+    submit_append(&mut disk, append(3, 60));
     let report = disk.crash(Unsynced::Torn);
     assert_eq!((report.lost_bytes(), report.torn_files()), (60, 1));
     let expected = [vec![1; 100], vec![2; 50], vec![0; 60]].concat();
@@ -206,7 +207,7 @@ fn any_subset_of_the_unsynced_sectors_survives() {
     for seed in 0..300 {
         let mut disk = disk(seed);
         for fill in 1..=4 {
-            put(&mut disk, append(fill, 700));
+            submit_append(&mut disk, append(fill, 700));
         }
         let report = disk.crash(Unsynced::Drawn);
         match disk.durable().get(&LOG) {
@@ -233,9 +234,9 @@ fn in_flight_operations_are_atomic_and_ordered() {
     let mut seen = BTreeSet::new();
     for seed in 0..200 {
         let mut disk = disk(seed);
-        assert_eq!(done(&mut disk, replace(1, 1)), ok(1));
-        put(&mut disk, append(7, 1_000));
-        assert_eq!(done(&mut disk, sync(2)), ok(2));
+        assert_eq!(submit_and_complete(&mut disk, replace(1, 1)), disk_done(1));
+        submit_append(&mut disk, append(7, 1_000));
+        assert_eq!(submit_and_complete(&mut disk, sync(2)), disk_done(2));
         let settings = environment();
         disk.submit(Time::ZERO, replace(2, 3), &settings);
         let truncate = DiskOp::Truncate {
@@ -283,22 +284,22 @@ fn after_a_failed_fsync_nothing_succeeds_and_nothing_unsynced_is_safe() {
     let mut lost = 0;
     for seed in 0..50 {
         let mut disk = disk(seed);
-        put(&mut disk, append(1, 600));
-        assert_eq!(done(&mut disk, sync(1)), ok(1));
+        submit_append(&mut disk, append(1, 600));
+        assert_eq!(submit_and_complete(&mut disk, sync(1)), disk_done(1));
         disk.fail_next_sync(DiskFault::Persistent);
-        put(&mut disk, append(2, 600));
+        submit_append(&mut disk, append(2, 600));
         let error = Input::DiskFailed {
             file: Some(LOG),
             error: DiskError::Io,
         };
-        assert_eq!(done(&mut disk, sync(2)), error);
+        assert_eq!(submit_and_complete(&mut disk, sync(2)), error);
         assert_eq!(
-            done(&mut disk, sync(3)),
+            submit_and_complete(&mut disk, sync(3)),
             error,
             "a later fsync must fail too"
         );
         assert!(matches!(
-            done(&mut disk, replace(1, 4)),
+            submit_and_complete(&mut disk, replace(1, 4)),
             Input::DiskFailed { .. }
         ));
         assert_eq!(disk.durable()[&LOG], bytes(1, 600));
@@ -306,7 +307,7 @@ fn after_a_failed_fsync_nothing_succeeds_and_nothing_unsynced_is_safe() {
         lost += usize::from(disk.crash(Unsynced::Kept).lost_bytes() > 0);
         assert_eq!(disk.durable()[&LOG][..600], bytes(1, 600)[..]);
         // The error does not persist across a restart.
-        assert_eq!(done(&mut disk, replace(3, 1)), ok(1));
+        assert_eq!(submit_and_complete(&mut disk, replace(3, 1)), disk_done(1));
     }
     assert!((20..50).contains(&lost), "{lost}");
 }
@@ -314,13 +315,13 @@ fn after_a_failed_fsync_nothing_succeeds_and_nothing_unsynced_is_safe() {
 #[test]
 fn a_write_succeeds_after_a_transient_error() {
     let mut disk = disk(1);
-    assert_eq!(done(&mut disk, replace(1, 1)), ok(1));
+    assert_eq!(submit_and_complete(&mut disk, replace(1, 1)), disk_done(1));
     let before = disk.durable().clone();
     disk.fail_next_sync(DiskFault::Once);
-    let error = done(&mut disk, replace(2, 2));
+    let error = submit_and_complete(&mut disk, replace(2, 2));
     assert!(matches!(error, Input::DiskFailed { .. }), "{error:?}");
     assert_eq!(*disk.durable(), before);
-    assert_eq!(done(&mut disk, replace(3, 3)), ok(3));
+    assert_eq!(submit_and_complete(&mut disk, replace(3, 3)), disk_done(3));
     assert_ne!(*disk.durable(), before);
 }
 
@@ -329,7 +330,7 @@ fn a_full_disk_accepts_only_a_prefix_of_an_append() {
     let mut lengths = BTreeSet::new();
     for seed in 0..50 {
         let mut disk = disk(seed);
-        put(&mut disk, append(1, 10));
+        submit_append(&mut disk, append(1, 10));
         disk.fill(1);
         let settings = environment();
         let append_due = disk.submit(Time(0), append(2, 10), &settings).unwrap();
@@ -340,7 +341,11 @@ fn a_full_disk_accepts_only_a_prefix_of_an_append() {
             error: DiskError::Full,
         };
         assert_eq!(disk.complete(append_due), error);
-        assert_eq!(disk.complete(sync_due), error, "its log has a hole");
+        assert_eq!(
+            disk.complete(sync_due),
+            error,
+            "a sync after a failed append fails"
+        );
         disk.crash(Unsynced::Kept);
         lengths.insert(disk.durable()[&LOG].len());
     }
@@ -350,16 +355,16 @@ fn a_full_disk_accepts_only_a_prefix_of_an_append() {
 #[test]
 fn a_full_disk_still_deletes_and_truncates_but_does_not_replace() {
     let mut disk = disk(1);
-    put(&mut disk, append(1, 10));
-    assert_eq!(done(&mut disk, sync(1)), ok(1));
+    submit_append(&mut disk, append(1, 10));
+    assert_eq!(submit_and_complete(&mut disk, sync(1)), disk_done(1));
     disk.fill(1);
     let truncate = DiskOp::Truncate {
         file: LOG,
         len: 4,
         ticket: Ticket(2),
     };
-    assert_eq!(done(&mut disk, truncate), ok(2));
-    let error = done(&mut disk, replace(1, 3));
+    assert_eq!(submit_and_complete(&mut disk, truncate), disk_done(2));
+    let error = submit_and_complete(&mut disk, replace(1, 3));
     assert!(
         matches!(
             error,
@@ -378,20 +383,23 @@ fn a_snapshot_is_visible_only_after_its_rename() {
     let mut disk = disk(1);
     for fill in 1..=3 {
         let bytes = bytes(fill, 100);
-        put(&mut disk, DiskOp::Append { file: PART, bytes });
+        submit_append(&mut disk, DiskOp::Append { file: PART, bytes });
     }
     let ticket = Ticket(1);
-    assert_eq!(done(&mut disk, DiskOp::Sync { file: PART, ticket }), ok(1));
+    assert_eq!(
+        submit_and_complete(&mut disk, DiskOp::Sync { file: PART, ticket }),
+        disk_done(1)
+    );
     assert_eq!(disk.durable().keys().collect::<Vec<_>>(), [&PART]);
     let rename = DiskOp::Rename {
         from: PART,
         to: SNAPSHOT,
         ticket,
     };
-    assert_eq!(done(&mut disk, rename), ok(1));
+    assert_eq!(submit_and_complete(&mut disk, rename), disk_done(1));
     assert_eq!(disk.durable().keys().collect::<Vec<_>>(), [&SNAPSHOT]);
     assert_eq!(disk.durable()[&SNAPSHOT].len(), 300);
-    let list = done(&mut disk, DiskOp::List { ticket });
+    let list = submit_and_complete(&mut disk, DiskOp::List { ticket });
     let data = DiskData::Files(vec![SNAPSHOT]);
     assert_eq!(list, Input::ReadDone { ticket, data });
 }
@@ -399,14 +407,14 @@ fn a_snapshot_is_visible_only_after_its_rename() {
 #[test]
 fn bit_rot_flips_and_reports_one_bit_of_the_named_file() {
     let mut disk = disk(3);
-    assert_eq!(done(&mut disk, replace(0, 1)), ok(1));
-    put(&mut disk, append(0, 2_000));
+    assert_eq!(submit_and_complete(&mut disk, replace(0, 1)), disk_done(1));
+    submit_append(&mut disk, append(0, 2_000));
     assert_eq!(
         disk.flip_bit(Some("log.")),
         None,
         "bit rot affects only durable bytes"
     );
-    assert_eq!(done(&mut disk, sync(2)), ok(2));
+    assert_eq!(submit_and_complete(&mut disk, sync(2)), disk_done(2));
     assert_eq!(disk.flip_bit(Some("snapshot.")), None);
     assert!(!disk.is_corrupt());
 
@@ -426,9 +434,9 @@ fn bit_rot_flips_and_reports_one_bit_of_the_named_file() {
         len,
         ticket: Ticket(3),
     };
-    done(&mut disk, cut(1_536));
+    submit_and_complete(&mut disk, cut(1_536));
     assert!(disk.is_corrupt());
-    done(&mut disk, cut(1_535));
+    submit_and_complete(&mut disk, cut(1_535));
     assert!(!disk.is_corrupt());
 }
 
@@ -437,15 +445,15 @@ fn a_bad_read_fires_once() {
     let (mut short, mut wrong) = (0, 0);
     for seed in 0..100 {
         let mut disk = disk(seed);
-        assert_eq!(done(&mut disk, replace(9, 1)), ok(1));
-        put(&mut disk, append(1, 3_000));
-        assert_eq!(done(&mut disk, sync(2)), ok(2));
+        assert_eq!(submit_and_complete(&mut disk, replace(9, 1)), disk_done(1));
+        submit_append(&mut disk, append(1, 3_000));
+        assert_eq!(submit_and_complete(&mut disk, sync(2)), disk_done(2));
         disk.bad_read_next(true);
         for _ in 0..6 {
             assert_eq!(
                 read_bytes(&mut disk, LOG),
                 Some(bytes(1, 3_000)),
-                "not before the next start"
+                "reads are correct until the next start"
             );
         }
         disk.crash(Unsynced::Lost);
@@ -474,10 +482,10 @@ fn a_bad_read_fires_once() {
 fn the_first_write_disarms_a_bad_read() {
     for seed in 0..20 {
         let mut disk = disk(seed);
-        assert_eq!(done(&mut disk, replace(9, 1)), ok(1));
+        assert_eq!(submit_and_complete(&mut disk, replace(9, 1)), disk_done(1));
         disk.crash(Unsynced::Lost);
         disk.bad_read_next(true);
-        assert_eq!(done(&mut disk, replace(8, 1)), ok(1));
+        assert_eq!(submit_and_complete(&mut disk, replace(8, 1)), disk_done(1));
         disk.crash(Unsynced::Lost);
         for _ in 0..6 {
             let read = read_bytes(&mut disk, FileName::CurrentEpoch);
@@ -489,12 +497,12 @@ fn the_first_write_disarms_a_bad_read() {
 #[test]
 fn a_wiped_disk_is_empty_and_works() {
     let mut disk = disk(1);
-    put(&mut disk, append(1, 10));
+    submit_append(&mut disk, append(1, 10));
     disk.submit(Time::ZERO, sync(1), &environment());
     disk.wipe();
     assert!(disk.durable().is_empty());
     assert_eq!(read_bytes(&mut disk, LOG), None);
-    assert_eq!(done(&mut disk, replace(1, 1)), ok(1));
+    assert_eq!(submit_and_complete(&mut disk, replace(1, 1)), disk_done(1));
 }
 
 #[test]
@@ -502,7 +510,7 @@ fn crashes_are_deterministic() {
     let run = || {
         let mut disk = disk(11);
         for fill in 0..20 {
-            put(&mut disk, append(fill, 333));
+            submit_append(&mut disk, append(fill, 333));
         }
         let report = disk.crash(Unsynced::Drawn);
         (report, disk.durable().clone())
@@ -510,23 +518,23 @@ fn crashes_are_deterministic() {
     assert_eq!(run(), run());
 }
 
-/// A step of the property test.
+/// A step of the property test. `log` selects the file: `LOG` if true, otherwise `PART`.
 #[derive(Clone, Debug)]
-enum Do {
+enum Step {
     Append { log: bool, len: usize },
     Sync { log: bool },
     Complete,
     Crash(Unsynced),
 }
 
-fn disk_step() -> impl Strategy<Value = Do> {
+fn disk_step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        5 => (any::<bool>(), 0..1_500_usize).prop_map(|(log, len)| Do::Append { log, len }),
-        3 => any::<bool>().prop_map(|log| Do::Sync { log }),
-        2 => Just(Do::Complete),
+        5 => (any::<bool>(), 0..1_500_usize).prop_map(|(log, len)| Step::Append { log, len }),
+        3 => any::<bool>().prop_map(|log| Step::Sync { log }),
+        2 => Just(Step::Complete),
         1 => prop_oneof![
             Just(Unsynced::Drawn), Just(Unsynced::Lost), Just(Unsynced::Kept), Just(Unsynced::Torn)
-        ].prop_map(Do::Crash),
+        ].prop_map(Step::Crash),
     ]
 }
 
@@ -544,21 +552,22 @@ proptest! {
         for step in script {
             let file = |log| if log { LOG } else { PART };
             match step {
-                Do::Append { log, len } => {
+                Step::Append { log, len } => {
                     fill = fill % 250 + 1;
                     appended.entry(file(log)).or_default().extend(vec![fill; len]);
-                    put(&mut disk, DiskOp::Append { file: file(log), bytes: bytes(fill, len) });
+                    let op = DiskOp::Append { file: file(log), bytes: bytes(fill, len) };
+                    submit_append(&mut disk, op);
                 }
-                Do::Sync { log } => {
+                Step::Sync { log } => {
                     let op = DiskOp::Sync { file: file(log), ticket: Ticket(1) };
                     in_flight.extend(disk.submit(Time::ZERO, op, &environment()));
                 }
-                Do::Complete => {
+                Step::Complete => {
                     if let Some(due) = in_flight.pop_front() {
-                        prop_assert_eq!(disk.complete(due), ok(1));
+                        prop_assert_eq!(disk.complete(due), disk_done(1));
                     }
                 }
-                Do::Crash(unsynced) => {
+                Step::Crash(unsynced) => {
                     in_flight.clear();
                     let before = disk.durable().clone();
                     disk.crash(unsynced);

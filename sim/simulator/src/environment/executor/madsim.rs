@@ -40,7 +40,7 @@ pub(crate) struct Madsim {
     nodes: BTreeMap<u32, NodeHandle>,
     tasks: Vec<Task>,
     run_queue: RunQueue,
-    /// Each live managed task holds a clone.
+    /// Counts the live managed tasks, each of which holds a clone.
     managed: Arc<()>,
     has_unmanaged_tasks: bool,
     watchdog: Watchdog,
@@ -110,7 +110,8 @@ impl Madsim {
         }
     }
 
-    /// Runs `main`, which ends by `until`, and all ready tasks. Returns `None` after a panic.
+    /// Runs `main` and all ready tasks. `main` must finish by the time `until`. Returns `None` if a
+    /// task has panicked.
     fn block_on<T>(&mut self, until: Time, main: impl Future<Output = T>) -> Option<T> {
         if self.panic.is_some() {
             return None;
@@ -134,8 +135,8 @@ impl Madsim {
         self.clock.advance(behind);
     }
 
-    /// [`Executor::advance`] while all tasks are managed, so that every wake-up shows in
-    /// `run_queue`.
+    /// Implements [`Executor::advance`] when all tasks are managed. Every wake-up then appears in
+    /// `run_queue`, so no task has to run.
     fn advance_managed(&mut self, limit: Time) -> Option<Time> {
         let queued = self.run_queue.len();
         while self.now < limit {
@@ -147,7 +148,8 @@ impl Madsim {
         None
     }
 
-    /// [`Executor::advance`] with unmanaged tasks, whose wake-ups are invisible: they have to run.
+    /// Implements [`Executor::advance`] when there are unmanaged tasks. Their wake-ups cannot be
+    /// observed, so they run after each step of the clock.
     ///
     /// All steps share one `block_on`, because each call leaks 168 bytes until the run ends.
     fn advance_unmanaged(&mut self, limit: Time, host: &dyn Host) -> Option<Time> {
@@ -238,7 +240,8 @@ impl Executor for Madsim {
 }
 
 impl Drop for Madsim {
-    /// Unfinished tasks and the runtime refer to each other, which would leak 19 KiB for each run.
+    /// Kills all tasks. Unfinished tasks and the runtime refer to each other, so each run would
+    /// otherwise leak 19 KiB.
     fn drop(&mut self) {
         if std::thread::panicking() {
             return;
@@ -253,8 +256,8 @@ impl Drop for Madsim {
 
 /// Interrupts a `block_on` in which some unmanaged task is always ready.
 ///
-/// Each poll advances madsim's clock a little, so such a task eventually trips a timer that is set
-/// beyond the time at which the `block_on` should have ended.
+/// Each poll advances madsim's clock a little. The watchdog sets a timer for a time after the
+/// expected end of the `block_on`, so a spinning task eventually fires that timer.
 #[derive(Default)]
 struct Watchdog {
     deadline: Duration,
@@ -266,7 +269,8 @@ struct Watchdog {
 struct Tripwire(AtomicBool);
 
 impl Watchdog {
-    /// How far madsim's clock may overrun, at least. That is more than a million polls.
+    /// The minimum time between the expected end of a `block_on` and the watchdog's timer. It
+    /// allows more than a million polls.
     const MARGIN: Duration = Duration::from_millis(100);
 
     fn arm(&mut self, clock: &TimeHandle, until: Time) {

@@ -42,8 +42,8 @@ pub(crate) trait Executor {
 
     /// Advances the executor's own clock, if it has one, toward `limit`.
     ///
-    /// Stops and returns the time as soon as a timer has woken a task or has led to work for the
-    /// simulator. Returns `None` if the clock reached `limit` without that.
+    /// Stops early if a timer wakes a task or creates work for the simulator, and returns the time
+    /// of that stop. Otherwise returns `None`.
     fn advance(&mut self, _limit: Time, _host: &dyn Host) -> Option<Time> {
         None
     }
@@ -105,10 +105,12 @@ impl StepCounter {
     #[inline]
     pub(crate) fn next_step(&self) {
         // Only the simulator writes the counter, and an atomic add would slow down every event.
-        self.0.steps.store(self.now() + 1, Ordering::Relaxed);
+        self.0
+            .steps
+            .store(self.current_step() + 1, Ordering::Relaxed);
     }
 
-    fn now(&self) -> u64 {
+    fn current_step(&self) -> u64 {
         self.0.steps.load(Ordering::Relaxed)
     }
 
@@ -169,6 +171,7 @@ pub(crate) fn guarded(program: BoxFuture, step_counter: &StepCounter) -> (BoxFut
     (Box::pin(guarded), outcome)
 }
 
+/// The future that [`guarded`] returns.
 struct Guarded {
     program: Option<BoxFuture>,
     outcome: Outcome,
@@ -182,12 +185,12 @@ impl Future for Guarded {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let step_counter = self.step_counter.now();
-        self.polls = match self.polled_in == step_counter {
+        let step = self.step_counter.current_step();
+        self.polls = match self.polled_in == step {
             true => self.polls + 1,
             false => 0,
         };
-        self.polled_in = step_counter;
+        self.polled_in = step;
         let livelock = self.polls > POLLS_MAX;
         let Some(program) = self.program.as_mut() else {
             return Poll::Ready(());
@@ -220,7 +223,7 @@ mod tests {
     use std::task::Waker;
 
     /// Returns a program that waits for `gate` and then appends `name` to `log`.
-    fn waiting(
+    fn gated_program(
         gate: Arc<Mutex<(bool, Option<Waker>)>>,
         log: Arc<Mutex<Vec<u32>>>,
         name: u32,
@@ -239,7 +242,7 @@ mod tests {
         })
     }
 
-    fn open(gate: &Arc<Mutex<(bool, Option<Waker>)>>) {
+    fn open_gate(gate: &Arc<Mutex<(bool, Option<Waker>)>>) {
         let mut gate = gate.lock().unwrap();
         gate.0 = true;
         if let Some(waker) = gate.1.take() {
@@ -255,17 +258,17 @@ mod tests {
         for (name, gate) in gates.iter().enumerate() {
             executor.spawn(
                 name as u32 + 1,
-                waiting(gate.clone(), log.clone(), name as u32 + 1),
+                gated_program(gate.clone(), log.clone(), name as u32 + 1),
             );
         }
         executor.run_until_idle();
         assert!(log.lock().unwrap().is_empty());
-        open(&gates[2]);
+        open_gate(&gates[2]);
         executor.run_until_idle();
         assert_eq!(*log.lock().unwrap(), [3]);
         executor.kill(1);
-        open(&gates[0]);
-        open(&gates[1]);
+        open_gate(&gates[0]);
+        open_gate(&gates[1]);
         executor.run_until_idle();
         assert_eq!(
             *log.lock().unwrap(),
@@ -274,7 +277,7 @@ mod tests {
         );
         // The killed task is dropped immediately, which releases its reference to the gate.
         assert_eq!(Arc::strong_count(&gates[0]), 1);
-        executor.spawn(1, waiting(gates[0].clone(), log.clone(), 11));
+        executor.spawn(1, gated_program(gates[0].clone(), log.clone(), 11));
         executor.run_until_idle();
         assert_eq!(
             *log.lock().unwrap(),
@@ -300,8 +303,8 @@ mod tests {
         executor.spawn(1, program);
         executor.run_until_idle();
         assert!(outcome.ended());
-        let slot = outcome.take_panic().unwrap_or_default();
-        assert!(slot.starts_with("no lock after 3 ("), "{slot}");
+        let message = outcome.take_panic().unwrap_or_default();
+        assert!(message.starts_with("no lock after 3 ("), "{message}");
         assert_eq!(outcome.take_panic(), None);
         assert!(outcome.ended());
     }

@@ -52,12 +52,14 @@ enum EndState {
     Closed,
 }
 
+/// One end of a connection.
 #[derive(Debug)]
 struct End {
     node: Node,
     state: EndState,
 }
 
+/// The traffic in one direction of a connection.
 #[derive(Debug, Default)]
 struct Direction {
     /// In-flight items with their arrival times.
@@ -67,7 +69,7 @@ struct Direction {
     /// Whether the event queue has an event for the first item.
     scheduled: bool,
     /// The time at which the sender finishes transmitting, under a bandwidth limit.
-    line_free: Time,
+    transmit_end: Time,
 }
 
 /// A connection. End 0 is the initiator, and direction `d` runs from end `d` to the other end.
@@ -112,7 +114,9 @@ pub(super) struct Connections {
     links: Vec<Link>,
     /// For each process, the connections that are not closed at its end, oldest first.
     live: Vec<Vec<u32>>,
+    /// Decides how many in-flight items a broken connection loses.
     pub(super) tail_stream: Stream,
+    /// The connect timeout.
     timeout_us: u64,
 }
 
@@ -215,10 +219,10 @@ impl Net {
         queue: &mut Queue,
         now: Time,
         node: Node,
-        death: Termination,
+        termination: Termination,
     ) {
         for link in self.connections.live[node as usize].clone() {
-            match death {
+            match termination {
                 Termination::Process => self.close(queue, now, link, node),
                 Termination::Flushed => self.close_gracefully(queue, now, link, node),
                 Termination::Machine => {
@@ -250,12 +254,12 @@ impl Net {
             }
             broken += 1;
             // The reset originates in the network, so each end sees it as a close by the other.
-            let attempt: &[usize] = if half_open {
+            let notified_ends: &[usize] = if half_open {
                 &[1 - other]
             } else {
                 &[1 - other, other]
             };
-            for &end in attempt {
+            for &end in notified_ends {
                 self.lose_tail(link, 1 - end);
                 self.enqueue(queue, now, link, 1 - end, Item::Broken);
             }
@@ -272,18 +276,18 @@ impl Net {
         let latency = self.paths.latency(path);
         let path_state = self.paths.get(path);
         let (open, slowest) = (path_state.is_open(), path_state.bytes_per_s());
-        let path_state = &mut self.connections.links[link as usize].directions[direction];
+        let traffic = &mut self.connections.links[link as usize].directions[direction];
         let mut departure = now;
         if let Some(bytes_per_s) = slowest {
-            let transmit_us = size(&item) * 1_000_000 / bytes_per_s.max(1);
-            departure = path_state.line_free.max(now).plus(transmit_us);
-            path_state.line_free = departure;
+            let transmit_us = wire_bytes(&item) * 1_000_000 / bytes_per_s.max(1);
+            departure = traffic.transmit_end.max(now).plus(transmit_us);
+            traffic.transmit_end = departure;
         }
-        let due = departure.plus(latency).max(path_state.last_due);
-        path_state.last_due = due;
-        path_state.items.push_back((due, item));
-        if !path_state.scheduled && open {
-            path_state.scheduled = true;
+        let due = departure.plus(latency).max(traffic.last_due);
+        traffic.last_due = due;
+        traffic.items.push_back((due, item));
+        if !traffic.scheduled && open {
+            traffic.scheduled = true;
             queue.push(
                 due,
                 Event::Link {
@@ -311,16 +315,16 @@ impl Net {
         let path = self.paths.index(from, to);
         let open = self.paths.get(path).is_open();
         let state = &mut self.connections.links[link as usize];
-        let path_state = &mut state.directions[direction];
-        path_state.scheduled = false;
+        let traffic = &mut state.directions[direction];
+        traffic.scheduled = false;
         if !open {
             return None;
         }
-        // The item for which this event was scheduled may have been lost, leaving a later one
-        // first.
-        let (due, _) = path_state.items.front()?;
+        // The item for which this event was scheduled may have been lost. The item that is now
+        // first may not be due yet.
+        let (due, _) = traffic.items.front()?;
         if *due > now {
-            path_state.scheduled = true;
+            traffic.scheduled = true;
             let event = Event::Link {
                 link,
                 direction: direction as u8,
@@ -328,9 +332,9 @@ impl Net {
             queue.push(*due, event);
             return None;
         }
-        let (_, item) = path_state.items.pop_front()?;
-        if let Some((due, _)) = path_state.items.front() {
-            path_state.scheduled = true;
+        let (_, item) = traffic.items.pop_front()?;
+        if let Some((due, _)) = traffic.items.front() {
+            traffic.scheduled = true;
             queue.push(
                 (*due).max(now),
                 Event::Link {
@@ -352,16 +356,16 @@ impl Net {
         };
         match (&item, state.ends[receiver].state) {
             (_, EndState::Closed) => {
-                let attempt = matches!(
+                let is_reset_in_flight = matches!(
                     state.directions[receiver].items.back(),
                     Some((_, Item::Broken))
                 );
-                let bounces = !matches!(item, Item::Broken | Item::Refused)
+                let sends_reset = !matches!(item, Item::Broken | Item::Refused)
                     && state.ends[direction].state != EndState::Closed
                     && !state.is_half_open
-                    && !attempt
+                    && !is_reset_in_flight
                     && alive(to);
-                if bounces {
+                if sends_reset {
                     self.lose_tail(link, receiver);
                     self.enqueue(queue, now, link, receiver, Item::Broken);
                 }
@@ -392,7 +396,7 @@ impl Net {
     fn close_end(&mut self, link: u32, end: usize) {
         let state = &mut self.connections.links[link as usize];
         state.ends[end].state = EndState::Closed;
-        // Items in flight to a closed end matter only because they can cause a reset.
+        // Items in flight to this end stay queued, because their arrival can cause a reset.
         let node = state.ends[end].node;
         if let Some(at) = self.connections.live[node as usize]
             .iter()
@@ -404,15 +408,15 @@ impl Net {
 
     /// Drops a random suffix of the in-flight items of a broken connection: none, some or all.
     fn lose_tail(&mut self, link: u32, direction: usize) {
-        let path_state = &mut self.connections.links[link as usize].directions[direction];
-        if path_state.items.is_empty() {
+        let traffic = &mut self.connections.links[link as usize].directions[direction];
+        if traffic.items.is_empty() {
             return;
         }
         let kept = self
             .connections
             .tail_stream
-            .below(path_state.items.len() as u64 + 1) as usize;
-        path_state.items.truncate(kept);
+            .below(traffic.items.len() as u64 + 1) as usize;
+        traffic.items.truncate(kept);
     }
 
     /// Transfers the initiator's end of an established connection to the client `node`.
@@ -441,8 +445,8 @@ impl Net {
 
     /// Returns the time of the next arrival at the initiator, or `None` if none is scheduled.
     pub(crate) fn next_at_initiator(&self, link: u32) -> Option<Time> {
-        let path_state = &self.connections.links[link as usize].directions[1];
-        let (due, _) = path_state.items.front().filter(|_| path_state.scheduled)?;
+        let traffic = &self.connections.links[link as usize].directions[1];
+        let (due, _) = traffic.items.front().filter(|_| traffic.scheduled)?;
         Some(*due)
     }
 
@@ -453,8 +457,8 @@ impl Net {
         let next = links.filter_map(|link| {
             let state = &self.connections.links[*link as usize];
             let towards = usize::from(state.ends[0].node == node);
-            let path_state = &state.directions[towards];
-            path_state.items.front().filter(|_| path_state.scheduled)
+            let traffic = &state.directions[towards];
+            traffic.items.front().filter(|_| traffic.scheduled)
         });
         next.map(|(due, _)| *due).min()
     }
@@ -474,7 +478,7 @@ impl Net {
                 && link
                     .directions
                     .iter()
-                    .all(|path_state| path_state.items.is_empty())
+                    .all(|traffic| traffic.items.is_empty())
         })
     }
 
@@ -506,14 +510,14 @@ impl Net {
             else {
                 continue;
             };
-            let path_state = &state.directions[direction];
-            if path_state.scheduled || path_state.items.is_empty() {
+            let traffic = &state.directions[direction];
+            if traffic.scheduled || traffic.items.is_empty() {
                 continue;
             }
             let due = now.plus(self.paths.latency(path));
-            let path_state = &mut self.connections.links[link as usize].directions[direction];
-            path_state.last_due = path_state.last_due.max(due);
-            path_state.scheduled = true;
+            let traffic = &mut self.connections.links[link as usize].directions[direction];
+            traffic.last_due = traffic.last_due.max(due);
+            traffic.scheduled = true;
             queue.push(
                 due,
                 Event::Link {
@@ -526,7 +530,7 @@ impl Net {
 }
 
 /// Returns the approximate size of an item on the wire, in bytes.
-fn size(item: &Item) -> u64 {
+fn wire_bytes(item: &Item) -> u64 {
     const HEADER: usize = 40;
     let payload = match item {
         Item::Zab(zab::Message::Proposal(txn) | zab::Message::Inform(txn)) => txn.record.len(),

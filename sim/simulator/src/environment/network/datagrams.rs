@@ -32,6 +32,7 @@ const IN_FLIGHT_MAX: usize = 256;
 #[derive(Debug)]
 pub(super) struct Datagrams {
     slots: Vec<Option<Datagram>>,
+    /// The indexes of the empty slots.
     free: Vec<u32>,
     /// Loss and duplication rates per 1,000, by injection.
     pub(super) loss: Vec<(u32, (u32, u32))>,
@@ -52,6 +53,7 @@ impl Datagrams {
         self.slots.len() - self.free.len()
     }
 
+    /// Stores a message and returns the index of its slot.
     fn enqueue(&mut self, datagram: Datagram) -> u32 {
         let slot = match self.free.pop() {
             Some(slot) => slot,

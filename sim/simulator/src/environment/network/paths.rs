@@ -8,6 +8,7 @@ use crate::plan::streams;
 /// The path from one process to another.
 #[derive(Debug, Default)]
 pub(super) struct Path {
+    /// The random stream for latencies. It is created on first use.
     stream: Option<Box<Stream>>,
     /// The latency range in microseconds, or `None` to use the environment's.
     latency_us: Option<(u64, u64)>,

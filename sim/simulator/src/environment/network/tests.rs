@@ -5,15 +5,16 @@ use crate::environment::event_queue::Event;
 
 const SEC: u64 = 1_000_000;
 
-struct Lab {
+/// A network of three servers and one client, with its own event loop.
+struct Fixture {
     net: Net,
     queue: Queue,
     now: Time,
     down: Vec<Node>,
 }
 
-impl Lab {
-    fn new() -> Lab {
+impl Fixture {
+    fn new() -> Fixture {
         let environment = Environment {
             link_us: (100, 900),
             client_link_us: (1_000, 2_000),
@@ -24,7 +25,7 @@ impl Lab {
             clock_offset_us_max: 0,
             clock_drift_ppm_max: 0,
         };
-        Lab {
+        Fixture {
             net: Net::new(1, 3, 1, &environment, 5 * SEC),
             queue: Queue::default(),
             now: Time::ZERO,
@@ -105,6 +106,7 @@ impl Lab {
     }
 }
 
+/// Returns the descriptions that `run` produces for these pings.
 fn pings(from: Node, to: Node, rounds: std::ops::Range<u64>) -> Vec<String> {
     rounds
         .map(|round| format!("{from}>{to} ping {round}"))
@@ -113,55 +115,55 @@ fn pings(from: Node, to: Node, rounds: std::ops::Range<u64>) -> Vec<String> {
 
 #[test]
 fn a_connection_keeps_the_order_and_loses_nothing() {
-    let mut lab = Lab::new();
-    let link = lab.connect(0, 1);
-    assert_eq!(lab.run(SEC), ["0>1 Syn", "1>0 Accepted"]);
-    lab.ping(link, 0, 0..50);
-    assert_eq!(lab.run(2 * SEC), pings(0, 1, 0..50));
+    let mut fixture = Fixture::new();
+    let link = fixture.connect(0, 1);
+    assert_eq!(fixture.run(SEC), ["0>1 Syn", "1>0 Accepted"]);
+    fixture.ping(link, 0, 0..50);
+    assert_eq!(fixture.run(2 * SEC), pings(0, 1, 0..50));
 }
 
 #[test]
 fn a_partition_holds_traffic_without_breaking_connections() {
-    let mut lab = Lab::new();
-    let link = lab.connect(0, 1);
-    lab.run(SEC);
-    lab.ping(link, 0, 0..3);
-    lab.net.block(0, 1);
-    lab.net.block(0, 1);
-    lab.ping(link, 0, 3..5);
-    lab.ping(link, 1, 9..10);
-    assert_eq!(lab.run(2 * SEC), ["1>0 ping 9"], "cut one way only");
-    lab.net.unblock(&mut lab.queue, lab.now, 0, 1);
-    assert!(lab.run(3 * SEC).is_empty(), "cuts add up");
-    lab.net.unblock(&mut lab.queue, lab.now, 0, 1);
-    assert_eq!(lab.run(4 * SEC), pings(0, 1, 0..5));
+    let mut fixture = Fixture::new();
+    let link = fixture.connect(0, 1);
+    fixture.run(SEC);
+    fixture.ping(link, 0, 0..3);
+    fixture.net.block(0, 1);
+    fixture.net.block(0, 1);
+    fixture.ping(link, 0, 3..5);
+    fixture.ping(link, 1, 9..10);
+    assert_eq!(fixture.run(2 * SEC), ["1>0 ping 9"], "cut one way only");
+    fixture.net.unblock(&mut fixture.queue, fixture.now, 0, 1);
+    assert!(fixture.run(3 * SEC).is_empty(), "cuts add up");
+    fixture.net.unblock(&mut fixture.queue, fixture.now, 0, 1);
+    assert_eq!(fixture.run(4 * SEC), pings(0, 1, 0..5));
 }
 
 #[test]
 fn connecting_through_a_partition_times_out_and_to_a_process_that_is_down_is_refused() {
-    let mut lab = Lab::new();
-    lab.net.block(1, 0);
-    lab.connect(0, 1);
-    assert_eq!(lab.run(4 * SEC), ["0>1 Syn"], "the response is delayed");
-    assert_eq!(lab.run(6 * SEC), ["0>1 timeout"]);
-    lab.net.unblock(&mut lab.queue, lab.now, 1, 0);
+    let mut fixture = Fixture::new();
+    fixture.net.block(1, 0);
+    fixture.connect(0, 1);
+    assert_eq!(fixture.run(4 * SEC), ["0>1 Syn"], "the response is delayed");
+    assert_eq!(fixture.run(6 * SEC), ["0>1 timeout"]);
+    fixture.net.unblock(&mut fixture.queue, fixture.now, 1, 0);
     assert_eq!(
-        lab.run(7 * SEC),
+        fixture.run(7 * SEC),
         ["0>1 Broken"],
         "the late response resets the other end"
     );
-    lab.down.push(2);
-    lab.connect(0, 2);
-    assert_eq!(lab.run(8 * SEC), ["2>0 Refused"]);
+    fixture.down.push(2);
+    fixture.connect(0, 2);
+    assert_eq!(fixture.run(8 * SEC), ["2>0 Refused"]);
 }
 
 #[test]
 fn an_abandoned_attempt_leaves_no_half_open_connection() {
-    let mut lab = Lab::new();
+    let mut fixture = Fixture::new();
     for _ in 0..20 {
-        let link = lab.connect(0, 1);
-        lab.net.close(&mut lab.queue, lab.now, link, 0);
-        let seen = lab.run(lab.now.0 + SEC);
+        let link = fixture.connect(0, 1);
+        fixture.net.close(&mut fixture.queue, fixture.now, link, 0);
+        let seen = fixture.run(fixture.now.0 + SEC);
         assert!(
             seen.is_empty() || seen == ["0>1 Syn", "0>1 Broken"],
             "{seen:?}"
@@ -173,16 +175,16 @@ fn an_abandoned_attempt_leaves_no_half_open_connection() {
 fn a_broken_connection_may_lose_its_tail_but_never_its_order() {
     let mut lost = Vec::new();
     for _ in 0..20 {
-        let mut lab = Lab::new();
+        let mut fixture = Fixture::new();
         // Advance the stream, so that each iteration gets a different sample.
         for _ in 0..lost.len() {
-            lab.net.connections.tail_stream.next_u64();
+            fixture.net.connections.tail_stream.next_u64();
         }
-        let link = lab.connect(0, 1);
-        lab.run(SEC);
-        lab.ping(link, 0, 0..4);
-        lab.net.close(&mut lab.queue, lab.now, link, 0);
-        let mut seen = lab.run(2 * SEC);
+        let link = fixture.connect(0, 1);
+        fixture.run(SEC);
+        fixture.ping(link, 0, 0..4);
+        fixture.net.close(&mut fixture.queue, fixture.now, link, 0);
+        let mut seen = fixture.run(2 * SEC);
         assert_eq!(seen.pop().as_deref(), Some("0>1 Broken"));
         assert_eq!(seen, pings(0, 1, 0..seen.len() as u64));
         lost.push(4 - seen.len());
@@ -192,39 +194,51 @@ fn a_broken_connection_may_lose_its_tail_but_never_its_order() {
 
 #[test]
 fn a_process_crash_notifies_peers_but_a_machine_crash_is_silent() {
-    let mut lab = Lab::new();
-    let link = lab.connect(0, 1);
-    lab.run(SEC);
-    lab.down.push(1);
-    lab.net
-        .terminate(&mut lab.queue, lab.now, 1, Termination::Machine);
-    lab.ping(link, 0, 0..2);
-    assert!(lab.run(2 * SEC).is_empty());
-    lab.down.clear();
-    lab.ping(link, 0, 2..4);
-    assert_eq!(lab.run(3 * SEC), ["1>0 Broken"], "one reset, no more");
-    let link = lab.connect(0, 1);
-    lab.run(4 * SEC);
-    lab.net
-        .terminate(&mut lab.queue, lab.now, 1, Termination::Process);
-    assert_eq!(lab.run(5 * SEC), ["1>0 Broken"]);
-    assert!(!lab.net.is_open(link, 0));
+    let mut fixture = Fixture::new();
+    let link = fixture.connect(0, 1);
+    fixture.run(SEC);
+    fixture.down.push(1);
+    fixture
+        .net
+        .terminate(&mut fixture.queue, fixture.now, 1, Termination::Machine);
+    fixture.ping(link, 0, 0..2);
+    assert!(fixture.run(2 * SEC).is_empty());
+    fixture.down.clear();
+    fixture.ping(link, 0, 2..4);
+    assert_eq!(fixture.run(3 * SEC), ["1>0 Broken"], "one reset, no more");
+    let link = fixture.connect(0, 1);
+    fixture.run(4 * SEC);
+    fixture
+        .net
+        .terminate(&mut fixture.queue, fixture.now, 1, Termination::Process);
+    assert_eq!(fixture.run(5 * SEC), ["1>0 Broken"]);
+    assert!(!fixture.net.is_open(link, 0));
 }
 
 #[test]
 fn a_half_open_reset_notifies_only_one_end() {
-    let mut lab = Lab::new();
-    let link = lab.connect(0, 1);
-    lab.run(SEC);
-    assert_eq!(lab.net.reset(&mut lab.queue, lab.now, 1, 0, true), 1);
-    assert_eq!(lab.run(2 * SEC), ["0>1 Broken"]);
-    lab.ping(link, 0, 0..3);
-    assert!(lab.run(3 * SEC).is_empty());
-    assert!(lab.net.is_open(link, 0));
-    lab.connect(0, 1);
-    lab.run(4 * SEC);
-    assert_eq!(lab.net.reset(&mut lab.queue, lab.now, 0, 1, false), 2);
-    let mut seen = lab.run(5 * SEC);
+    let mut fixture = Fixture::new();
+    let link = fixture.connect(0, 1);
+    fixture.run(SEC);
+    assert_eq!(
+        fixture
+            .net
+            .reset(&mut fixture.queue, fixture.now, 1, 0, true),
+        1
+    );
+    assert_eq!(fixture.run(2 * SEC), ["0>1 Broken"]);
+    fixture.ping(link, 0, 0..3);
+    assert!(fixture.run(3 * SEC).is_empty());
+    assert!(fixture.net.is_open(link, 0));
+    fixture.connect(0, 1);
+    fixture.run(4 * SEC);
+    assert_eq!(
+        fixture
+            .net
+            .reset(&mut fixture.queue, fixture.now, 0, 1, false),
+        2
+    );
+    let mut seen = fixture.run(5 * SEC);
     seen.sort();
     assert_eq!(
         seen,
@@ -235,56 +249,56 @@ fn a_half_open_reset_notifies_only_one_end() {
 
 #[test]
 fn election_messages_overtake_and_a_partition_keeps_the_newest() {
-    let mut lab = Lab::new();
+    let mut fixture = Fixture::new();
     for round in 0..20 {
-        lab.vote(0, 1, round);
+        fixture.vote(0, 1, round);
     }
-    let order = lab.run(SEC);
+    let order = fixture.run(SEC);
     assert_eq!(order.len(), 20);
     let mut sorted = order.clone();
     sorted.sort_by_key(|line| line["0>1 vote ".len()..].parse::<u64>().unwrap());
     assert_ne!(order, sorted, "no datagram was reordered");
-    lab.net.block(0, 1);
+    fixture.net.block(0, 1);
     for round in 20..25 {
-        lab.vote(0, 1, round);
+        fixture.vote(0, 1, round);
     }
-    assert!(lab.run(2 * SEC).is_empty());
-    lab.net.unblock(&mut lab.queue, lab.now, 0, 1);
-    assert_eq!(lab.run(3 * SEC), ["0>1 vote 24"]);
-    lab.net.set_election_loss(7, 1000, 0);
-    lab.vote(0, 1, 30);
-    assert!(lab.run(4 * SEC).is_empty());
-    lab.net.clear_delays(7);
-    lab.net.set_election_loss(8, 0, 1000);
-    lab.vote(0, 1, 31);
-    assert_eq!(lab.run(10 * SEC), ["0>1 vote 31", "0>1 vote 31"]);
+    assert!(fixture.run(2 * SEC).is_empty());
+    fixture.net.unblock(&mut fixture.queue, fixture.now, 0, 1);
+    assert_eq!(fixture.run(3 * SEC), ["0>1 vote 24"]);
+    fixture.net.set_election_loss(7, 1000, 0);
+    fixture.vote(0, 1, 30);
+    assert!(fixture.run(4 * SEC).is_empty());
+    fixture.net.clear_delays(7);
+    fixture.net.set_election_loss(8, 0, 1000);
+    fixture.vote(0, 1, 31);
+    assert_eq!(fixture.run(10 * SEC), ["0>1 vote 31", "0>1 vote 31"]);
     for round in 40..70 {
-        lab.vote(0, 1, round);
+        fixture.vote(0, 1, round);
     }
-    let (soon, late) = (lab.run(11 * SEC).len(), lab.run(16 * SEC).len());
+    let (soon, late) = (fixture.run(11 * SEC).len(), fixture.run(16 * SEC).len());
     assert!(late > 0, "a duplicate may arrive much later");
     assert_eq!(soon + late, 60);
 }
 
 #[test]
 fn stalls_delays_and_limits_slow_a_path_until_cleared() {
-    let mut lab = Lab::new();
-    let link = lab.connect(0, 1);
-    lab.run(SEC);
-    lab.net.stall(0, 1);
-    lab.ping(link, 0, 0..2);
-    assert!(lab.run(2 * SEC).is_empty());
-    lab.net.unstall(&mut lab.queue, lab.now, 0, 1);
-    assert_eq!(lab.run(3 * SEC), pings(0, 1, 0..2));
-    lab.net.delay(1, 0, 1, (SEC / 2, SEC / 2));
-    lab.ping(link, 0, 2..3);
-    assert!(lab.run(3 * SEC + SEC / 2).is_empty());
-    assert_eq!(lab.run(4 * SEC), pings(0, 1, 2..3));
-    lab.net.clear_delays(1);
+    let mut fixture = Fixture::new();
+    let link = fixture.connect(0, 1);
+    fixture.run(SEC);
+    fixture.net.stall(0, 1);
+    fixture.ping(link, 0, 0..2);
+    assert!(fixture.run(2 * SEC).is_empty());
+    fixture.net.unstall(&mut fixture.queue, fixture.now, 0, 1);
+    assert_eq!(fixture.run(3 * SEC), pings(0, 1, 0..2));
+    fixture.net.delay(1, 0, 1, (SEC / 2, SEC / 2));
+    fixture.ping(link, 0, 2..3);
+    assert!(fixture.run(3 * SEC + SEC / 2).is_empty());
+    assert_eq!(fixture.run(4 * SEC), pings(0, 1, 2..3));
+    fixture.net.clear_delays(1);
     // A ping is 40 bytes, so two pass per second.
-    lab.net.limit(2, 0, 1, 80);
-    lab.ping(link, 0, 3..9);
-    assert_eq!(lab.run(6 * SEC + 1_000), pings(0, 1, 3..7));
-    lab.net.clear_delays(2);
-    assert_eq!(lab.run(8 * SEC), pings(0, 1, 7..9));
+    fixture.net.limit(2, 0, 1, 80);
+    fixture.ping(link, 0, 3..9);
+    assert_eq!(fixture.run(6 * SEC + 1_000), pings(0, 1, 3..7));
+    fixture.net.clear_delays(2);
+    assert_eq!(fixture.run(8 * SEC), pings(0, 1, 7..9));
 }

@@ -4,6 +4,7 @@ use super::*;
 use crate::plan::random::Stream;
 use zab::{Epoch, Note, PeerId};
 
+/// Returns the zxid with this counter in epoch 1.
 fn z(counter: u32) -> Zxid {
     Zxid::new(1, counter)
 }
@@ -20,7 +21,7 @@ fn voter_state(epoch: u32, tail: u32, health: Health) -> VoterState {
 /// The weights of the voters, in ID order.
 type Weights<'a> = &'a [u32];
 
-fn outweighs(weights: Weights<'_>, set: &BTreeSet<ServerId>) -> bool {
+fn is_weighted_majority(weights: Weights<'_>, set: &BTreeSet<ServerId>) -> bool {
     let total: u32 = weights.iter().sum();
     let has: u32 = set.iter().map(|id| weights[id.0 as usize - 1]).sum();
     2 * has > total
@@ -28,7 +29,7 @@ fn outweighs(weights: Weights<'_>, set: &BTreeSet<ServerId>) -> bool {
 
 fn budget_verdict(voters: &[VoterState], owed: Zxid, weights: Weights<'_>) -> Result<(), Refusal> {
     let voters = (1..).map(ServerId).zip(voters.iter().copied()).collect();
-    survivable(&voters, owed, &|set| outweighs(weights, set))
+    survivable(&voters, owed, &|set| is_weighted_majority(weights, set))
 }
 
 /// Whether some combination of silently truncated logs, quorum and leader loses an owed
@@ -50,11 +51,14 @@ fn something_can_be_lost(voters: &[VoterState], owed: Zxid, weights: Weights<'_>
             .filter(|i| members >> i & 1 == 1)
             .collect();
         let set = quorum.iter().map(|&i| ServerId(i as u8 + 1)).collect();
-        outweighs(weights, &set) && loses(voters, &lengths, &quorum, owed, &mut Vec::new())
+        is_weighted_majority(weights, &set)
+            && some_truncation_loses_owed(voters, &lengths, &quorum, owed, &mut Vec::new())
     })
 }
 
-fn loses(
+/// Whether `quorum` can elect a leader whose log ends before `owed`. Tries every log end that
+/// `lengths` lists for each member. `votes` holds the choices made so far.
+fn some_truncation_loses_owed(
     voters: &[VoterState],
     lengths: &[Vec<Zxid>],
     quorum: &[usize],
@@ -67,13 +71,13 @@ fn loses(
     };
     lengths[member].iter().any(|&tail| {
         votes.push((voters[member].epoch, tail));
-        let lost = loses(voters, lengths, quorum, owed, votes);
+        let lost = some_truncation_loses_owed(voters, lengths, quorum, owed, votes);
         votes.pop();
         lost
     })
 }
 
-fn budget_is_kept(voters: &[VoterState], weights: Weights<'_>) -> bool {
+fn intact_voters_are_quorum(voters: &[VoterState], weights: Weights<'_>) -> bool {
     let damaged = voters.iter().any(|s| s.health != Health::Intact);
     let undamaged = (1..)
         .map(ServerId)
@@ -81,32 +85,34 @@ fn budget_is_kept(voters: &[VoterState], weights: Weights<'_>) -> bool {
         .filter(|(_, s)| s.health == Health::Intact)
         .map(|(id, _)| id)
         .collect();
-    !damaged || outweighs(weights, &undamaged)
+    !damaged || is_weighted_majority(weights, &undamaged)
 }
 
-/// Calls `see` with every state of `count` voters.
+/// Calls `visit` with every state of `count` voters.
 fn each_state(
     count: usize,
     epochs: &[u32],
     tails: &[u32],
     state: &mut Vec<VoterState>,
-    see: &mut dyn FnMut(&[VoterState]),
+    visit: &mut dyn FnMut(&[VoterState]),
 ) {
     if state.len() == count {
-        return see(state);
+        return visit(state);
     }
     for &epoch in epochs {
         for &tail in tails {
             for health in [Health::Intact, Health::Silent, Health::KnownBad] {
                 state.push(voter_state(epoch, tail, health));
-                each_state(count, epochs, tails, state, see);
+                each_state(count, epochs, tails, state, visit);
                 state.pop();
             }
         }
     }
 }
 
-fn agrees_with_brute_force(
+/// Asserts that the budget agrees with the brute-force search in every state. Returns the number of
+/// survivable cases.
+fn assert_matches_brute_force(
     weights: Weights<'_>,
     epochs: &[u32],
     tails: &[u32],
@@ -120,7 +126,7 @@ fn agrees_with_brute_force(
         &mut Vec::new(),
         &mut |voters| {
             for &owed in owed {
-                let expected = budget_is_kept(voters, weights)
+                let expected = intact_voters_are_quorum(voters, weights)
                     && !something_can_be_lost(voters, z(owed), weights);
                 let budget_verdict = budget_verdict(voters, z(owed), weights);
                 assert_eq!(
@@ -136,21 +142,21 @@ fn agrees_with_brute_force(
 }
 
 #[test]
-fn three_voters_in_every_state() {
-    let survivable = agrees_with_brute_force(&[1, 1, 1], &[1, 2], &[0, 1, 2, 3], &[1, 2, 3]);
+fn the_budget_matches_brute_force_for_three_voters() {
+    let survivable = assert_matches_brute_force(&[1, 1, 1], &[1, 2], &[0, 1, 2, 3], &[1, 2, 3]);
     assert!(survivable > 500, "{survivable}");
 }
 
 #[test]
-fn four_voters_with_and_without_weights_in_every_state() {
+fn the_budget_matches_brute_force_for_four_weighted_voters() {
     for weights in [[1, 1, 1, 1], [2, 1, 1, 1], [3, 1, 1, 1], [2, 2, 1, 0]] {
-        let survivable = agrees_with_brute_force(&weights, &[1, 2], &[1, 2], &[2]);
+        let survivable = assert_matches_brute_force(&weights, &[1, 2], &[1, 2], &[2]);
         assert!(survivable > 100, "{weights:?}: {survivable}");
     }
 }
 
 #[test]
-fn five_voters_in_many_states() {
+fn the_budget_matches_brute_force_for_random_states_of_five_voters() {
     let mut stream = Stream::new(1, "judge", 5);
     let mut survivable = 0;
     for _ in 0..20_000 {
@@ -164,8 +170,8 @@ fn five_voters_in_many_states() {
                 voter_state(stream.below(2) as u32, 1 + stream.below(3) as u32, health)
             })
             .collect();
-        let expected =
-            budget_is_kept(&voters, &[1; 5]) && !something_can_be_lost(&voters, z(2), &[1; 5]);
+        let expected = intact_voters_are_quorum(&voters, &[1; 5])
+            && !something_can_be_lost(&voters, z(2), &[1; 5]);
         assert_eq!(
             budget_verdict(&voters, z(2), &[1; 5]).is_ok(),
             expected,
@@ -176,10 +182,10 @@ fn five_voters_in_many_states() {
     assert!(survivable > 2_000, "{survivable}");
 }
 
-/// With equal epochs, condition 2 reduces to the simple rule that every electing quorum contains an
-/// intact voter with all owed transactions.
+/// With equal epochs, condition 2 of the `damage_budget` module documentation reduces to a simple
+/// rule: every electing quorum must contain an intact voter with all owed transactions.
 #[test]
-fn among_equal_epochs_one_intact_holder_in_every_electable_quorum_is_the_rule() {
+fn equal_epochs_require_a_complete_voter_in_every_quorum() {
     each_state(3, &[1], &[0, 1, 2], &mut Vec::new(), &mut |voters| {
         let electable = |i: usize| voters[i].health != Health::KnownBad;
         let holds = |i: usize| voters[i].health == Health::Intact && voters[i].tail >= z(2);
@@ -187,7 +193,7 @@ fn among_equal_epochs_one_intact_holder_in_every_electable_quorum_is_the_rule() 
             .map(|members| (0..3).filter(move |i| members >> i & 1 == 1).collect())
             .filter(|quorum: &Vec<usize>| quorum.len() >= 2 && quorum.iter().all(|&i| electable(i)))
             .all(|quorum| quorum.iter().any(|&i| holds(i)));
-        let expected = simple && budget_is_kept(voters, &[1; 3]);
+        let expected = simple && intact_voters_are_quorum(voters, &[1; 3]);
         assert_eq!(
             budget_verdict(voters, z(2), &[1; 3]).is_ok(),
             expected,
@@ -196,10 +202,10 @@ fn among_equal_epochs_one_intact_holder_in_every_electable_quorum_is_the_rule() 
     });
 }
 
-/// The example from the module documentation: data is lost although the only quorum contains an
-/// intact, complete voter.
+/// The example from the `damage_budget` module documentation: data is lost although the electing
+/// quorum contains an intact, complete voter.
 #[test]
-fn an_intact_holder_of_an_older_epoch_does_not_suffice() {
+fn a_complete_voter_in_an_older_epoch_does_not_prevent_loss() {
     use Health::{Intact, Silent};
     let mut voters = [
         voter_state(3, 5, Silent),
@@ -235,42 +241,43 @@ fn excess_damage_is_refused_with_a_reason() {
 }
 
 /// Returns a budget for three voters that have committed ⟨1,1⟩ to ⟨1,5⟩ under one leader.
-fn running() -> DamageBudget {
+fn healthy_budget() -> DamageBudget {
     let mut budget = DamageBudget::new(QuorumConfig::majority([1, 2, 3].map(PeerId)), [], false);
     for server in (1..=3).map(ServerId) {
         budget.observe(server, &Note::CurrentEpoch(Epoch(1)));
-        logged(&mut budget, server, 5);
+        observe_logged(&mut budget, server, 5);
     }
     let established = Note::Established {
         epoch: Epoch(1),
         history: zab::Zxid::ZERO,
     };
     budget.observe(ServerId(1), &established);
-    committed(&mut budget, 5);
+    observe_committed(&mut budget, 5);
     budget
 }
 
-fn logged(budget: &mut DamageBudget, server: ServerId, counter: u32) {
+fn observe_logged(budget: &mut DamageBudget, server: ServerId, counter: u32) {
     let zxid = zab::Zxid::new(Epoch(1), counter);
     budget.observe(server, &Note::Logged { zxid });
 }
 
-fn committed(budget: &mut DamageBudget, counter: u32) {
+fn observe_committed(budget: &mut DamageBudget, counter: u32) {
     let zxid = zab::Zxid::new(Epoch(1), counter);
     budget.observe(ServerId(1), &Note::Committed { zxid });
 }
 
+/// Requests damage to `server` as fault 7, while no disk has a flipped bit.
 fn decide(budget: &mut DamageBudget, server: u8, damage: Damage, up: bool) -> Decision {
     budget.decide(7, ServerId(server), damage, up, &|_| false)
 }
 
-fn is_refused(ruling: &Decision) -> bool {
-    matches!(ruling, Decision::Refused(_))
+fn is_refused(decision: &Decision) -> bool {
+    matches!(decision, Decision::Refused(_))
 }
 
 #[test]
 fn a_second_wipe_waits_until_the_first_server_is_resynchronized() {
-    let mut budget = running();
+    let mut budget = healthy_budget();
     assert_eq!(decide(&mut budget, 2, Damage::Wipe, true), Decision::Inject);
     assert!(budget.is_damaged(ServerId(2)));
     assert!(is_refused(&decide(&mut budget, 3, Damage::Wipe, true)));
@@ -291,7 +298,7 @@ fn a_second_wipe_waits_until_the_first_server_is_resynchronized() {
     assert!(!budget.is_damaged(ServerId(2)));
 }
 
-fn recovered(blank: bool) -> Note {
+fn recovered_note(blank: bool) -> Note {
     Note::Recovered {
         last: zab::Zxid::new(Epoch(1), 5),
         accepted: Epoch(1),
@@ -306,22 +313,23 @@ fn recovered(blank: bool) -> Note {
 #[test]
 fn a_blank_disk_counts_as_damaged_until_it_is_marked_as_fit_to_vote() {
     let learner = PeerId(2);
-    let mut budget = running();
+    let mut budget = healthy_budget();
     assert_eq!(decide(&mut budget, 2, Damage::Wipe, true), Decision::Inject);
-    budget.observe(ServerId(2), &recovered(true));
+    budget.observe(ServerId(2), &recovered_note(true));
     budget.observe(ServerId(1), &Note::LearnerUpToDate { learner });
     assert!(is_refused(&decide(&mut budget, 3, Damage::Wipe, true)));
     // The server restarts and finds its disk still unmarked.
-    budget.observe(ServerId(2), &recovered(true));
+    budget.observe(ServerId(2), &recovered_note(true));
     assert!(is_refused(&decide(&mut budget, 3, Damage::Wipe, true)));
     // The mark became durable, but the server crashed before reporting it.
-    budget.observe(ServerId(2), &recovered(false));
+    budget.observe(ServerId(2), &recovered_note(false));
     assert_eq!(decide(&mut budget, 3, Damage::Wipe, true), Decision::Inject);
 }
 
-/// Replacing a damaged server's disk therefore needs no further check.
+/// Replacing a damaged voter's disk keeps a survivable state survivable, so it needs no budget
+/// check.
 #[test]
-fn a_new_disk_for_a_damaged_voter_never_costs_more() {
+fn replacing_a_damaged_disk_stays_within_the_budget() {
     each_state(3, &[1, 2], &[0, 1, 2], &mut Vec::new(), &mut |voters| {
         if budget_verdict(voters, z(2), &[1; 3]).is_err() {
             return;
@@ -335,19 +343,19 @@ fn a_new_disk_for_a_damaged_voter_never_costs_more() {
 }
 
 #[test]
-fn a_flipped_bit_that_is_still_there_counts() {
-    let mut budget = running();
+fn a_remaining_flipped_bit_counts_as_damage() {
+    let mut budget = healthy_budget();
     assert_eq!(decide(&mut budget, 2, Damage::Rot, false), Decision::Inject);
     let learner = PeerId(2);
     budget.observe(ServerId(1), &Note::LearnerUpToDate { learner });
-    let ruling = budget.decide(7, ServerId(3), Damage::Wipe, true, &|s| s == ServerId(2));
-    assert!(is_refused(&ruling), "an old snapshot may yet be needed");
+    let decision = budget.decide(7, ServerId(3), Damage::Wipe, true, &|s| s == ServerId(2));
+    assert!(is_refused(&decision), "an old snapshot may yet be needed");
     assert_eq!(decide(&mut budget, 3, Damage::Wipe, true), Decision::Inject);
 }
 
 #[test]
-fn rot_under_a_running_server_waits_for_its_crash() {
-    let mut budget = running();
+fn bit_rot_on_a_running_server_is_deferred_until_it_crashes() {
+    let mut budget = healthy_budget();
     assert_eq!(
         decide(&mut budget, 2, Damage::Rot, true),
         Decision::AtNextCrash
@@ -355,9 +363,9 @@ fn rot_under_a_running_server_waits_for_its_crash() {
     assert!(!budget.is_damaged(ServerId(2)));
     // s1 and s2 commit without s3, so silent damage to s2 is no longer survivable.
     for server in [1, 2] {
-        logged(&mut budget, ServerId(server), 9);
+        observe_logged(&mut budget, ServerId(server), 9);
     }
-    committed(&mut budget, 9);
+    observe_committed(&mut budget, 9);
     assert_eq!(budget.crashed(ServerId(2)), [7]);
     assert_eq!(budget.crashed(ServerId(2)), [0; 0]);
     assert!(is_refused(&decide(&mut budget, 2, Damage::Rot, false)));
@@ -370,9 +378,9 @@ fn rot_under_a_running_server_waits_for_its_crash() {
 
 #[test]
 fn an_in_flight_acknowledgment_is_owed() {
-    let mut budget = running();
+    let mut budget = healthy_budget();
     for server in [1, 2] {
-        logged(&mut budget, ServerId(server), 6);
+        observe_logged(&mut budget, ServerId(server), 6);
     }
     // ⟨1,6⟩ is uncommitted, but s2's ACK may still arrive, and s2 and s3 could elect without it.
     assert!(is_refused(&decide(&mut budget, 2, Damage::Rot, false)));
@@ -384,31 +392,31 @@ fn an_in_flight_acknowledgment_is_owed() {
     assert_eq!(
         decide(&mut budget, 2, Damage::Rot, false),
         Decision::Inject,
-        "another epoch began without it"
+        "the new epoch discarded the uncommitted transaction"
     );
 }
 
 #[test]
 fn a_server_that_refuses_its_own_disk_has_no_vote() {
-    let mut budget = running();
+    let mut budget = healthy_budget();
     assert_eq!(
         decide(&mut budget, 2, Damage::BadRead, false),
         Decision::Inject
     );
     budget.fatal(ServerId(2));
     assert_eq!(budget.servers[&ServerId(2)].health, Health::KnownBad);
-    budget.observe(ServerId(2), &recovered(false));
+    budget.observe(ServerId(2), &recovered_note(false));
     assert_eq!(budget.servers[&ServerId(2)].health, Health::Silent);
     budget.fatal(ServerId(3));
     assert!(
         !budget.is_damaged(ServerId(3)),
-        "it stopped for another reason"
+        "a fatal error on an intact disk is not damage"
     );
 }
 
 #[test]
 fn the_budget_exempts_observers_and_expected_data_loss() {
-    let mut budget = running();
+    let mut budget = healthy_budget();
     assert_eq!(decide(&mut budget, 9, Damage::Wipe, true), Decision::Inject);
     budget.data_loss_allowed = true;
     for server in 1..=3 {
@@ -429,7 +437,7 @@ fn config(counter: u32, voters: &[u8]) -> std::sync::Arc<zab::Configuration> {
 /// as damaged until its disk is marked.
 #[test]
 fn each_configuration_has_its_budget() {
-    let mut budget = running();
+    let mut budget = healthy_budget();
     let first = QuorumConfig::majority([1, 2, 3].map(PeerId));
     let mut blank = DamageBudget::new(first, [4, 5].map(ServerId), false).servers;
     blank.retain(|server, _| server.0 > 3);
@@ -445,17 +453,17 @@ fn each_configuration_has_its_budget() {
         let learner = PeerId(joiner);
         budget.observe(ServerId(1), &Note::LearnerUpToDate { learner });
         budget.observe(ServerId(joiner), &Note::Mark("blank-ready"));
-        logged(&mut budget, ServerId(joiner), 6);
+        observe_logged(&mut budget, ServerId(joiner), 6);
     }
     // The leader and s3, which is in both configurations, are a quorum of the old one.
-    logged(&mut budget, ServerId(1), 6);
-    logged(&mut budget, ServerId(3), 6);
-    committed(&mut budget, 6);
+    observe_logged(&mut budget, ServerId(1), 6);
+    observe_logged(&mut budget, ServerId(3), 6);
+    observe_committed(&mut budget, 6);
     budget.observe(ServerId(1), &Note::ConfigurationActive(next));
     assert_eq!(decide(&mut budget, 1, Damage::Wipe, true), Decision::Inject);
     assert!(
         is_refused(&decide(&mut budget, 2, Damage::Wipe, true)),
-        "perhaps only in memory"
+        "the old configuration still needs an intact quorum"
     );
     assert_eq!(decide(&mut budget, 4, Damage::Wipe, true), Decision::Inject);
 }

@@ -10,7 +10,7 @@ pub(super) fn client_crash(g: &mut Generator<'_>) {
     }
 }
 
-/// Samples a duration after which a client's session has expired without its knowledge.
+/// Samples a duration that is long enough for a silent client's session to expire.
 pub(super) fn beyond_session_timeout(g: &mut Generator<'_>) -> u64 {
     let session = u64::from(g.plan.session_timeout_ms) * 1_000;
     session + g.duration(1_000, 4_000)
@@ -40,6 +40,7 @@ pub(super) fn client_move(g: &mut Generator<'_>) {
     }
 }
 
+/// Makes all clients reconnect at the same time, sometimes to the same server.
 pub(super) fn reconnect_storm(g: &mut Generator<'_>) {
     if g.plan.clients > 0 {
         let to = g.stream.per_mille(300).then_some(Target::Random(1));
@@ -48,6 +49,7 @@ pub(super) fn reconnect_storm(g: &mut Generator<'_>) {
     }
 }
 
+/// Cuts off one client from the servers, or all clients briefly.
 pub(super) fn client_cut(g: &mut Generator<'_>) {
     let Some(one) = one_client(g) else { return };
     let (clients, lasts) = match g.stream.below(5) {
@@ -59,6 +61,7 @@ pub(super) fn client_cut(g: &mut Generator<'_>) {
     g.inject(Action::ClientCut { clients }, Some(lasts));
 }
 
+/// Opens a second connection for one client's session.
 pub(super) fn client_duplicate(g: &mut Generator<'_>) {
     if let Some(clients) = one_client(g) {
         g.inject(Action::ClientDuplicate { clients }, None);

@@ -50,7 +50,9 @@ const TRANSITION_NOTES: [(&str, u64); 8] = [
     ("committed", 80),
 ];
 
-fn on(g: &mut Generator<'_>, event: EventPattern, max: u64) -> (u64, Trigger) {
+/// Samples a start time in microseconds, and a trigger for one of the first `max` matching events
+/// after that time.
+fn sample_trigger(g: &mut Generator<'_>, event: EventPattern, max: u64) -> (u64, Trigger) {
     let at = g.start_time();
     let trigger = Trigger::On {
         event,
@@ -61,7 +63,8 @@ fn on(g: &mut Generator<'_>, event: EventPattern, max: u64) -> (u64, Trigger) {
     (at, trigger)
 }
 
-fn message(g: &mut Generator<'_>) -> (String, u64) {
+/// Samples a message type. Also returns the maximum number of occurrences before the fault fires.
+fn sample_message(g: &mut Generator<'_>) -> (String, u64) {
     if g.stream.per_mille(700) {
         ((*g.stream.pick(&SYNC_MESSAGES)).into(), 4)
     } else {
@@ -69,7 +72,7 @@ fn message(g: &mut Generator<'_>) -> (String, u64) {
     }
 }
 
-fn sent(message: &str) -> EventPattern {
+fn send_pattern(message: &str) -> EventPattern {
     EventPattern::Send {
         message: message.into(),
         from: None,
@@ -77,7 +80,7 @@ fn sent(message: &str) -> EventPattern {
     }
 }
 
-fn received(message: &str) -> EventPattern {
+fn receive_pattern(message: &str) -> EventPattern {
     EventPattern::Receive {
         message: message.into(),
         from: None,
@@ -90,12 +93,12 @@ fn received(message: &str) -> EventPattern {
 pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
     let (event, max, target) = match g.stream.below(4) {
         0 => {
-            let (message, max) = message(g);
-            (sent(&message), max, Target::Sender)
+            let (message, max) = sample_message(g);
+            (send_pattern(&message), max, Target::Sender)
         }
         1 => {
-            let (message, max) = message(g);
-            (received(&message), max, Target::Receiver)
+            let (message, max) = sample_message(g);
+            (receive_pattern(&message), max, Target::Receiver)
         }
         2 => {
             let &(op, file, max) = g.stream.pick(&DISK_STEPS);
@@ -122,7 +125,7 @@ pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
     ];
     let unsynced = *g.stream.pick(&any);
     let down = g.duration(300, 5_000);
-    let (at, trigger) = on(g, event, max);
+    let (at, trigger) = sample_trigger(g, event, max);
     let label = g.label.clone();
     let crash = crash_of(target, after_effects, unsynced);
     g.push(at, label, trigger, crash, Some(down));
@@ -144,7 +147,7 @@ pub(super) fn fault_in_reconfig(g: &mut Generator<'_>) {
         return;
     }
     let note = (*g.stream.pick(&RECONFIG_NOTES)).into();
-    let (at, trigger) = on(g, EventPattern::Note { note, at: None }, 4);
+    let (at, trigger) = sample_trigger(g, EventPattern::Note { note, at: None }, 4);
     let target = match g.stream.per_mille(500) {
         true => Target::Sender,
         false => Target::Leader,
@@ -167,7 +170,7 @@ pub(super) fn cut_in_sync(g: &mut Generator<'_>) {
         return;
     }
     let message = *g.stream.pick(&SYNC_MESSAGES);
-    let (at, trigger) = on(g, sent(message), 4);
+    let (at, trigger) = sample_trigger(g, send_pattern(message), 4);
     let (sender, receiver) = (Target::Sender, Target::Receiver);
     let lasts = g.any_duration();
     let (action, lasts) = match g.stream.below(5) {
@@ -244,7 +247,7 @@ pub(super) fn cut_in_rare_sync(g: &mut Generator<'_>) {
         .stream
         .pick(&[("PROPOSAL", 6), ("NEWLEADER", 1), ("UPTODATE", 1)]);
     let during_sync = Trigger::On {
-        event: sent(message),
+        event: send_pattern(message),
         nth: 1 + g.stream.below(max) as u32,
         not_before: Time(at),
         after: Some(label),
@@ -271,7 +274,7 @@ pub(super) fn pause_in_sync(g: &mut Generator<'_>) {
         return;
     }
     let message = *g.stream.pick(&SYNC_MESSAGES);
-    let (at, trigger) = on(g, received(message), 4);
+    let (at, trigger) = sample_trigger(g, receive_pattern(message), 4);
     let target = if g.stream.per_mille(700) {
         Target::Receiver
     } else {
@@ -286,7 +289,7 @@ pub(super) fn pause_in_sync(g: &mut Generator<'_>) {
 pub(super) fn disk_error_in_sync(g: &mut Generator<'_>) {
     let &(op, file, max) = g.stream.pick(&DISK_STEPS);
     let (op, file) = (op.into(), Some(file.into()));
-    let (at, trigger) = on(g, EventPattern::Disk { op, file, at: None }, max);
+    let (at, trigger) = sample_trigger(g, EventPattern::Disk { op, file, at: None }, max);
     let target = Target::Sender;
     let lasts = g.any_duration();
     let slow = g.duration(20, 800);

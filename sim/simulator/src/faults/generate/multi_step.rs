@@ -18,8 +18,8 @@ fn followers(from: u8, to: u8) -> Target {
     Target::Several((from..=to).map(Target::Follower).collect())
 }
 
-/// Returns a trigger for the client's `nth` watch notification, counting from the time `at` and
-/// from the fault labeled `after`.
+/// Returns a trigger for the client's `nth` watch notification. Counting starts at the time `at`,
+/// but not before the fault labeled `after` has fired.
 fn on_notification(client: u32, nth: u32, at: u64, after: Option<String>) -> Trigger {
     Trigger::On {
         event: EventPattern::Told {
@@ -54,8 +54,8 @@ pub(super) fn move_on_notification(g: &mut Generator<'_>) {
 
 /// Isolates the leader, alone or with one client. The other servers restart or have their clocks
 /// jump, so they elect a new leader long before the old one steps down. The remaining clients are
-/// cut off until then and move to the new leader while the old one still serves. At its first
-/// notification, each moves again, possibly to the old leader.
+/// cut off during that election, and then move to the new leader while the old one still serves.
+/// Each of them moves again at its first watch notification, possibly to the old leader.
 pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     let learners = g.plan.ensemble.voters.saturating_sub(1);
     let clients = g.plan.clients;
@@ -141,24 +141,30 @@ pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
     if voters < 3 {
         return;
     }
-    let quick = voters / 2;
+    let fast_followers = voters / 2;
     let at = g.start_time();
-    let late = g.duration(300, 1_000);
+    let fsync_delay_us = g.duration(300, 1_000);
     let lasts = g.duration(4_000, 8_000);
     let slow = |target, min: u64| Action::SlowDisk {
         target,
         extra_us: (min, min * 3 / 2),
     };
-    g.inject_at(at, slow(Target::Leader, late), Some(lasts));
+    g.inject_at(at, slow(Target::Leader, fsync_delay_us), Some(lasts));
     let trigger = after(g, 0);
-    let others = followers(quick + 1, voters - 1);
-    g.then(at, "later", trigger, slow(others, late * 2), Some(lasts));
-    let mut delay_us = late;
+    let others = followers(fast_followers + 1, voters - 1);
+    g.then(
+        at,
+        "later",
+        trigger,
+        slow(others, fsync_delay_us * 2),
+        Some(lasts),
+    );
+    let mut delay_us = fsync_delay_us;
     for suffix in ["back", "back-again", "back-once-more"] {
         delay_us += g.duration(300, 1_500);
         let reset = Action::Reset {
             between: Target::Leader,
-            and: followers(1, quick),
+            and: followers(1, fast_followers),
             half_open: false,
         };
         let trigger = after(g, delay_us);
@@ -194,19 +200,19 @@ pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
 
     // With equal histories the highest ID wins, and a vote is final after 200 ms.
     let winner = Target::Follower(voters - 1);
-    let stops_us = g.stream.range((10_000, 190_000));
-    let away = 600_000 + g.duration(3_000, 5_000);
+    let pause_after_us = g.stream.range((10_000, 190_000));
+    let pause_us = 600_000 + g.duration(3_000, 5_000);
     let cut = Action::Partition {
         groups: vec![vec![winner.clone()], vec![Target::Rest]],
     };
-    then(g, "cut", stops_us, cut, Some(away - 1_000));
+    then(g, "cut", pause_after_us, cut, Some(pause_us - 1_000));
     let pause = Action::Pause { target: winner };
-    then(g, "stops", stops_us, pause, Some(away));
+    then(g, "stops", pause_after_us, pause, Some(pause_us));
 
     let (delay_us, down) = (200_000 + g.duration(500, 2_000), g.duration(100, 500));
     then(g, "others-anew", delay_us, crash(), Some(down));
 
-    let delay_us = stops_us + away + g.duration(100, 1_000);
+    let delay_us = pause_after_us + pause_us + g.duration(100, 1_000);
     then(g, "lost", delay_us, reset(), None);
     let down = g.duration(2_000, 5_000);
     then(g, "others-gone", delay_us + 1_000, crash(), Some(down));

@@ -11,19 +11,21 @@ use crate::plan::{Action, ProgramFault};
 pub(super) const KINDS: &[Template] = &[
     timed("program-crash", 600, 400, crash),
     timed("program-pause", 700, 450, |g| {
-        lasting(g, ProgramFault::Pause)
+        inject_lasting(g, ProgramFault::Pause)
     }),
-    timed("program-cut", 700, 450, |g| lasting(g, ProgramFault::Cut)),
+    timed("program-cut", 700, 450, |g| {
+        inject_lasting(g, ProgramFault::Cut)
+    }),
     timed("program-reset", 600, 450, |g| {
-        instantaneous(g, ProgramFault::Reset)
+        inject_instantaneous(g, ProgramFault::Reset)
     }),
     timed("program-delay", 450, 250, delay),
     timed("program-stall", 450, 300, |g| {
-        lasting(g, ProgramFault::Stall)
+        inject_lasting(g, ProgramFault::Stall)
     }),
     timed("program-clock-jump", 400, 200, clock_jump),
     timed("program-expire", 350, 200, |g| {
-        instantaneous(g, ProgramFault::Expire)
+        inject_instantaneous(g, ProgramFault::Expire)
     }),
 ];
 
@@ -36,13 +38,14 @@ fn inject(g: &mut Generator<'_>, fault: ProgramFault, lasts_us: Option<u64>) {
     g.inject(Action::Program { programs, fault }, lasts_us);
 }
 
-fn instantaneous(g: &mut Generator<'_>, fault: ProgramFault) {
+fn inject_instantaneous(g: &mut Generator<'_>, fault: ProgramFault) {
     inject(g, fault, None);
 }
 
-/// Adds a fault that is shorter than, close to, or longer than the session timeout. The program's
-/// timeout is unknown, so this covers both the scenario's and the longest that servers grant.
-fn lasting(g: &mut Generator<'_>, fault: ProgramFault) {
+/// Adds a fault that is shorter than, close to, or longer than the session timeout. The program may
+/// not use the scenario's timeout, so some faults also outlast the longest one that servers grant
+/// (20 ticks).
+fn inject_lasting(g: &mut Generator<'_>, fault: ProgramFault) {
     let lasts = match g.stream.below(5) {
         0 => g.short_duration(),
         1 => near_session_timeout(g),

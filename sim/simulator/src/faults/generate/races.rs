@@ -6,7 +6,7 @@ use super::{Generator, crash_of};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
-fn note(note: &str) -> EventPattern {
+fn note_pattern(note: &str) -> EventPattern {
     EventPattern::Note {
         note: note.into(),
         at: None,
@@ -81,7 +81,7 @@ pub(super) fn reconnect_during_expiry(g: &mut Generator<'_>) {
         false => Action::ClientCut { clients },
     };
     let at = g.inject(silence, Some(silent));
-    let trigger = after_first_step(g, at, note("session-expiring"), 1);
+    let trigger = after_first_step(g, at, note_pattern("session-expiring"), 1);
     let (min, lasts) = (g.duration(500, 2_000), g.duration(2_000, 5_000));
     let slow = match g.stream.per_mille(700) || g.servers() < 2 {
         true => Action::SlowDisk {
@@ -158,7 +158,7 @@ pub(super) fn cut_after_snapshot(g: &mut Generator<'_>) {
     };
     let label = g.label.clone();
     g.push(at, label, trigger, reset, None);
-    let trigger = after_first_step(g, at, note("learner-up-to-date"), 1);
+    let trigger = after_first_step(g, at, note_pattern("learner-up-to-date"), 1);
     let crash = crash_of(Target::Receiver, 0, Unsynced::Drawn);
     let down = g.short_duration();
     g.then(at, "down", trigger, crash, Some(down));

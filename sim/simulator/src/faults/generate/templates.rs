@@ -18,6 +18,7 @@ pub(super) struct Template {
     pub(super) generate: fn(&mut Generator<'_>),
 }
 
+/// Creates the template of a fault that fires at a random time. Both probabilities are per 1,000.
 pub(super) const fn timed(
     name: &'static str,
     in_seed: u32,
@@ -33,6 +34,7 @@ pub(super) const fn timed(
     }
 }
 
+/// Creates the template of an event-triggered fault. Both probabilities are per 1,000.
 const fn on_event(
     name: &'static str,
     in_seed: u32,
@@ -116,14 +118,18 @@ fn downtime(g: &mut Generator<'_>) -> Option<u64> {
 fn crash(g: &mut Generator<'_>, unsynced: Unsynced) {
     // Favor the leader, because the main purpose of a crash is to cause an election.
     let leader = g.stream.per_mille(450);
-    let target = if leader { Target::Leader } else { g.server() };
+    let target = if leader {
+        Target::Leader
+    } else {
+        g.random_server()
+    };
     let lasts = downtime(g);
     g.inject(crash_of(target, 0, unsynced), lasts);
 }
 
 /// Crashes a server, then crashes it again during recovery, which must be restartable at any point.
 fn crash_in_recovery(g: &mut Generator<'_>) {
-    let (server, down) = (g.server_id(), g.duration(200, 2_000));
+    let (server, down) = (g.random_server_id(), g.duration(200, 2_000));
     let crash = crash_of(Target::Server(server), 0, Unsynced::Drawn);
     let at = g.inject(crash, Some(down));
     let ops = ["read", "list"];
@@ -171,7 +177,7 @@ fn rolling_restart(g: &mut Generator<'_>) {
 }
 
 fn pause(g: &mut Generator<'_>) {
-    let (target, lasts) = (g.server(), g.any_duration());
+    let (target, lasts) = (g.random_server(), g.any_duration());
     g.inject(Action::Pause { target }, Some(lasts));
 }
 
@@ -232,7 +238,7 @@ fn one_way(g: &mut Generator<'_>) {
 
 /// Samples the ends of links, or returns `None` if there is only one server.
 fn link_ends(g: &mut Generator<'_>) -> Option<(Target, Target)> {
-    (g.servers() > 1).then(|| g.ends())
+    (g.servers() > 1).then(|| g.random_link_ends())
 }
 
 fn flap(g: &mut Generator<'_>) {
@@ -299,7 +305,8 @@ fn bandwidth(g: &mut Generator<'_>) {
     g.inject(action, Some(lasts));
 }
 
-/// Lasts for the whole burst, so that it overlaps the elections that other faults cause.
+/// Drops and duplicates election messages for the whole burst, so that the loss overlaps the
+/// elections that other faults cause.
 fn election_loss(g: &mut Generator<'_>) {
     let action = Action::ElectionLoss {
         lost_per_mille: g.stream.range((100, 600)) as u32,
@@ -310,7 +317,7 @@ fn election_loss(g: &mut Generator<'_>) {
 }
 
 fn slow_disk(g: &mut Generator<'_>) {
-    let target = g.server();
+    let target = g.random_server();
     let min = g.stream.below(5_000);
     let extra_us = (min, min + g.duration(10, 400));
     let lasts = g.duration(1_000, 6_000);
@@ -318,17 +325,17 @@ fn slow_disk(g: &mut Generator<'_>) {
 }
 
 fn fsync_error(g: &mut Generator<'_>) {
-    let target = g.server();
+    let target = g.random_server();
     g.inject(Action::FsyncError { target }, None);
 }
 
 fn disk_error_once(g: &mut Generator<'_>) {
-    let target = g.server();
+    let target = g.random_server();
     g.inject(Action::DiskErrorOnce { target }, None);
 }
 
 fn disk_full(g: &mut Generator<'_>) {
-    let (target, lasts) = (g.server(), g.duration(500, 4_000));
+    let (target, lasts) = (g.random_server(), g.duration(500, 4_000));
     g.inject(Action::DiskFull { target }, Some(lasts));
 }
 
@@ -341,7 +348,7 @@ fn wipe(g: &mut Generator<'_>) {
     if !may_be_damaged(g) {
         return;
     }
-    let (target, down) = (g.server(), g.short_duration());
+    let (target, down) = (g.random_server(), g.short_duration());
     g.inject(Action::Wipe { target }, Some(down));
 }
 
@@ -351,7 +358,7 @@ fn bit_rot(g: &mut Generator<'_>) {
     if !may_be_damaged(g) {
         return;
     }
-    let server = Target::Server(g.server_id());
+    let server = Target::Server(g.random_server_id());
     let down = g.duration(1_500, 3_000);
     let crash = crash_of(server.clone(), 0, Unsynced::Drawn);
     let at = g.start_time();
@@ -384,11 +391,12 @@ fn bit_rot(g: &mut Generator<'_>) {
     g.then(at + delay_us, "replaced", after(delay_us), wipe, Some(down));
 }
 
+/// Crashes a server and corrupts one disk read during its recovery.
 fn bad_read(g: &mut Generator<'_>) {
     if !may_be_damaged(g) {
         return;
     }
-    let server = Target::Server(g.server_id());
+    let server = Target::Server(g.random_server_id());
     let down = g.duration(600, 2_000);
     let crash = crash_of(server.clone(), 0, Unsynced::Drawn);
     let at = g.start_time();
@@ -411,7 +419,7 @@ fn bad_read(g: &mut Generator<'_>) {
 
 /// Moves a clock ahead slightly, like an NTP step, or far enough to expire every timeout.
 fn clock_jump(g: &mut Generator<'_>) {
-    let target = g.server();
+    let target = g.random_server();
     let by_us = if g.stream.per_mille(600) {
         g.duration(20, 2_000)
     } else {
@@ -421,7 +429,7 @@ fn clock_jump(g: &mut Generator<'_>) {
 }
 
 fn clock_drift(g: &mut Generator<'_>) {
-    let target = g.server();
+    let target = g.random_server();
     let drift = g.stream.range((500, 200_000)) as i32;
     let ppm = if g.stream.per_mille(500) {
         drift
@@ -433,7 +441,7 @@ fn clock_drift(g: &mut Generator<'_>) {
 }
 
 fn slow_stage(g: &mut Generator<'_>) {
-    let target = g.server();
+    let target = g.random_server();
     let stage = (*g.stream.pick(&["prepare", "apply", "apply", "snapshot"])).into();
     let min = g.stream.below(2_000);
     let extra_us = (min, min + g.duration(4, 200));
@@ -450,7 +458,11 @@ fn slow_stage(g: &mut Generator<'_>) {
 /// before or after it completes a snapshot, and recovers from its files.
 fn fuzzy_snapshot(g: &mut Generator<'_>) {
     let everywhere = g.stream.per_mille(700);
-    let target = if everywhere { Target::All } else { g.server() };
+    let target = if everywhere {
+        Target::All
+    } else {
+        g.random_server()
+    };
     // Include short delays: with few concurrent changes, a later change cannot mask a missed one.
     let min = g.duration(1, 60);
     let extra_us = (min, min + g.duration(1, 200));
@@ -513,13 +525,14 @@ fn late_joiner(g: &mut Generator<'_>) {
     g.then(at + delay_us, "lag", trigger, slow, Some(lasts));
 }
 
-/// Stalls the link between a server and the leader for less than syncLimit. Meanwhile, clients move
-/// to that server, which lags what they have seen, or leave it while their requests are stalled.
+/// Stalls the link between a server and the leader for less than syncLimit. Meanwhile, clients
+/// move. A client that moves to that server has seen newer state than the server has. A client that
+/// moves away leaves stalled requests behind.
 fn move_around_stall(g: &mut Generator<'_>) {
     if g.servers() < 2 || g.plan.clients == 0 {
         return;
     }
-    let server = Target::Server(g.server_id());
+    let server = Target::Server(g.random_server_id());
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
     let lasts = g.duration(300, limit * 3 / 4);
     let stall = Action::Stall {

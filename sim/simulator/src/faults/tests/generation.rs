@@ -1,3 +1,5 @@
+//! Tests of random fault generation.
+
 use super::*;
 use crate::plan::Trigger;
 
@@ -5,7 +7,7 @@ fn standard(seed: u64) -> Vec<Fault> {
     draw_faults(seed, "standard", &plan(5, 0, 5, Vec::new()))
 }
 
-/// Returns the earliest time at which a fault can fire, according to the plan.
+/// Returns the earliest time at which a fault can fire according to the plan, in microseconds.
 fn start_time(fault: &Fault, all: &[Fault]) -> u64 {
     match &fault.trigger {
         Trigger::At(at) => at.0,
@@ -47,7 +49,7 @@ fn every_kind_occurs_in_a_hundred_seeds() {
 }
 
 #[test]
-fn a_standard_run_has_some_faults_and_several_reasons_to_elect() {
+fn a_standard_run_has_a_moderate_number_of_faults_and_failovers() {
     let mut counts = Vec::new();
     let mut leaderless = Vec::new();
     for seed in 1..=200 {
@@ -89,15 +91,15 @@ fn much_of_a_standard_run_is_fault_free() {
     let mut calm = Vec::new();
     for seed in 1..=100 {
         let faults = standard(seed);
-        let mut troubled = [false; 600];
+        let mut has_fault = [false; 600];
         for fault in faults.iter().filter(|f| is_timed(f)) {
             let from = start_time(fault, &faults) / 100_000;
             let to = from + fault.lasts_us.unwrap_or(1_000_000) / 100_000;
             for tenth in from..=to.min(599) {
-                troubled[tenth as usize] = true;
+                has_fault[tenth as usize] = true;
             }
         }
-        calm.push(troubled.iter().filter(|t| !**t).count() as u64);
+        calm.push(has_fault.iter().filter(|t| !**t).count() as u64);
     }
     let min = *calm.iter().min().unwrap();
     let median = median(calm);
@@ -117,12 +119,12 @@ fn generated_faults_are_valid_sorted_and_uniquely_labeled() {
                     let mut plan = plan(voters, observers, clients, Vec::new());
                     plan.faults = draw_faults(seed, profile, &plan);
                     assert_eq!(validate(&plan), Ok(()), "{profile}, {voters}+{observers}");
-                    let moments: Vec<u64> = plan
+                    let start_times: Vec<u64> = plan
                         .faults
                         .iter()
                         .map(|f| start_time(f, &plan.faults))
                         .collect();
-                    assert!(moments.is_sorted());
+                    assert!(start_times.is_sorted());
                     assert!(
                         plan.faults
                             .iter()
@@ -154,7 +156,7 @@ fn faults_are_deterministic_and_vary_by_seed() {
 }
 
 #[test]
-fn each_seed_leaves_kinds_out() {
+fn each_seed_disables_some_fault_kinds() {
     let all = FAULT_KINDS.len();
     for seed in 1..=50 {
         let kinds: BTreeSet<&str> = standard(seed).iter().map(Fault::kind).collect();
@@ -179,7 +181,7 @@ fn a_run_ten_times_as_long_has_ten_times_the_faults() {
 }
 
 #[test]
-fn swarm_is_stronger_and_fires_on_events() {
+fn swarm_has_more_faults_and_more_event_triggers() {
     let plan = plan(5, 0, 5, Vec::new());
     let count = |profile, of: fn(&Fault) -> bool| -> usize {
         (1..=100)

@@ -1,10 +1,12 @@
+//! Tests of how symbolic targets resolve to servers and clients.
+
 use super::*;
 
 fn nemesis_of(action: Action) -> Nemesis {
     Nemesis::new(&plan(5, 2, 4, vec![fault("f", at_ms(1), action)]), 7)
 }
 
-fn resolve(target: &Target, view: &Painted) -> Vec<u8> {
+fn resolve(target: &Target, view: &FakeView) -> Vec<u8> {
     let mut nemesis = nemesis_of(Action::Mark);
     let servers = nemesis.resolve(0, target, view, Ends::default());
     servers.into_iter().map(|s| s.0).collect()
@@ -12,7 +14,7 @@ fn resolve(target: &Target, view: &Painted) -> Vec<u8> {
 
 #[test]
 fn targets_resolve_by_current_role() {
-    let mut view = Painted::new(5, 2);
+    let mut view = FakeView::new(5, 2);
     view.leader = Some(ServerId(3));
     view.synchronizing = vec![ServerId(5)];
     assert_eq!(resolve(&Target::Leader, &view), [3]);
@@ -37,7 +39,7 @@ fn targets_resolve_by_current_role() {
 
 #[test]
 fn the_majority_includes_the_leader_and_the_minority_is_the_rest() {
-    let mut view = Painted::new(5, 2);
+    let mut view = FakeView::new(5, 2);
     view.leader = Some(ServerId(4));
     view.down = [ServerId(1), ServerId(2)].into();
     let majority = resolve(&Target::Majority, &view);
@@ -54,7 +56,7 @@ fn the_majority_includes_the_leader_and_the_minority_is_the_rest() {
 
 #[test]
 fn random_targets_are_up_unless_the_fault_starts_them() {
-    let mut view = Painted::new(5, 0);
+    let mut view = FakeView::new(5, 0);
     view.down = [2, 3].map(ServerId).into();
     for seed in 0..20 {
         let all = |action| Nemesis::new(&plan(5, 0, 0, vec![fault("f", at_ms(1), action)]), seed);
@@ -76,7 +78,7 @@ fn random_targets_are_up_unless_the_fault_starts_them() {
 
 #[test]
 fn partition_groups_are_disjoint_and_rest_selects_the_others() {
-    let view = Painted::new(5, 2);
+    let view = FakeView::new(5, 2);
     for seed in 0..50 {
         let mut nemesis = Nemesis::new(
             &plan(5, 2, 0, vec![fault("f", at_ms(1), Action::Mark)]),
@@ -109,7 +111,7 @@ fn partition_groups_are_disjoint_and_rest_selects_the_others() {
 
 #[test]
 fn the_ends_of_a_link_are_distinct() {
-    let view = Painted::new(3, 0);
+    let view = FakeView::new(3, 0);
     for seed in 0..50 {
         let mut nemesis = Nemesis::new(
             &plan(3, 0, 0, vec![fault("f", at_ms(1), Action::Mark)]),
@@ -148,7 +150,7 @@ fn client_faults_default_to_one_client_and_moves_to_all() {
 /// Shrinking depends on this property.
 #[test]
 fn removing_a_fault_does_not_affect_the_others() {
-    let view = Painted::new(5, 2);
+    let view = FakeView::new(5, 2);
     let names = ["a", "b", "c", "d"];
     let faults = |left_out: Option<&str>| -> Vec<Fault> {
         let kept = names.iter().filter(|name| Some(**name) != left_out);

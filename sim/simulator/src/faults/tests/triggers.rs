@@ -1,3 +1,5 @@
+//! Tests of when faults and scripted operations fire.
+
 use super::*;
 
 fn sent(at_ms: u64, message: &'static str, from: u8, to: u8) -> ProtocolEvent<'static> {
@@ -33,7 +35,7 @@ fn a_fault_fires_at_its_nth_event_and_is_disarmed() {
         unsynced: Default::default(),
     };
     let mut nemesis = nemesis(vec![fault("crash", on(newleader, 2), crash)]);
-    let view = Painted::new(3, 0);
+    let view = FakeView::new(3, 0);
     assert!(nemesis.has_event_triggers() && nemesis.timed().is_empty());
     assert_eq!(nemesis.untriggered(), ["crash"]);
 
@@ -41,25 +43,25 @@ fn a_fault_fires_at_its_nth_event_and_is_disarmed() {
         nemesis
             .observe(&sent(1, "NEWLEADER", 1, 2), &view)
             .is_empty(),
-        "the first"
+        "the first match does not fire"
     );
     assert!(
         nemesis
             .observe(&sent(2, "NEWLEADER", 2, 3), &view)
             .is_empty(),
-        "not the leader's"
+        "the sender is not the leader"
     );
     assert!(
         nemesis
             .observe(&sent(3, "UPTODATE", 1, 3), &view)
             .is_empty(),
-        "another message"
+        "the message type differs"
     );
     assert!(
         nemesis
             .observe(&received(3, "NEWLEADER", 1, 3), &view)
             .is_empty(),
-        "not sent"
+        "a receive does not match a send pattern"
     );
     let event = sent(4, "NEWLEADER", 1, 3);
     assert_eq!(nemesis.observe(&event, &view), [0]);
@@ -77,7 +79,7 @@ fn a_fault_fires_at_its_nth_event_and_is_disarmed() {
 }
 
 #[test]
-fn a_script_of_several_steps_counts_from_the_step_before() {
+fn a_dependent_trigger_is_armed_when_its_predecessor_fires() {
     let uptodate = EventPattern::Receive {
         message: "UPTODATE".into(),
         from: None,
@@ -99,7 +101,7 @@ fn a_script_of_several_steps_counts_from_the_step_before() {
         fault("synced", synced, Action::Mark),
         fault("pause", later, Action::Pause { target: all() }),
     ]);
-    let view = Painted::new(3, 0);
+    let view = FakeView::new(3, 0);
     assert_eq!(nemesis.timed(), [(Time::from_ms(8), 0)]);
     assert!(
         !nemesis.has_event_triggers(),
@@ -132,7 +134,7 @@ fn a_script_of_several_steps_counts_from_the_step_before() {
 }
 
 #[test]
-fn every_class_of_event_finds_its_pattern() {
+fn every_event_type_matches_its_pattern() {
     let file = zab::FileName::CurrentEpoch;
     let log = zab::FileName::Log {
         generation: 2,
@@ -165,7 +167,7 @@ fn every_class_of_event_finds_its_pattern() {
         .zip(patterns)
         .map(|(i, pattern)| fault(&format!("f{i}"), on(pattern, 1), Action::Mark));
     let mut nemesis = nemesis(faults.collect());
-    let view = Painted::new(3, 0);
+    let view = FakeView::new(3, 0);
     let mut observe = |server: u8, kind: EventKind<'_>| {
         let event = ProtocolEvent {
             at: Time::ZERO,
@@ -179,7 +181,7 @@ fn every_class_of_event_finds_its_pattern() {
         op: "replace",
         file: Some(&file),
     };
-    assert_eq!(observe(1, replace), [0; 0], "the leader's");
+    assert_eq!(observe(1, replace), [0; 0], "the leader is not a follower");
     assert_eq!(observe(2, replace), [0]);
     let append = EventKind::Disk {
         op: "append",

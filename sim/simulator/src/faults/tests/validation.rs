@@ -1,15 +1,21 @@
+//! Tests of the errors for invalid plans.
+
 use super::*;
 
 fn error_of(faults: Vec<Fault>) -> String {
-    validate(&plan(3, 1, 2, faults)).expect_err("it is not valid")
+    validate(&plan(3, 1, 2, faults)).expect_err("the plan is invalid")
 }
 
 /// A scenario parser needs the entry and part in order to point at the error's location.
 #[test]
 fn an_error_identifies_the_invalid_part() {
-    let blamed = |plan: &Plan| validate_entries(plan).expect_err("it is not valid").entry;
+    let invalid_entry = |plan: &Plan| {
+        validate_entries(plan)
+            .expect_err("the plan is invalid")
+            .entry
+    };
     let fine = || fault("fine", at_ms(1), Action::Mark);
-    let second = |second: Fault| blamed(&plan(3, 1, 2, vec![fine(), second]));
+    let second = |second: Fault| invalid_entry(&plan(3, 1, 2, vec![fine(), second]));
     let pause_unknown = || pause(Target::Server(ServerId(9)));
     let of_second = |part| Some(PlanEntry::Fault(1, part));
 
@@ -45,14 +51,14 @@ fn an_error_identifies_the_invalid_part() {
     let with_op = |op| {
         let mut plan = plan(3, 1, 2, vec![fine()]);
         plan.ops.push(op);
-        blamed(&plan)
+        invalid_entry(&plan)
     };
     let of_op = |part| Some(PlanEntry::Op(0, part));
     assert_eq!(with_op(op(3, at_ms(1))), of_op(Part::Client));
     let never = Trigger::At(Time(u64::MAX));
     assert_eq!(with_op(op(1, never)), of_op(Part::Trigger));
 
-    assert_eq!(blamed(&plan(0, 0, 2, vec![fine()])), None);
+    assert_eq!(invalid_entry(&plan(0, 0, 2, vec![fine()])), None);
 }
 
 fn pause(target: Target) -> Action {
@@ -60,7 +66,7 @@ fn pause(target: Target) -> Action {
 }
 
 #[track_caller]
-fn refused(action: Action, why: &str) {
+fn assert_rejected(action: Action, why: &str) {
     assert_eq!(
         error_of(vec![fault("f", at_ms(1), action)]),
         format!("fault `f`: {why}")
@@ -69,31 +75,31 @@ fn refused(action: Action, why: &str) {
 
 #[test]
 fn unknown_servers_are_rejected() {
-    refused(
+    assert_rejected(
         pause(Target::Server(ServerId(9))),
         "s9 does not exist; the servers are s1 to s4",
     );
-    refused(
+    assert_rejected(
         pause(Target::Server(ServerId(0))),
         "s0 does not exist; the servers are s1 to s4",
     );
-    refused(
+    assert_rejected(
         pause(Target::Follower(3)),
         "follower 3 does not exist; the followers are numbered 1 to 2",
     );
-    refused(
+    assert_rejected(
         pause(Target::Observer(2)),
         "observer 2 does not exist; the observers are numbered 1 to 1",
     );
-    refused(
+    assert_rejected(
         pause(Target::Random(5)),
         "invalid target random-5: the ensemble has 4 servers",
     );
-    refused(
+    assert_rejected(
         pause(Target::Several(vec![])),
         "the list of targets is empty",
     );
-    refused(
+    assert_rejected(
         pause(Target::Several(vec![Target::Leader, Target::Random(0)])),
         "invalid target random-0: the ensemble has 4 servers",
     );
@@ -101,11 +107,11 @@ fn unknown_servers_are_rejected() {
 
 #[test]
 fn targets_without_their_context_are_rejected() {
-    refused(
+    assert_rejected(
         pause(Target::Sender),
         "`sender` is valid only in the action of a fault that an event triggers",
     );
-    refused(
+    assert_rejected(
         pause(Target::Rest),
         "`rest` is valid only as a group of a partition or as one end of a link",
     );
@@ -172,7 +178,7 @@ fn unknown_names_are_rejected() {
         stage: "commit".into(),
         extra_us: (1, 2),
     };
-    refused(
+    assert_rejected(
         slow,
         "unknown stage `commit`\nhint: use one of prepare, apply, snapshot",
     );
@@ -182,23 +188,23 @@ fn unknown_names_are_rejected() {
 fn empty_groups_and_ranges_are_rejected() {
     let partition = |groups| Action::Partition { groups };
     let (leader, rest) = (|| vec![Target::Leader], || vec![Target::Rest]);
-    refused(
+    assert_rejected(
         partition(vec![leader()]),
         "a partition needs at least 2 groups, but this one has 1",
     );
-    refused(
+    assert_rejected(
         partition(vec![leader(), vec![]]),
         "group 2 of the partition is empty",
     );
-    refused(
+    assert_rejected(
         partition(vec![rest(), rest()]),
         "only one group of a partition can be `rest`",
     );
-    refused(
+    assert_rejected(
         partition(vec![vec![Target::Random(3)], vec![Target::Random(2)]]),
         "the partition selects 5 random servers, but the ensemble has 4",
     );
-    refused(
+    assert_rejected(
         partition(vec![leader(), vec![Target::Server(ServerId(7))]]),
         "group 2 of the partition: s7 does not exist; the servers are s1 to s4",
     );
@@ -207,7 +213,7 @@ fn empty_groups_and_ranges_are_rejected() {
         and: Target::Rest,
         extra_us: (5, 4),
     };
-    refused(
+    assert_rejected(
         delay,
         "delay: the minimum (5 µs) exceeds the maximum (4 µs)",
     );
@@ -216,13 +222,13 @@ fn empty_groups_and_ranges_are_rejected() {
 #[test]
 fn invalid_clients_labels_times_and_counts_are_rejected() {
     let cut = |clients| Action::ClientCut { clients };
-    refused(
+    assert_rejected(
         cut(vec![1, 3]),
         "client 3 does not exist; the clients are 1 to 2",
     );
-    let lonely = plan(3, 0, 0, vec![fault("f", at_ms(1), cut(vec![]))]);
+    let no_clients = plan(3, 0, 0, vec![fault("f", at_ms(1), cut(vec![]))]);
     assert_eq!(
-        validate(&lonely),
+        validate(&no_clients),
         Err("fault `f`: there are no clients".into())
     );
 
@@ -239,11 +245,11 @@ fn invalid_clients_labels_times_and_counts_are_rejected() {
         error_of(vec![fault("f", after("g"), Action::Mark)]),
         "fault `f`: no fault has the label `g`\nhint: the labels are f"
     );
-    let circle = vec![
+    let cycle = vec![
         fault("f", after("g"), Action::Mark),
         fault("g", after("f"), Action::Mark),
     ];
-    assert_eq!(error_of(circle), "fault `f` waits for itself");
+    assert_eq!(error_of(cycle), "fault `f` waits for itself");
     assert_eq!(
         error_of(vec![fault("f", at_ms(60_001), Action::Mark)]),
         "fault `f`: it is scheduled at 60.001s, but fault injection ends at 60.000s\n\
@@ -268,7 +274,7 @@ fn invalid_ensembles_are_rejected() {
         let mut plan = plan(3, 1, 2, Vec::new());
         assert_eq!(validate(&plan), Ok(()));
         change(&mut plan);
-        validate(&plan).expect_err("it is not valid")
+        validate(&plan).expect_err("the plan is invalid")
     };
     let no_voters = error_of(|p| p.ensemble.voters = 0);
     assert_eq!(

@@ -97,15 +97,15 @@ fn check_groups(ensemble: &Ensemble) -> CheckResult {
 
 /// Rejects settings with which no run could work. The scenario parser enforces tighter bounds.
 pub(super) fn check_settings(plan: &Plan) -> CheckResult {
-    let mut plain = Plan::of(plan.ensemble.voters, plan.clients);
+    let mut defaults = Plan::of(plan.ensemble.voters, plan.clients);
     let mut given = Plan {
         ensemble: plan.ensemble.clone(),
         climate: plan.climate.clone(),
-        ..plain.clone()
+        ..defaults.clone()
     };
     for setting in SETTINGS.iter().chain(ENVIRONMENT) {
         let key = setting.key;
-        let is_zero = match ((setting.of)(&mut given), (setting.of)(&mut plain)) {
+        let is_zero = match ((setting.of)(&mut given), (setting.of)(&mut defaults)) {
             (Field::Range(ends), _) => check_range(&format!("`{key}`"), *ends).map(|()| false)?,
             (Field::Millis(ms), Field::Millis(default)) => *ms == 0 && *default > 0,
             (Field::Number(number, bounds), _) => number.get() == 0 && *bounds.start() > 0,

@@ -1,9 +1,9 @@
 //! The life cycle of external connections.
 //!
-//! A connection's owner is unknown until its first frame names a session. Until then it belongs to
-//! a client without a session, and it moves to the session's client if there is one. Frames that a
-//! client pipelines after `Connect` are held until the response arrives, because servers accept
-//! nothing earlier.
+//! A connection's owner is unknown until its first frame names a session. The connection therefore
+//! starts with a placeholder client, and moves to an existing client if it resumes that client's
+//! session. Frames that a client pipelines after `Connect` are held until the response arrives,
+//! because servers accept nothing earlier.
 //!
 //! Requests get new xids that increase across connections. Client libraries restart at 1 on each
 //! connection, so the log could not otherwise distinguish the requests of a session.
@@ -22,6 +22,7 @@ use zabsim_types::{
 };
 
 impl Simulator {
+    /// Opens a connection to `server`, for a reused client without a session or for a new client.
     pub(super) fn open_external(&mut self, server: ServerId, program: Option<ProgramId>) {
         let clients = &self.clients;
         let is_owned = |client: &usize| {
@@ -38,7 +39,7 @@ impl Simulator {
             Some(client) => {
                 // The reused client may predate an active fault.
                 if program.is_none() {
-                    self.hamper_newcomer(client);
+                    self.disrupt_new_client(client);
                 }
                 client
             }
@@ -64,6 +65,7 @@ impl Simulator {
         external.connections.insert(id, connection);
     }
 
+    /// Adds an external client, applies the active faults to it, and returns its index.
     fn new_external_client(&mut self, program: Option<ProgramId>) -> usize {
         let client = self.new_client();
         self.clients[client].external = Some(Box::new(ExternalClient::new(program)));
@@ -77,7 +79,7 @@ impl Simulator {
         self.nemesis.add_client();
         match program {
             Some(program) => self.impair_new_client(program, client),
-            None => self.hamper_newcomer(client),
+            None => self.disrupt_new_client(client),
         }
         client
     }
@@ -156,6 +158,8 @@ impl Simulator {
         self.send_external(id, ClientFrame::Connect(request));
     }
 
+    /// Forwards a frame other than `Connect` to the server, and remembers that it awaits a
+    /// response.
     fn pass_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
         let connection = &self.external_mut().connections[&id];
         let (client, is_attached) = (connection.client, connection.state == State::Attached);
@@ -317,7 +321,7 @@ impl Simulator {
 
     /// Removes a connection that is closed at the client's end.
     fn forget_external(&mut self, id: ConnectionId) {
-        self.leave_connection(id);
+        self.detach_session(id);
         let external = self.external_mut();
         let connection = external.connections.remove(&id);
         let Connection { link, client, .. } = connection.expect("the connection is open");
@@ -331,11 +335,11 @@ impl Simulator {
             self.external_mut().unused.push(client);
         }
         self.on_program_disconnected(client);
-        self.end_expiry_excuse(client);
+        self.end_early_expiry_span(client);
     }
 
     /// Detaches the session from a connection and records its in-flight requests as lost.
-    fn leave_connection(&mut self, id: ConnectionId) {
+    fn detach_session(&mut self, id: ConnectionId) {
         let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         if connection.state != State::Attached {
@@ -344,7 +348,7 @@ impl Simulator {
         connection.state = State::Left;
         let client = connection.client;
         self.lose_external_requests(id);
-        self.external_changed(client, SessionChange::Disconnected);
+        self.record_session_change(client, SessionChange::Disconnected);
         if let Some(external) = &mut self.clients[client].external {
             external.server = None;
             external.connection = None;
@@ -375,7 +379,7 @@ impl Simulator {
         }
     }
 
-    fn external_changed(&mut self, client: usize, change: SessionChange) {
+    fn record_session_change(&mut self, client: usize, change: SessionChange) {
         let session = self.clients[client].session_id();
         self.session_changed(client, session, change);
     }
@@ -387,7 +391,7 @@ impl Simulator {
         if let State::Attaching(request) = &connection.state {
             let request = request.clone();
             if let ServerFrame::Connected(reply) = &frame {
-                self.external_attached(id, &request, reply);
+                self.handle_connect_reply(id, &request, reply);
             }
             return frame;
         }
@@ -406,7 +410,7 @@ impl Simulator {
                     event: notification,
                 };
                 self.record_history(client, kind);
-                self.triggered_at_client(client, |client| crate::faults::EventKind::Notified {
+                self.fire_client_triggers(client, |client| crate::faults::EventKind::Notified {
                     client,
                 });
                 ServerFrame::Event { zxid, event }
@@ -420,7 +424,7 @@ impl Simulator {
                         zxid,
                         conn,
                     };
-                    self.external_changed(client, change);
+                    self.record_session_change(client, change);
                 }
                 frame
             }
@@ -437,6 +441,8 @@ impl Simulator {
         connection.waiting.pop_front()
     }
 
+    /// Records a response in the history and returns it with the client's own xid. `conn` numbers
+    /// the connection among those of its client.
     fn complete_external(
         &mut self,
         id: ConnectionId,
@@ -472,7 +478,7 @@ impl Simulator {
         }
         if closes && call.is_some() && result == Ok(Reply::Closed) {
             self.lose_external_requests(id);
-            self.external_changed(client, SessionChange::Closed);
+            self.record_session_change(client, SessionChange::Closed);
             self.end_external_session(client);
         }
         ServerFrame::Reply {
@@ -483,7 +489,7 @@ impl Simulator {
     }
 
     /// Handles the server's response to `Connect`.
-    fn external_attached(
+    fn handle_connect_reply(
         &mut self,
         id: ConnectionId,
         request: &ConnectRequest,
@@ -502,15 +508,15 @@ impl Simulator {
                 && request.password == known.password;
             self.set_state(id, State::Left);
             if is_owned {
-                former.into_iter().for_each(|id| self.leave_connection(id));
-                self.external_changed(client, SessionChange::Expired);
+                former.into_iter().for_each(|id| self.detach_session(id));
+                self.record_session_change(client, SessionChange::Expired);
                 self.end_external_session(client);
             }
             return;
         }
         // A client has one connection, so detach the session from the previous one if it is still
         // open.
-        former.into_iter().for_each(|id| self.leave_connection(id));
+        former.into_iter().for_each(|id| self.detach_session(id));
         let reattached = request.session != SessionId::NONE;
         self.set_state(id, State::Attached);
         let known = self.clients[client].external.as_mut();
@@ -528,8 +534,8 @@ impl Simulator {
             read_only: reply.read_only,
         };
         self.external_mut().by_session.insert(reply.session, client);
-        self.external_changed(client, change);
-        self.external_changed(client, SessionChange::WatchesNamed(Box::default()));
+        self.record_session_change(client, change);
+        self.record_session_change(client, SessionChange::WatchesNamed(Box::default()));
     }
 
     fn set_state(&mut self, id: ConnectionId, state: State) {

@@ -1,7 +1,8 @@
 //! Client faults: crashes, pauses, moves, network faults, session expiry and duplicate connections.
+//! Each handler returns a description of its effect, or `None` if it had no target.
 
 use super::super::Simulator;
-use super::targets::range;
+use super::targets::format_range;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::external::ConnectionId;
@@ -15,19 +16,19 @@ use zabsim_types::{ClientFrame, ConnectRequest, ServerId, SessionId};
 
 /// A fault on the paths between a client and the servers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::simulator) enum Hampered {
+pub(in crate::simulator) enum Disruption {
     /// No traffic passes.
     Cut,
     /// Traffic is delayed by a random amount from this range, in microseconds.
     Delayed((u64, u64)),
     /// The client gets no responses. An external client can connect, but its frames are held.
-    Unanswered,
+    Stalled,
 }
 
 impl Simulator {
     pub(super) fn kill_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.each_client(&clients, "kills", |simulator, client| {
+        self.apply_to_clients(&clients, "kills", |simulator, client| {
             match simulator.clients[client].external {
                 // The simulator cannot kill an external process, so it resets the connection.
                 Some(_) => simulator.break_external(client),
@@ -38,11 +39,11 @@ impl Simulator {
 
     pub(super) fn pause_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.each_client(&clients, "pauses", |simulator, client| {
+        self.apply_to_clients(&clients, "pauses", |simulator, client| {
             if simulator.clients[client].external.is_some() {
                 // The simulator cannot pause an external process, but a cut looks the same to the
                 // servers.
-                return simulator.disrupt_client(context.injection, client, Hampered::Cut);
+                return simulator.disrupt_client(context.injection, client, Disruption::Cut);
             }
             simulator.pause_client(client);
             simulator.undo_later(context, Undo::ResumeClient(client));
@@ -60,7 +61,7 @@ impl Simulator {
             Some(target) => Some(*self.resolve(context, target).first()?),
         };
         let to = to.map(|server| self.servers[server].id);
-        let moved = self.each_client(&clients, "moves", |simulator, client| {
+        let moved = self.apply_to_clients(&clients, "moves", |simulator, client| {
             if simulator.clients[client].external.is_some() {
                 return simulator.break_external(client);
             }
@@ -77,7 +78,7 @@ impl Simulator {
     pub(super) fn disrupt_clients(
         &mut self,
         context: FaultContext,
-        how: Hampered,
+        how: Disruption,
     ) -> Option<String> {
         let targets_all = match &self.plan.faults[context.fault].action {
             Action::ClientCut { clients }
@@ -101,21 +102,23 @@ impl Simulator {
         }
         let targets = targets.join(" and ");
         (!targets.is_empty()).then(|| match how {
-            Hampered::Cut => format!("cuts off {targets}"),
-            Hampered::Delayed(extra_us) => format!("delays {targets} by {}", range(extra_us)),
-            Hampered::Unanswered => format!("withholds responses from {targets}"),
+            Disruption::Cut => format!("cuts off {targets}"),
+            Disruption::Delayed(extra_us) => {
+                format!("delays {targets} by {}", format_range(extra_us))
+            }
+            Disruption::Stalled => format!("withholds responses from {targets}"),
         })
     }
 
     /// Applies a network fault to one client, once per injection even if the client's slot is
     /// reused.
-    fn disrupt_client(&mut self, injection: usize, client: usize, how: Hampered) {
+    fn disrupt_client(&mut self, injection: usize, client: usize, how: Disruption) {
         let disrupted = &mut self.active_faults[injection].disrupted;
         if disrupted.contains(&client) {
             return;
         }
         disrupted.push(client);
-        if how == Hampered::Unanswered
+        if how == Disruption::Stalled
             && let Some(external) = &mut self.clients[client].external
         {
             external.stalls += 1;
@@ -128,15 +131,15 @@ impl Simulator {
         for server in 0..self.servers.len() as Node {
             for (from, to) in [(node, server), (server, node)] {
                 let undo = match how {
-                    Hampered::Cut => {
+                    Disruption::Cut => {
                         self.net.block(from, to);
                         Undo::Unblock(from, to)
                     }
-                    Hampered::Delayed(extra_us) => {
+                    Disruption::Delayed(extra_us) => {
                         self.net.delay(injection as u32, from, to, extra_us);
                         continue;
                     }
-                    Hampered::Unanswered => {
+                    Disruption::Stalled => {
                         self.net.stall(from, to);
                         Undo::Unstall(from, to)
                     }
@@ -144,14 +147,14 @@ impl Simulator {
                 self.active_faults[injection].undo.push(undo);
             }
         }
-        if let Hampered::Delayed(_) = how {
+        if let Disruption::Delayed(_) = how {
             self.active_faults[injection].undo.push(Undo::ClearDelays);
         }
     }
 
     /// Whether a network fault is active on a client's slot and would affect a client that reused
     /// it.
-    pub(in crate::simulator) fn is_hampered(&self, client: usize) -> bool {
+    pub(in crate::simulator) fn is_disrupted(&self, client: usize) -> bool {
         let mut injections = self
             .active_faults
             .iter()
@@ -159,8 +162,8 @@ impl Simulator {
         injections.any(|injection| injection.disrupted.contains(&client))
     }
 
-    /// Applies the active faults on all clients to a new external client.
-    pub(in crate::simulator) fn hamper_newcomer(&mut self, client: usize) {
+    /// Applies to a new external client every active fault that targets all clients.
+    pub(in crate::simulator) fn disrupt_new_client(&mut self, client: usize) {
         for (injection, how) in self.external_mut().new_client_faults.clone() {
             self.disrupt_client(injection, client, how);
         }
@@ -198,13 +201,13 @@ impl Simulator {
         left
     }
 
-    /// Expires the sessions of the target clients. Returns `None`, so that the fault is retried,
-    /// until there is a leader and a target has a session.
+    /// Expires the sessions of the target clients. Returns `None` if there is no leader or no
+    /// target has a session, so that the fault is retried.
     pub(super) fn expire_clients(&mut self, context: FaultContext) -> Option<String> {
         self.has_leader_if_observable().then_some(())?;
         let mut clients = self.pick_clients(context);
         clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
-        self.each_client(&clients, "expires the session of", |simulator, client| {
+        self.apply_to_clients(&clients, "expires the session of", |simulator, client| {
             simulator.sessions_may_end_early();
             simulator.expire_external(simulator.clients[client].session_id());
         })
@@ -212,7 +215,7 @@ impl Simulator {
 
     pub(super) fn duplicate_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.each_client(
+        self.apply_to_clients(
             &clients,
             "duplicates the connection of",
             |simulator, client| {
@@ -248,7 +251,7 @@ impl Simulator {
 
     /// Takes over the session on the duplicate connection, like a client that assumes that its
     /// first connection is dead.
-    pub(in crate::simulator) fn attach_ghost(&mut self, client: usize, link: u32) {
+    pub(in crate::simulator) fn attach_duplicate(&mut self, client: usize, link: u32) {
         let session = &self.clients[client].session;
         let request = ConnectRequest {
             last_zxid_seen: session.last_zxid_seen(),
@@ -265,7 +268,7 @@ impl Simulator {
         self.net.send(&mut self.queue, self.now, link, node, item);
     }
 
-    pub(in crate::simulator) fn end_ghost(&mut self, link: u32) {
+    pub(in crate::simulator) fn close_duplicate(&mut self, link: u32) {
         let node = self.net.initiator(link);
         self.net.close(&mut self.queue, self.now, link, node);
     }

@@ -1,4 +1,5 @@
-//! Clock faults. A jump is permanent, and a drift ends with its fault.
+//! Clock faults. A jump is permanent, and a drift ends with its fault. Each handler returns a
+//! description of its effect, or `None` if it had no target.
 
 use super::super::Simulator;
 use super::{FaultContext, Undo};
@@ -16,7 +17,7 @@ impl Simulator {
     ) -> Option<String> {
         let servers = self.resolve(context, target);
         self.sessions_may_end_early();
-        let set = self.each(&servers, "sets the clock of", |simulator, server| {
+        let set = self.apply_to_servers(&servers, "sets the clock of", |simulator, server| {
             simulator.servers[server].clock.jump(simulator.now, by_us);
             simulator.adjust_timers(server);
         })?;
@@ -30,15 +31,16 @@ impl Simulator {
         ppm: i32,
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        let drifts = self.each(&servers, "runs the clock of", |simulator, server| {
-            let injection = context.injection as u32;
-            simulator.servers[server]
-                .clock
-                .drift(simulator.now, injection, ppm);
-            simulator.order_host(server, HostOrder::Drift { injection, ppm });
-            simulator.adjust_timers(server);
-            simulator.undo_later(context, Undo::Drift(server));
-        })?;
+        let drifts =
+            self.apply_to_servers(&servers, "runs the clock of", |simulator, server| {
+                let injection = context.injection as u32;
+                simulator.servers[server]
+                    .clock
+                    .drift(simulator.now, injection, ppm);
+                simulator.order_host(server, HostOrder::Drift { injection, ppm });
+                simulator.adjust_timers(server);
+                simulator.undo_later(context, Undo::Drift(server));
+            })?;
         let how = if ppm < 0 { "slow" } else { "fast" };
         let share = match ppm.unsigned_abs() {
             few @ 0..1_000 => format!("{few} ppm"),
@@ -47,6 +49,7 @@ impl Simulator {
         Some(format!("{drifts} {share} too {how}"))
     }
 
+    /// Reschedules a server's timers after its clock has jumped or changed its rate.
     pub(super) fn adjust_timers(&mut self, server: usize) {
         let process = &mut self.servers[server];
         for (slot, timer) in process.timers.iter_mut().enumerate() {

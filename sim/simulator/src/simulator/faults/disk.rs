@@ -1,4 +1,5 @@
-//! Disk faults, including damage, which is subject to the damage budget.
+//! Disk faults. Those that destroy durable data are subject to the damage budget. Each handler
+//! returns a description of its effect, or `None` if it had no target.
 
 use super::super::Simulator;
 use super::{FaultContext, FaultOutcome, Undo};
@@ -16,7 +17,7 @@ impl Simulator {
         extra_us: (u64, u64),
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.each(&servers, "slows the disk of", |simulator, server| {
+        self.apply_to_servers(&servers, "slows the disk of", |simulator, server| {
             let injection = context.injection as u32;
             simulator.servers[server].disk.slow(injection, extra_us);
             simulator.order_host(
@@ -30,6 +31,7 @@ impl Simulator {
         })
     }
 
+    /// Makes the next fsync of each running target fail.
     pub(super) fn fail_disk(
         &mut self,
         context: FaultContext,
@@ -41,7 +43,7 @@ impl Simulator {
             DiskFault::Persistent => "fails the next fsync of",
             DiskFault::Once => "fails a single fsync of",
         };
-        self.each(&servers, description, |simulator, server| {
+        self.apply_to_servers(&servers, description, |simulator, server| {
             simulator.servers[server].disk.fail_next_sync(fault);
             simulator.order_host(server, HostOrder::FailNextSync);
         })
@@ -49,7 +51,7 @@ impl Simulator {
 
     pub(super) fn fill_disk(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.each(&servers, "fills the disk of", |simulator, server| {
+        self.apply_to_servers(&servers, "fills the disk of", |simulator, server| {
             simulator.servers[server]
                 .disk
                 .fill(context.injection as u32);
@@ -67,21 +69,23 @@ impl Simulator {
         &mut self,
         context: FaultContext,
         target: &Target,
-        harm: Damage,
+        damage: Damage,
     ) -> Option<FaultOutcome> {
         let servers = self.resolve(context, target);
         let outcome = servers
             .iter()
-            .map(|&server| self.request_damage(context.fault, server, harm));
+            .map(|&server| self.request_damage(context.fault, server, damage));
         outcome.reduce(FaultOutcome::join)
     }
 
-    fn request_damage(&mut self, fault: usize, server: usize, harm: Damage) -> FaultOutcome {
+    /// Applies, defers or refuses damage to one server, as the backend and the damage budget
+    /// decide.
+    fn request_damage(&mut self, fault: usize, server: usize, damage: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
-        if harm == Damage::Wipe
+        if damage == Damage::Wipe
             && let Some(why) = self.backend.refuse_wipe(self, server)
         {
-            self.reached("damage-refused");
+            self.count_mark("damage-refused");
             return FaultOutcome {
                 refused: vec![format!("{id}: {why}")],
                 ..FaultOutcome::default()
@@ -90,9 +94,9 @@ impl Simulator {
         let up = self.servers[server].is_up();
         let servers = &self.servers;
         let corrupt = |id: ServerId| servers[usize::from(id.0) - 1].disk.is_corrupt();
-        match self.damage_budget.decide(fault, id, harm, up, &corrupt) {
+        match self.damage_budget.decide(fault, id, damage, up, &corrupt) {
             Decision::Refused(refusal) => {
-                self.reached("damage-refused");
+                self.count_mark("damage-refused");
                 FaultOutcome {
                     refused: vec![format!("{id}: {refusal}")],
                     ..FaultOutcome::default()
@@ -103,18 +107,19 @@ impl Simulator {
                 ..FaultOutcome::default()
             },
             Decision::Inject => {
-                self.notify_checks_of_damage(server, harm);
-                self.damage(fault, server, harm)
+                self.notify_checks_of_damage(server, damage);
+                self.apply_damage(fault, server, damage)
             }
         }
     }
 
-    fn damage(&mut self, fault: usize, server: usize, harm: Damage) -> FaultOutcome {
+    /// Applies damage that the budget has allowed.
+    fn apply_damage(&mut self, fault: usize, server: usize, damage: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
-        match harm {
+        match damage {
             Damage::Wipe => {
                 let lasts = self.plan.faults[fault].lasts_us;
-                let restart = self.restart_after(server, lasts);
+                let restart = self.downtime_us(server, lasts);
                 self.crash_server(server, Unsynced::Lost, Some(restart));
                 self.backend.wipe(self, server);
                 FaultOutcome::applied(format!("wipes the disk of {id}"))
@@ -143,19 +148,19 @@ impl Simulator {
     }
 
     /// Injects the damage that was deferred until this server crashed.
-    pub(in crate::simulator) fn harm_that_waited(&mut self, server: usize) {
+    pub(in crate::simulator) fn inject_deferred_damage(&mut self, server: usize) {
         let id = self.servers[server].id;
         if self.healed {
             return;
         }
         for fault in self.damage_budget.crashed(id) {
-            let harm = match self.plan.faults[fault].action {
+            let damage = match self.plan.faults[fault].action {
                 Action::BitRot { .. } => Damage::Rot,
                 Action::BadRead { .. } => Damage::BadRead,
                 _ => Damage::Wipe,
             };
             let line = self.records.timeline.len();
-            let outcome = self.request_damage(fault, server, harm);
+            let outcome = self.request_damage(fault, server, damage);
             self.report_outcome(fault, &outcome, line);
         }
     }

@@ -1,4 +1,4 @@
-//! Applies the faults that servers have to the hosts of programs too.
+//! Applies process, disk, clock and network faults to the hosts of programs.
 //!
 //! Targets and descriptions depend only on recorded inputs, never on the hosts themselves, so a
 //! fault has the same outcome in a replay without the programs.
@@ -16,8 +16,9 @@ use zabsim_types::ProgramId;
 use zabsim_types::text::duration;
 
 impl Simulator {
-    /// Returns the indexes of the programs that `target` selects. `all` and `rest` select those
-    /// that are not `taken`, but only if the fault names a program or there are no servers.
+    /// Returns the indexes of the programs that `target` selects. `all` and `rest` include programs
+    /// only if the fault names a program or there are no servers. They skip the programs in
+    /// `taken`.
     pub(super) fn resolve_programs(
         &mut self,
         context: FaultContext,
@@ -68,7 +69,8 @@ impl Simulator {
     ) -> Option<String> {
         let mut programs =
             self.resolve_programs(context, action.machine_target()?, &BTreeSet::new());
-        // The other faults affect the machine, which keeps its disk and clock while it is down.
+        // Only a pause or a kill needs a running process. The other faults affect the machine,
+        // which keeps its disk and clock while it is down.
         let needs_process = matches!(
             action,
             Action::Pause { .. }
@@ -89,7 +91,7 @@ impl Simulator {
             .iter()
             .map(|program| self.servers.len() + program)
             .collect();
-        let names = self.names(&hosts);
+        let names = self.host_names(&hosts);
         Some(match action {
             Action::Crash {
                 unsynced: Unsynced::Kept,
@@ -144,7 +146,7 @@ impl Simulator {
             Action::FsyncError { .. } | Action::DiskErrorOnce { .. } => HostOrder::FailNextSync,
             _ => unreachable!("{action:?} has no machine target"),
         };
-        self.order(program, order);
+        self.order_program(program, order);
         if matches!(
             order,
             HostOrder::SlowDisk { .. } | HostOrder::FillDisk { .. } | HostOrder::Drift { .. }
@@ -154,7 +156,8 @@ impl Simulator {
         }
     }
 
-    /// Crashes a host. If the fault has no duration, the host returns as soon as a server would.
+    /// Crashes a host. If the fault has no duration, the downtime is sampled from the servers'
+    /// restart delay.
     fn crash_host(&mut self, context: FaultContext, program: usize, unsynced: Unsynced) {
         self.crash_program(context, program, unsynced);
         if self.plan.faults[context.fault].lasts_us.is_none() {
@@ -171,7 +174,7 @@ impl Simulator {
     }
 
     /// Applies a network fault to paths between hosts until the injection ends. Returns the paths
-    /// between servers, to which the caller applies it in the built-in network.
+    /// between two servers. The caller must apply the fault to those in the built-in network.
     pub(super) fn impair(
         &mut self,
         context: FaultContext,
@@ -182,10 +185,10 @@ impl Simulator {
             self.undo_later(context, Undo::HostPaths);
         }
         self.impair_hosts(context.injection as u32, paths, how);
-        self.between_servers(paths)
+        self.server_to_server_paths(paths)
     }
 
-    pub(super) fn between_servers(&self, paths: &[(Node, Node)]) -> Vec<(Node, Node)> {
+    pub(super) fn server_to_server_paths(&self, paths: &[(Node, Node)]) -> Vec<(Node, Node)> {
         let servers = self.servers.len() as Node;
         paths
             .iter()
@@ -194,6 +197,8 @@ impl Simulator {
             .collect()
     }
 
+    /// Applies a network fault to `paths` in the hosts' network. For a path between a program and a
+    /// server, also applies it to the program's clients.
     pub(super) fn impair_hosts(&mut self, injection: u32, paths: &[(Node, Node)], how: Impairment) {
         let servers = self.servers.len() as Node;
         for &(from, to) in paths {
@@ -254,8 +259,8 @@ impl Simulator {
         }
     }
 
-    /// Resets the connections between two hosts and returns their number. A pair with a program
-    /// counts as one, because a replay does not know its connections.
+    /// Resets the connections between two hosts and returns their number. Always returns 1 if
+    /// either host runs a program, because a replay does not know a program's connections.
     pub(super) fn reset_pair(&mut self, host: usize, peer: usize, half_open: bool) -> usize {
         let (servers, of_hosts) = (
             self.servers.len(),

@@ -1,8 +1,8 @@
 //! Injects, reports and undoes faults. The submodules implement the actions.
 //!
-//! Each injection of a fault has its own number. Lasting effects are
-//! tagged with that number or counted, so overlapping faults can end in any order and each undoes
-//! only its own part. No effect may remain after the heal ([`Simulator::assert_healed`]).
+//! Each injection of a fault has its own number. Lasting effects are tagged with that number or
+//! counted, so overlapping faults can end in any order and each undoes only its own part. No effect
+//! may remain after the heal ([`Simulator::assert_healed`]).
 
 mod clients;
 mod clock;
@@ -24,7 +24,7 @@ use crate::faults::damage_budget::Damage;
 use crate::faults::{Ends, RANDOM_PREFIX, RETRY_US};
 use crate::plan::{Action, Fault};
 use crate::record::trace::{Entry, FaultStage, Place};
-pub(super) use clients::Hampered;
+pub(super) use clients::Disruption;
 use network::Flap;
 use zabsim_types::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
@@ -32,6 +32,7 @@ use zabsim_types::timeline::TimelineEvent;
 /// One injection of a fault.
 #[derive(Debug)]
 pub(crate) struct ActiveFault {
+    /// The fault's index in the plan.
     fault: usize,
     undo: Vec<Undo>,
     flap: Option<Flap>,
@@ -59,10 +60,15 @@ enum Undo {
     Program(usize, programs::ProgramUndo),
     /// Restores the paths between hosts, and between programs and servers.
     HostPaths,
+    /// Closes the duplicate connection with this link number.
     Duplicate(u32),
+    /// Ends this server's slow disk.
     DiskSpeed(usize),
+    /// Ends this server's full disk.
     DiskSpace(usize),
+    /// Ends this server's clock drift.
     Drift(usize),
+    /// Removes the delays from this server's pipeline stages.
     Stage(usize),
 }
 
@@ -173,8 +179,8 @@ impl Simulator {
             let lasts = !undo.is_empty() || flap.is_some();
             self.records
                 .fault_periods
-                .begins(injection, self.now, lasts);
-            self.disturbed();
+                .record_start(injection, self.now, lasts);
+            self.record_disturbance();
         }
         self.report_outcome(fault, &outcome, line);
         self.active_faults[injection].action = outcome.applied.join("; ");
@@ -251,13 +257,13 @@ impl Simulator {
                 text,
             ));
         }
-        let happened = Entry::Fault {
+        let entry = Entry::Fault {
             label: &label,
             action: &self.plan.faults[fault].action,
             stage: outcome.stage(),
             text: &outcome.describe(),
         };
-        self.trace.record(self.now, Place::Simulator, &happened);
+        self.trace.record(self.now, Place::Simulator, &entry);
         self.records.timeline.splice(line..line, lines);
     }
 
@@ -291,6 +297,7 @@ impl Simulator {
             .reduce(FaultOutcome::join)
     }
 
+    /// Calls the handler for `action`. Returns `None` if it had no target.
     fn dispatch_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
         if let Some(why) = self.backend.refuse_action(self, action) {
             return Some(FaultOutcome {
@@ -312,7 +319,7 @@ impl Simulator {
                 Some(format!("restarts all servers, {} ms apart", gap_us / 1_000))
             }
             Action::Partition { groups } => self.partition(context, groups),
-            Action::OneWay { from, to } => self.one_way(context, from, to),
+            Action::OneWay { from, to } => self.cut_one_way(context, from, to),
             Action::Flap {
                 between,
                 and,
@@ -334,7 +341,7 @@ impl Simulator {
                 between,
                 and,
                 bytes_per_s,
-            } => self.limit(context, between, and, *bytes_per_s),
+            } => self.limit_bandwidth(context, between, and, *bytes_per_s),
             Action::ElectionLoss {
                 lost_per_mille,
                 repeated_per_mille,
@@ -360,11 +367,11 @@ impl Simulator {
             Action::ClientCrash { .. } => self.kill_clients(context),
             Action::ClientPause { .. } => self.pause_clients(context),
             Action::ClientMove { to, .. } => self.move_clients(context, to.as_ref()),
-            Action::ClientCut { .. } => self.disrupt_clients(context, Hampered::Cut),
+            Action::ClientCut { .. } => self.disrupt_clients(context, Disruption::Cut),
             Action::ClientDelay { extra_us, .. } => {
-                self.disrupt_clients(context, Hampered::Delayed(*extra_us))
+                self.disrupt_clients(context, Disruption::Delayed(*extra_us))
             }
-            Action::ClientStall { .. } => self.disrupt_clients(context, Hampered::Unanswered),
+            Action::ClientStall { .. } => self.disrupt_clients(context, Disruption::Stalled),
             Action::ClientDuplicate { .. } => self.duplicate_clients(context),
             Action::ClientExpire { .. } => self.expire_clients(context),
             Action::Program { programs, fault } => {
@@ -408,21 +415,21 @@ impl Simulator {
         if std::mem::replace(&mut self.active_faults[injection].is_undone, true) {
             return;
         }
-        self.records.fault_periods.ends(injection, self.now);
-        self.disturbed();
+        self.records.fault_periods.record_end(injection, self.now);
+        self.record_disturbance();
         let undo = std::mem::take(&mut self.active_faults[injection].undo);
         let flap = self.active_faults[injection].flap.take();
         let lasts = |undo: &Undo| !matches!(undo, Undo::Duplicate(_));
         if undo.iter().any(lasts) || flap.is_some() {
             let fault = self.plan.faults[self.active_faults[injection].fault].clone();
             let label = fault.label;
-            let happened = Entry::Fault {
+            let entry = Entry::Fault {
                 label: &label,
                 action: &fault.action,
                 stage: FaultStage::Over,
                 text: "ended",
             };
-            self.record(Place::Simulator, &happened);
+            self.record(Place::Simulator, &entry);
             if let Some(recorder) = &mut self.recorder {
                 recorder.fault_ended(self.now, &label);
             }
@@ -454,7 +461,7 @@ impl Simulator {
                 self.end_program_fault(injection as usize, program, undo)
             }
             Undo::HostPaths => self.restore_hosts(injection),
-            Undo::Duplicate(link) => self.end_ghost(link),
+            Undo::Duplicate(link) => self.close_duplicate(link),
             Undo::DiskSpeed(server) => {
                 self.servers[server].disk.clear_slowdown(injection);
                 self.order_host(server, HostOrder::Restore { injection });
@@ -520,8 +527,8 @@ impl Simulator {
         left
     }
 
-    /// Asserts that no fault survived the heal. It would break the liveness phase and look like a
-    /// bug in the ensemble.
+    /// Asserts that no fault survived the heal. A remaining fault would break the liveness phase
+    /// and look like a bug in the ensemble.
     pub(crate) fn assert_healed(&self) {
         let left = self.remaining_fault_effects();
         assert!(left.is_empty(), "all faults ended, but {}", left.join(", "));

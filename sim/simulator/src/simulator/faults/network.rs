@@ -1,8 +1,9 @@
 //! Network faults: partitions, resets, delays, bandwidth limits and message loss. Their effects are
-//! cumulative, and each injection undoes only its own part.
+//! cumulative, and each injection undoes only its own part. Each handler returns a description of
+//! its effect, or `None` if it had no target.
 
 use super::super::{Simulator, ensemble_view};
-use super::targets::{paths_between, range, to_indexes};
+use super::targets::{format_range, paths_between, to_indexes};
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::Impairment;
@@ -20,6 +21,7 @@ pub(super) struct Flap {
 }
 
 impl Simulator {
+    /// Blocks the paths between all hosts that have no group in common.
     pub(super) fn partition(
         &mut self,
         context: FaultContext,
@@ -59,12 +61,12 @@ impl Simulator {
         self.block_all(context, &paths);
         let description: Vec<String> = sets
             .iter()
-            .map(|set| self.names(&set.iter().copied().collect::<Vec<_>>()))
+            .map(|set| self.host_names(&set.iter().copied().collect::<Vec<_>>()))
             .collect();
         (!paths.is_empty()).then(|| format!("cuts {}", description.join(" | ")))
     }
 
-    pub(super) fn one_way(
+    pub(super) fn cut_one_way(
         &mut self,
         context: FaultContext,
         from: &Target,
@@ -73,7 +75,7 @@ impl Simulator {
         let (from, to) = self.resolve_ends(context, from, to);
         let paths = paths_between(&from, &to);
         self.block_all(context, &paths);
-        let description = format!("cuts {} → {}", self.names(&from), self.names(&to));
+        let description = format!("cuts {} → {}", self.host_names(&from), self.host_names(&to));
         (!paths.is_empty()).then_some(description)
     }
 
@@ -84,13 +86,14 @@ impl Simulator {
         }
     }
 
+    /// Starts to take links down for `down_us` and up for `up_us`, alternately.
     pub(super) fn flap(
         &mut self,
         context: FaultContext,
         (between, and): (&Target, &Target),
         (down_us, up_us): (u64, u64),
     ) -> Option<String> {
-        let (paths, description) = self.between(context, between, and)?;
+        let (paths, description) = self.resolve_paths(context, between, and)?;
         self.active_faults[context.injection].flap = Some(Flap {
             paths,
             down_us,
@@ -111,7 +114,7 @@ impl Simulator {
             true => self.impair_hosts(injection as u32, &flap.paths, Impairment::Block),
             false => self.restore_hosts(injection as u32),
         }
-        for (from, to) in self.between_servers(&flap.paths) {
+        for (from, to) in self.server_to_server_paths(&flap.paths) {
             match flap.down {
                 true => self.net.block(from, to),
                 false => self.net.unblock(&mut self.queue, self.now, from, to),
@@ -130,7 +133,7 @@ impl Simulator {
     pub(super) fn end_flap(&mut self, injection: u32, flap: &Flap) {
         if flap.down {
             self.restore_hosts(injection);
-            for (from, to) in self.between_servers(&flap.paths) {
+            for (from, to) in self.server_to_server_paths(&flap.paths) {
                 self.net.unblock(&mut self.queue, self.now, from, to);
             }
         }
@@ -152,7 +155,7 @@ impl Simulator {
         }
         let how = if half_open { "half-opens" } else { "resets" };
         let links = if broken == 1 { "link" } else { "links" };
-        let (from, to) = (self.names(&from), self.names(&to));
+        let (from, to) = (self.host_names(&from), self.host_names(&to));
         (broken > 0).then(|| format!("{how} {broken} {links} {from} – {to}"))
     }
 
@@ -163,12 +166,15 @@ impl Simulator {
         and: &Target,
         extra_us: (u64, u64),
     ) -> Option<String> {
-        let (paths, description) = self.between(context, between, and)?;
+        let (paths, description) = self.resolve_paths(context, between, and)?;
         for (from, to) in self.impair(context, &paths, Impairment::Delay(extra_us)) {
             self.net.delay(context.injection as u32, from, to, extra_us);
         }
         self.undo_later(context, Undo::ClearDelays);
-        Some(format!("delays {description} by {}", range(extra_us)))
+        Some(format!(
+            "delays {description} by {}",
+            format_range(extra_us)
+        ))
     }
 
     pub(super) fn stall(
@@ -177,7 +183,7 @@ impl Simulator {
         between: &Target,
         and: &Target,
     ) -> Option<String> {
-        let (paths, description) = self.between(context, between, and)?;
+        let (paths, description) = self.resolve_paths(context, between, and)?;
         for (from, to) in self.impair(context, &paths, Impairment::Block) {
             self.net.stall(from, to);
             self.undo_later(context, Undo::Unstall(from, to));
@@ -185,14 +191,14 @@ impl Simulator {
         Some(format!("stalls {description}"))
     }
 
-    pub(super) fn limit(
+    pub(super) fn limit_bandwidth(
         &mut self,
         context: FaultContext,
         between: &Target,
         and: &Target,
         bytes_per_s: u64,
     ) -> Option<String> {
-        let (paths, description) = self.between(context, between, and)?;
+        let (paths, description) = self.resolve_paths(context, between, and)?;
         for (from, to) in self.impair(context, &paths, Impairment::Bandwidth(bytes_per_s)) {
             self.net
                 .limit(context.injection as u32, from, to, bytes_per_s);

@@ -1,4 +1,5 @@
-//! Server process faults: crashes, restarts, pauses and slow pipeline stages.
+//! Server process faults: crashes, restarts, pauses and slow pipeline stages. Each handler returns
+//! a description of its effect, or `None` if it had no target.
 
 use super::super::Simulator;
 use super::{FaultContext, Undo};
@@ -18,13 +19,14 @@ impl Simulator {
         let targets = self.resolve(context, target).into_iter();
         let (servers, down): (Vec<_>, Vec<_>) =
             targets.partition(|&server| self.servers[server].is_up());
-        // If no target is up, the fault waits for one.
+        // Targets that are already down lose power too. If no target is up, nothing happens yet,
+        // because the fault will be retried.
         if unsynced != Unsynced::Kept && !servers.is_empty() {
             for server in down {
                 self.backend.power_off(self, server, unsynced);
             }
         }
-        self.each(&servers, "crashes", |simulator, server| {
+        self.apply_to_servers(&servers, "crashes", |simulator, server| {
             simulator.crash_one(context, server, after_effects, unsynced);
         })
     }
@@ -35,13 +37,14 @@ impl Simulator {
         target: &Target,
     ) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.each(&servers, "changes the address of", |simulator, server| {
+        self.apply_to_servers(&servers, "changes the address of", |simulator, server| {
             simulator.crash_one(context, server, 0, Unsynced::Kept);
             simulator.move_host(server);
             simulator.order_all(HostOrder::ServerMoved(simulator.servers[server].id));
         })
     }
 
+    /// Crashes a server, either now or after it has performed `after_effects` more effects.
     fn crash_one(
         &mut self,
         context: FaultContext,
@@ -50,9 +53,9 @@ impl Simulator {
         unsynced: Unsynced,
     ) {
         let lasts_us = self.plan.faults[context.fault].lasts_us;
-        let restart = self.restart_after(server, lasts_us);
-        // If the server is not in a step, the count applies to its next one, such as its handling
-        // of NEWLEADER.
+        let restart = self.downtime_us(server, lasts_us);
+        // If the server is between steps, `after_effects` counts the effects of its next step, such
+        // as its handling of NEWLEADER.
         if self.stepping == Some(server) || after_effects > 0 {
             let crash = PendingCrash {
                 after_effects,
@@ -65,7 +68,8 @@ impl Simulator {
         }
     }
 
-    pub(super) fn restart_after(&mut self, server: usize, lasts_us: Option<u64>) -> u64 {
+    /// Returns `lasts_us` if the fault has a duration, and otherwise samples a restart delay.
+    pub(super) fn downtime_us(&mut self, server: usize, lasts_us: Option<u64>) -> u64 {
         let range = self.plan.climate.restart_us;
         lasts_us.unwrap_or_else(|| self.servers[server].restart_stream.range(range))
     }
@@ -73,14 +77,14 @@ impl Simulator {
     pub(super) fn restart(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let mut servers = self.resolve(context, target);
         servers.retain(|&server| !self.servers[server].is_up());
-        self.each(&servers, "starts", |simulator, server| {
+        self.apply_to_servers(&servers, "starts", |simulator, server| {
             simulator.start_server_at(server, 0);
         })
     }
 
     pub(super) fn pause(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.each(&servers, "pauses", |simulator, server| {
+        self.apply_to_servers(&servers, "pauses", |simulator, server| {
             simulator.pause_server(server);
             simulator.undo_later(context, Undo::Resume(server));
         })
@@ -95,7 +99,7 @@ impl Simulator {
         };
         let server = step as usize;
         if self.servers[server].is_up() {
-            let restart = self.restart_after(server, None);
+            let restart = self.downtime_us(server, None);
             self.backend.restart(self, server, restart);
         }
         if server + 1 < self.servers.len() {
@@ -119,7 +123,7 @@ impl Simulator {
             streams::APPLY => "slows the apply stage of",
             _ => "slows the snapshot stage of",
         };
-        self.each(&servers, what, |simulator, server| {
+        self.apply_to_servers(&servers, what, |simulator, server| {
             let delays = &mut simulator.servers[server].stages[slot].delays;
             delays.push((context.injection as u32, extra_us));
             simulator.undo_later(context, Undo::Stage(server));

@@ -1,9 +1,9 @@
-//! Faults of unmodified programs. The simulator handles their connections and claims, and sends the
-//! driver an instruction ([`HostOrder`]) for anything that affects their processes.
+//! Injects faults into unmodified programs. The simulator handles their connections and claims, and
+//! sends the driver an instruction ([`HostOrder`]) for anything that affects their processes.
 
 use super::super::Simulator;
 use super::super::claims::Claimant;
-use super::targets::{join_names, range};
+use super::targets::{format_range, join_names};
 use super::{FaultContext, Undo};
 use crate::environment::external::ConnectionId;
 use crate::environment::host_event::{HostOrder, Impairment};
@@ -23,6 +23,9 @@ pub(super) enum ProgramUndo {
 }
 
 impl Simulator {
+    /// Applies a fault to the `named` programs. If `named` is empty, a connection fault affects all
+    /// programs, and any other fault affects a random one. Returns a description, or `None` if no
+    /// program was affected.
     pub(super) fn inject_into_programs(
         &mut self,
         context: FaultContext,
@@ -54,7 +57,7 @@ impl Simulator {
             ProgramFault::Reset => format!("breaks the connections of {names}"),
             ProgramFault::Cut => format!("cuts off {names}"),
             ProgramFault::Delay { extra_us } => {
-                format!("delays {names} by {}", range(*extra_us))
+                format!("delays {names} by {}", format_range(*extra_us))
             }
             ProgramFault::Stall => format!("withholds responses from {names}"),
             ProgramFault::ClockJump { by_us } => {
@@ -89,7 +92,7 @@ impl Simulator {
                 self.undo_later(context, Undo::Program(index, ProgramUndo::Respond));
             }
             ProgramFault::ClockJump { by_us } => {
-                self.order(index, HostOrder::MoveClock(*by_us as i64));
+                self.order_program(index, HostOrder::MoveClock(*by_us as i64));
                 let back = ProgramUndo::Order(HostOrder::MoveClock(-(*by_us as i64)));
                 self.undo_later(context, Undo::Program(index, back));
             }
@@ -122,7 +125,8 @@ impl Simulator {
         true
     }
 
-    /// Kills a program until the injection ends, and its machine too unless writes are kept.
+    /// Kills a program and keeps it down until the injection ends. Its machine crashes too, unless
+    /// `unsynced` is `Kept`.
     pub(super) fn crash_program(
         &mut self,
         context: FaultContext,
@@ -136,7 +140,7 @@ impl Simulator {
                 .into_iter()
                 .for_each(|id| self.abandon_connection(id));
         }
-        self.order(index, HostOrder::Crash(unsynced));
+        self.order_program(index, HostOrder::Crash(unsynced));
         self.undo_later(context, Undo::Program(index, ProgramUndo::Start));
     }
 
@@ -146,11 +150,12 @@ impl Simulator {
         if program.faults.paused == 1 {
             let claimant = Claimant::Named(program.name().clone());
             self.begin_unaware_span(claimant);
-            self.order(index, HostOrder::Pause);
+            self.order_program(index, HostOrder::Pause);
         }
         self.undo_later(context, Undo::Program(index, ProgramUndo::Resume));
     }
 
+    /// Applies a network fault to both directions between a program and every server.
     fn impair_ensemble_paths(&mut self, context: FaultContext, index: usize, how: Impairment) {
         let (servers, host) = (
             0..self.servers.len() as Node,
@@ -171,14 +176,14 @@ impl Simulator {
                 let is_last = faults.crashed_by == [injection];
                 faults.crashed_by.retain(|by| *by != injection);
                 if is_last {
-                    self.order(index, HostOrder::Start);
+                    self.order_program(index, HostOrder::Start);
                 }
             }
             ProgramUndo::Resume => {
                 faults.paused -= 1;
                 if faults.paused == 0 {
                     self.end_unaware_span(&claimant);
-                    self.order(index, HostOrder::Resume);
+                    self.order_program(index, HostOrder::Resume);
                 }
             }
             ProgramUndo::Respond => {
@@ -187,11 +192,12 @@ impl Simulator {
                     self.pass_held_frames(id);
                 }
             }
-            ProgramUndo::Order(order) => self.order(index, order),
+            ProgramUndo::Order(order) => self.order_program(index, order),
         }
     }
 
-    pub(super) fn order(&mut self, index: usize, order: HostOrder) {
+    /// Queues an instruction for the host of the program at `index`.
+    pub(super) fn order_program(&mut self, index: usize, order: HostOrder) {
         let program = ProgramId(index as u32 + 1);
         self.external_mut().orders.push((program, order));
     }
@@ -199,7 +205,7 @@ impl Simulator {
     /// Issues an instruction for every program, whether or not it is running.
     pub(super) fn order_all(&mut self, order: HostOrder) {
         let all = (self.external.as_ref()).map_or(0, |external| external.programs.len());
-        (0..all).for_each(|index| self.order(index, order));
+        (0..all).for_each(|index| self.order_program(index, order));
     }
 
     /// Whether `client` belongs to the program at index `index`.

@@ -10,6 +10,7 @@ use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
 impl Simulator {
+    /// Resolves `target` to server indexes.
     pub(super) fn resolve(&mut self, context: FaultContext, target: &Target) -> Vec<usize> {
         let ensemble_view = ensemble_view!(self);
         to_indexes(
@@ -18,6 +19,8 @@ impl Simulator {
         )
     }
 
+    /// Resolves both ends of a link fault to host indexes. Servers are numbered first, then
+    /// programs.
     pub(super) fn resolve_ends(
         &mut self,
         context: FaultContext,
@@ -48,7 +51,7 @@ impl Simulator {
 
     /// Returns the paths in both directions between two targets and their description, or `None` if
     /// there are none.
-    pub(super) fn between(
+    pub(super) fn resolve_paths(
         &mut self,
         context: FaultContext,
         between: &Target,
@@ -59,11 +62,11 @@ impl Simulator {
         both.extend(paths_between(&to, &from));
         both.compact_sort();
         both.dedup();
-        let description = format!("{} – {}", self.names(&from), self.names(&to));
+        let description = format!("{} – {}", self.host_names(&from), self.host_names(&to));
         (!both.is_empty()).then_some((both, description))
     }
 
-    pub(super) fn names(&self, hosts: &[usize]) -> String {
+    pub(super) fn host_names(&self, hosts: &[usize]) -> String {
         let names: Vec<String> = hosts
             .iter()
             .map(|&host| match host.checked_sub(self.servers.len()) {
@@ -74,7 +77,9 @@ impl Simulator {
         names.join(" ")
     }
 
-    pub(super) fn each(
+    /// Calls `act` for each server. Returns `what` followed by their names, or `None` if there are
+    /// no servers.
+    pub(super) fn apply_to_servers(
         &mut self,
         servers: &[usize],
         what: &str,
@@ -83,10 +88,12 @@ impl Simulator {
         for &server in servers {
             act(self, server);
         }
-        (!servers.is_empty()).then(|| format!("{what} {}", self.names(servers)))
+        (!servers.is_empty()).then(|| format!("{what} {}", self.host_names(servers)))
     }
 
-    pub(super) fn each_client(
+    /// Calls `act` for each client. Returns `what` followed by their names, or `None` if there are
+    /// no clients.
+    pub(super) fn apply_to_clients(
         &mut self,
         clients: &[usize],
         what: &str,
@@ -132,7 +139,8 @@ impl Simulator {
     }
 }
 
-/// Joins names for a description. A long list that includes everyone is replaced by its count.
+/// Joins names for a description. `all` is the number of processes of this kind. A long list that
+/// names every one is shortened, as in `all 8 clients`.
 pub(super) fn join_names(names: Vec<String>, all: usize, what: &str) -> String {
     match names.len() {
         many if many > LISTED_MAX && many == all => format!("all {many} {what}"),
@@ -140,10 +148,11 @@ pub(super) fn join_names(names: Vec<String>, all: usize, what: &str) -> String {
     }
 }
 
+/// The longest list of names that is never shortened.
 const LISTED_MAX: usize = 5;
 
 /// Formats a range of microseconds, such as `5 to 82 ms`.
-pub(super) fn range((min, max): (u64, u64)) -> String {
+pub(super) fn format_range((min, max): (u64, u64)) -> String {
     let (min, max) = (span(min), span(max));
     if min == max {
         return max;

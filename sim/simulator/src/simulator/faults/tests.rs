@@ -9,7 +9,7 @@ use zabsim_types::{ServerId, Time};
 const SEC: u64 = 1_000_000;
 
 /// Returns lasting actions that target s1 and c1.
-fn lasting() -> Vec<Action> {
+fn lasting_actions() -> Vec<Action> {
     let one = || Target::Server(ServerId(1));
     let other = || Target::Server(ServerId(2));
     vec![
@@ -66,7 +66,7 @@ fn lasting() -> Vec<Action> {
 
 /// Creates a simulation that injects `action` twice. `times` holds each start and end, in tenths of
 /// a second.
-fn twice(action: &Action, times: [(u64, u64); 2]) -> Simulator {
+fn inject_twice(action: &Action, times: [(u64, u64); 2]) -> Simulator {
     let mut plan = plan(3, 2);
     for (n, (from, until)) in times.into_iter().enumerate() {
         plan.faults.push(Fault {
@@ -95,9 +95,9 @@ fn overlapping_faults_are_undone_independently() {
         [(10, 40), (20, 30)],
         [(10, 40), (20, 40)],
     ];
-    for action in lasting() {
+    for action in lasting_actions() {
         for times in times {
-            let mut simulator = twice(&action, times);
+            let mut simulator = inject_twice(&action, times);
             for (tenths, lasts) in [(9, false), (15, true), (25, true), (35, true), (45, false)] {
                 simulator.run_until(Time(tenths * SEC / 10));
                 let left = simulator.remaining_fault_effects();
@@ -114,9 +114,9 @@ fn overlapping_faults_are_undone_independently() {
 /// `heal` asserts this too. A fault that has already ended must not be undone again.
 #[test]
 fn healing_undoes_every_fault() {
-    for action in lasting() {
+    for action in lasting_actions() {
         for tenths in [15, 25, 35, 45] {
-            let mut simulator = twice(&action, [(10, 30), (20, 40)]);
+            let mut simulator = inject_twice(&action, [(10, 30), (20, 40)]);
             simulator.run_until(Time(tenths * SEC / 10));
             simulator.heal();
             assert_eq!(
@@ -148,7 +148,7 @@ fn pending_faults_do_not_fire_after_the_heal() {
         },
     ];
     for action in armed {
-        let mut simulator = twice(&action, [(10, 20), (11, 21)]);
+        let mut simulator = inject_twice(&action, [(10, 20), (11, 21)]);
         simulator.run_until(Time(12 * SEC / 10));
         assert!(
             !simulator.remaining_fault_effects().is_empty(),
@@ -166,7 +166,7 @@ fn pending_faults_do_not_fire_after_the_heal() {
 #[test]
 #[should_panic(expected = "all faults ended, but the disk of s2 is full")]
 fn a_fault_that_survives_the_heal_is_a_simulator_bug() {
-    let mut simulator = twice(&Action::Mark, [(10, 20), (11, 21)]);
+    let mut simulator = inject_twice(&Action::Mark, [(10, 20), (11, 21)]);
     simulator.servers[1].disk.fill(99);
     simulator.heal();
 }
@@ -179,7 +179,7 @@ fn the_timeline_lists_the_cause_before_the_effect() {
         after_effects: 0,
         unsynced: crate::plan::Unsynced::Kept,
     };
-    let mut simulator = twice(&crash, [(10, 20), (50, 60)]);
+    let mut simulator = inject_twice(&crash, [(10, 20), (50, 60)]);
     simulator.run_until(Time(2 * SEC));
     let logged: Vec<String> = simulator
         .records
@@ -220,25 +220,28 @@ fn a_long_list_of_all_clients_is_shown_as_a_count() {
 #[test]
 fn fault_magnitudes_use_readable_units() {
     let logged = |action: Action| {
-        let mut simulator = twice(&action, [(10, 20), (50, 60)]);
+        let mut simulator = inject_twice(&action, [(10, 20), (50, 60)]);
         simulator.run_until(Time(2 * SEC));
         let first_entry = simulator.records.timeline[0].text();
         first_entry.replacen("fault-0: ", "", 1)
     };
-    let of = || Target::Server(ServerId(1));
+    let target = || Target::Server(ServerId(1));
     let delay = |extra_us| Action::Delay {
-        between: of(),
+        between: target(),
         and: Target::Server(ServerId(2)),
         extra_us,
     };
-    let drift = |ppm| Action::ClockDrift { target: of(), ppm };
+    let drift = |ppm| Action::ClockDrift {
+        target: target(),
+        ppm,
+    };
     for (action, description) in [
         (delay((SEC, SEC)), "delays s1 – s2 by 1.0 s"),
         (delay((4_736, 82_199)), "delays s1 – s2 by 4 to 82 ms"),
         (delay((500, 2_000)), "delays s1 – s2 by 500 µs to 2 ms"),
         (
             Action::ClockJump {
-                target: of(),
+                target: target(),
                 by_us: 17_052_000,
             },
             "sets the clock of s1 ahead by 17.0 s",

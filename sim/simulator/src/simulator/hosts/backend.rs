@@ -1,4 +1,5 @@
-//! The backend of real servers: processes on hosts, of which only the traffic and files are visible.
+//! The backend for real servers. They run as processes on hosts, and the simulator sees only their
+//! traffic and files.
 
 use super::{SIGTERM, STOP_TIMEOUT_US};
 use crate::environment::host_event::HostEvent;
@@ -46,7 +47,7 @@ impl ServerBackend for HostBackend {
         if let Some(loss) = simulator.stop_host(server, unsynced)
             && loss != Loss::default()
         {
-            log(simulator, server, HostEvent::PowerLost(loss.to_string()));
+            log_host_event(simulator, server, HostEvent::PowerLost(loss.to_string()));
         }
     }
 
@@ -60,7 +61,7 @@ impl ServerBackend for HostBackend {
         simulator
             .host(server)
             .control(Control::Signal { signal: SIGTERM });
-        log(simulator, server, HostEvent::Terminating);
+        log_host_event(simulator, server, HostEvent::Terminating);
         simulator.schedule_host(server);
     }
 
@@ -162,7 +163,7 @@ impl ServerBackend for HostBackend {
         }
     }
 
-    /// Starts a client that reads the whole tree for each available server.
+    /// Starts one client for each available server. Each client reads its server's whole tree.
     fn start_final_reads(&self, simulator: &mut Simulator) -> bool {
         let serving = simulator
             .servers
@@ -191,7 +192,7 @@ impl ServerBackend for HostBackend {
     }
 }
 
-fn log(simulator: &mut Simulator, server: usize, event: HostEvent) {
+fn log_host_event(simulator: &mut Simulator, server: usize, event: HostEvent) {
     let text = describe_program_event(&event.into());
     simulator.log_text(Topic::Process, simulator.servers[server].id, text);
 }

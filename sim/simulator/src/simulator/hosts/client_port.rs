@@ -45,6 +45,7 @@ impl Simulator {
         true
     }
 
+    /// Opens an external connection to `server`. `number` is the host's own ID for the connection.
     fn connect_to_ensemble(&mut self, host: HostId, number: u32, server: ServerId) {
         self.submit_input(ExternalInput::Connect(self.program_id(host), server));
         let (id, frame_bytes) = (
@@ -83,7 +84,7 @@ impl Simulator {
             .min()
     }
 
-    /// Passes what the servers have sent to the programs.
+    /// Delivers the servers' pending frames and connection events to the programs.
     pub(super) fn deliver_frames(&mut self) {
         for id in self.take_accepted() {
             if let Some(&(host, number)) = self.hosts().programs.sockets.get(&id)
@@ -114,6 +115,8 @@ impl Simulator {
         }
     }
 
+    /// Delivers a frame or a close to the host's connection `number`. Warns if the server did not
+    /// grant the requested session timeout.
     fn deliver_frame(&mut self, host: HostId, number: u32, output: ExternalOutput) {
         let Some(mut connection) = self.unit(host).connections.remove(&number) else {
             return;

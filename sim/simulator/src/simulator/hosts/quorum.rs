@@ -19,9 +19,10 @@ use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
 const DURABILITY: &str = "committed-durability";
 
 impl Simulator {
+    /// Records a real server's inferred role as if a built-in server had reported it.
     pub(super) fn observe_role(&mut self, server: usize, role: Role) {
-        // A standalone server listens before it writes anything, so it serves only from its first
-        // transaction.
+        // A standalone server listens before it writes anything, so it counts as serving only from
+        // its first transaction.
         if role.phase == Phase::Broadcast && self.servers.len() > 1 {
             self.observe_serving(server);
         }
@@ -41,6 +42,7 @@ impl Simulator {
         };
     }
 
+    /// Records that a server has won an election and is trying to establish its epoch.
     pub(super) fn observe_candidate(&mut self, server: usize) {
         self.hosts()
             .ensemble
@@ -55,6 +57,7 @@ impl Simulator {
         self.observe_role(server, role);
     }
 
+    /// Records that a server has left its role and is looking for a leader.
     pub(super) fn observe_election(&mut self, server: usize) {
         let role = Role {
             phase: Phase::Election,
@@ -142,7 +145,9 @@ impl Simulator {
         (report, lost)
     }
 
-    pub(super) fn leader_sends(&mut self, server: usize, peer: usize, packet: QuorumPacket) {
+    /// Updates the inferred state from a packet that the leader `server` sends to the learner
+    /// `peer`.
+    pub(super) fn observe_leader_send(&mut self, server: usize, peer: usize, packet: QuorumPacket) {
         self.observe_broadcast(server, &packet);
         let is_established = self.servers[server].established.is_some();
         let learner = self.servers[peer].id;
@@ -158,7 +163,7 @@ impl Simulator {
                     Kind::Trunc => ("sync-trunc", "trunc"),
                     _ => ("sync-snap", "snap"),
                 };
-                self.reached(mark);
+                self.count_mark(mark);
                 self.servers[server].synchronizing.insert(learner);
                 let what = format!("synchronizes with {}: {how}", self.servers[server].id);
                 self.log_text(Topic::Recovery, learner, what);
@@ -188,8 +193,9 @@ impl Simulator {
         }
     }
 
-    /// Marks a leader as established when it starts to broadcast. A leader that is unaware of a
-    /// pending configuration needs fewer followers than the simulator expects.
+    /// Marks a leader as established when it starts to broadcast. Counting acknowledgments is not
+    /// enough: a leader that is unaware of a pending configuration needs fewer than the simulator
+    /// expects.
     fn observe_broadcast(&mut self, server: usize, packet: &QuorumPacket) {
         let epoch = self.servers[server].role.epoch;
         let serves = match packet.kind {
@@ -211,7 +217,7 @@ impl Simulator {
         self.observed_server(server).reached = reached;
     }
 
-    /// Shows the nemesis the note that a built-in server would emit here.
+    /// Fires the faults that wait for `note`, which a built-in server would emit at this point.
     fn emit_note(&mut self, server: usize, peer: Option<ServerId>, note: &'static str) {
         if self.nemesis.has_event_triggers() {
             self.triggered(server, peer, EventKind::Note(note));
@@ -292,7 +298,12 @@ impl Simulator {
 
     /// Counts a learner's acknowledgment of NEWLEADER, and establishes the leader once it has a
     /// quorum.
-    pub(super) fn leader_receives(&mut self, server: usize, learner: usize, packet: &QuorumPacket) {
+    pub(super) fn observe_leader_receive(
+        &mut self,
+        server: usize,
+        learner: usize,
+        packet: &QuorumPacket,
+    ) {
         let (id, learner) = (self.servers[server].id, self.servers[learner].id);
         let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
         let Some(candidate) = observer.candidates.get_mut(&server) else {
@@ -309,7 +320,13 @@ impl Simulator {
         }
     }
 
-    pub(super) fn learner_receives(&mut self, server: usize, leader: usize, packet: &QuorumPacket) {
+    /// Updates the inferred state from a packet that the learner `server` receives from its leader.
+    pub(super) fn observe_learner_receive(
+        &mut self,
+        server: usize,
+        leader: usize,
+        packet: &QuorumPacket,
+    ) {
         match packet.kind {
             Kind::UpToDate => {
                 let is_voter = self.voters.contains(&self.servers[server].id);

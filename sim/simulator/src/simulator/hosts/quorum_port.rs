@@ -12,7 +12,8 @@ use zab::{Epoch, PeerId};
 use zabsim_programs::{Input, Output};
 use zabsim_wire::QuorumPacket;
 
-/// Distinguishes the connections between hosts from the built-in network's links in the trace.
+/// A bit in the trace's link numbers. It distinguishes connections between hosts from the built-in
+/// network's links.
 const HOST_LINK: u32 = 1 << 31;
 
 impl Simulator {
@@ -32,6 +33,8 @@ impl Simulator {
         setting.is_some_and(|setting| setting.trim().parse() == Ok(port))
     }
 
+    /// Infers a server's state from the ports that it listens on and the packets that it sends.
+    /// Fires the faults that wait for those packets.
     pub(super) fn observe_quorum_output(&mut self, server: usize, output: &Output) {
         match *output {
             Output::Listen { port: CLIENT_PORT } if self.plan.ensemble.is_opaque() => {
@@ -58,7 +61,7 @@ impl Simulator {
                         EventKind::Send(name),
                     );
                     if is_incoming(connection) && self.is_quorum_port(flow.port) {
-                        self.leader_sends(server, flow.peer, packet);
+                        self.observe_leader_send(server, flow.peer, packet);
                     }
                 }
             }
@@ -71,6 +74,8 @@ impl Simulator {
         }
     }
 
+    /// Infers a server's state from the packets and resets that it receives. Fires the faults that
+    /// wait for those packets.
     pub(super) fn observe_server_delivery(&mut self, server: usize, delivery: &Delivery) {
         let (connection, bytes, flow) = match *delivery {
             Delivery::Input(
@@ -98,14 +103,14 @@ impl Simulator {
             self.record_packet(server, flow, (name, &packet), false);
             match is_incoming(connection) {
                 true if self.is_observer_master_port(flow.port) => {}
-                true => self.leader_receives(server, flow.peer, &packet),
+                true => self.observe_leader_receive(server, flow.peer, &packet),
                 false => {
                     let relayed = self.servers[flow.peer]
                         .role
                         .leader
                         .filter(|_| self.is_observer_master_port(flow.port));
                     let leader = relayed.map_or(flow.peer, |leader| usize::from(leader.0) - 1);
-                    self.learner_receives(server, leader, &packet);
+                    self.observe_learner_receive(server, leader, &packet);
                 }
             }
         }

@@ -1,5 +1,5 @@
-//! Rolling restarts of programs. Each `restart` fault works through its own hosts, and sends SIGTERM
-//! to the next one when the previous one is ready again.
+//! Rolling restarts of programs. Each `restart` fault has its own queue of hosts. It sends SIGTERM
+//! to the next host when the previous one is ready again.
 
 use super::{SIGTERM, STOP_TIMEOUT_US};
 use crate::environment::host_event::HostEvent;
@@ -20,7 +20,7 @@ impl Simulator {
         self.hosts().programs.rolling_restarts = restarts;
     }
 
-    /// Returns whether the restart is still incomplete.
+    /// Stops the next host if the current one has restarted. Returns whether any host remains.
     fn continue_rolling_restart(&mut self, restart: &mut RollingRestart) -> bool {
         while !self.healed && restart.current.is_none_or(|host| self.has_restarted(host)) {
             restart.current = restart.queue.pop_front();
@@ -32,13 +32,14 @@ impl Simulator {
         true
     }
 
-    /// Whether a host is ready, or never will be.
+    /// Whether the rolling restart can move on, because the host is ready or has exited for good.
     fn has_restarted(&mut self, host: HostId) -> bool {
         let unit = self.unit(host);
         unit.is_ready || unit.phase == Phase::Exited
     }
 
-    /// Sends SIGTERM to a running program. In any other phase, it is restarting anyway or has ended.
+    /// Sends SIGTERM to the host's program if it is running. A program in any other phase is
+    /// already restarting or has ended.
     fn terminate(&mut self, host: HostId) {
         let now = self.now;
         let unit = self.unit(host);

@@ -27,6 +27,8 @@ impl Simulator {
         self.session_closers.insert(link, request);
     }
 
+    /// Advances the second connection by one step: it sends `Connect`, then `closeSession`, and
+    /// then disconnects.
     pub(in crate::simulator) fn arrive_at_session_closer(&mut self, arrival: Arrival) {
         let link = arrival.link;
         let frame = match arrival.item {
@@ -39,7 +41,7 @@ impl Simulator {
             }
             _ => {
                 self.session_closers.remove(&link);
-                return self.end_ghost(link);
+                return self.close_duplicate(link);
             }
         };
         let item = Item::ToServer(Box::new(frame));

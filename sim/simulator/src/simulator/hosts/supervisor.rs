@@ -13,7 +13,8 @@ use zabsim_types::Time;
 
 const SIGKILL: i32 = 9;
 
-/// After a failure, a service must run for twice its previous uptime, within these bounds.
+/// Bounds for the probation period. After a failure, a service must run for twice its previous
+/// uptime to count as recovered.
 const PROBATION_US_MIN: u64 = 1_000_000;
 const PROBATION_US_MAX: u64 = 120_000_000;
 
@@ -98,6 +99,7 @@ impl Simulator {
         }
     }
 
+    /// Records the start of the host's program and runs its first command.
     fn start_unit(&mut self, host: HostId) {
         self.unit(host).started_at = self.now;
         let name = self.hosts().names[host].clone();
@@ -127,6 +129,8 @@ impl Simulator {
         }
     }
 
+    /// Configures the host to launch its next command. Places the host's files first if it is not
+    /// set up yet.
     fn prepare_command(&mut self, host: HostId) -> std::io::Result<()> {
         let capture = self.trace.capture.clone();
         let servers = self.servers.len();
@@ -163,6 +167,8 @@ impl Simulator {
         Ok(())
     }
 
+    /// Marks a copy of a program as ready. Once all its copies have been ready, starts the programs
+    /// that wait for it. Once all programs have been ready, faults begin.
     pub(super) fn on_program_ready(&mut self, host: HostId) {
         let unit = self.unit(host);
         if std::mem::replace(&mut unit.is_ready, true) {
@@ -193,6 +199,8 @@ impl Simulator {
         }
     }
 
+    /// Handles the exit of a host's command. Runs the program after a successful setup, and
+    /// otherwise schedules a restart or records the final exit.
     pub(super) fn program_exited(&mut self, host: HostId, end: ProgramEnd) {
         let (now, has_succeeded) = (self.now, end == ProgramEnd::Exited(0));
         self.stop_unit(host, Unsynced::Kept);
@@ -200,7 +208,8 @@ impl Simulator {
         let unit = self.unit(host);
         if unit.phase == Phase::SettingUp && has_succeeded {
             unit.is_set_up = true;
-            // The setup stands for an installation long ago, so no crash can undo it.
+            // The setup models an installation that finished long ago, so its files must survive a
+            // crash.
             self.host(host).disk.flush();
             self.report(host, HostEvent::SetUp);
             return self.run_next_command(host);
@@ -225,6 +234,8 @@ impl Simulator {
         }
     }
 
+    /// Ends a program's processes, connections and claims, and reports its traffic and any lost
+    /// data.
     fn stop_unit(&mut self, host: HostId, unsynced: Unsynced) {
         let loss = self
             .stop_host(host, unsynced)

@@ -32,7 +32,8 @@ impl Simulator {
     pub(super) fn form_new_ensemble(&mut self) {
         let what = "all data is lost: the servers form a new, empty ensemble";
         self.log_text(Topic::Recovery, "", what.to_string());
-        // A server that restarted while others still had data is waiting with a blank disk.
+        // Restart the running servers too. They started with a blank disk while others still had
+        // data, and are waiting for a leader.
         for server in 0..self.servers.len() {
             self.crash_server(server, Unsynced::Lost, Some(0));
         }
@@ -63,12 +64,13 @@ impl Simulator {
                 process.disk.install(self.software.files(accepted));
             }
             if process.paused > 0 {
-                self.observed(server, &Observed::Paused(true));
+                self.check_observation(server, &Observed::Paused(true));
             }
         }
     }
 
-    /// Takes the committed log. Its sessions were lost with the data, so it records their ends.
+    /// Takes the committed log. Appends a `closeSession` for each open session, because the
+    /// sessions were lost with the data.
     fn close_log(&mut self) -> CommittedLog {
         let mut log = std::mem::take(&mut self.log);
         self.log.lost = std::mem::take(&mut log.lost);

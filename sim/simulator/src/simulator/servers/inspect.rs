@@ -11,9 +11,10 @@ use zabsim_model::TxnKind;
 use zabsim_server::{Server, Serves};
 use zabsim_types::{ProcessId, ServerId, SessionId};
 
-/// The root and the three nodes of `/zookeeper`.
+/// The number of nodes in a new tree: the root, `/zookeeper` and its two children.
 const SYSTEM_NODES: usize = 4;
 
+/// Returns the address of the program that owns `client`, or `None` if no program does.
 fn address_of(client: &ClientProcess) -> Option<Ipv4Addr> {
     client.external.as_ref()?.program.map(program_address)
 }
@@ -55,7 +56,8 @@ impl Simulator {
         }
     }
 
-    /// The number of nodes that the committed log leaves. A real server's tree cannot be read.
+    /// Counts the tree's nodes by replaying the committed log, because a real server's tree cannot
+    /// be read.
     fn committed_nodes(&self) -> usize {
         let (mut count, mut owners) = (SYSTEM_NODES, Lookup::<&str, SessionId>::new());
         for txn in &self.log.committed_so_far().txns {

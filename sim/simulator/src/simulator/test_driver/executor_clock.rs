@@ -39,7 +39,7 @@ impl Host for TaskHost<'_> {
 impl Simulator {
     /// Advances the executor's clock to the next event, or to `until` if that is earlier.
     ///
-    /// Returns `true` if a timer gave tasks something to do first, and they have done it.
+    /// If a timer wakes a task before then, stops at that time, runs the tasks and returns `true`.
     pub(super) fn fire_executor_timers(&mut self, until: Time) -> bool {
         let limit = self.queue.next_at().map_or(until, |next| next.min(until));
         let host = TaskHost {
