@@ -19,7 +19,7 @@ impl Simulator {
     pub(crate) fn await_services(&mut self) -> zabsim_types::Time {
         self.now
     }
-    pub(crate) fn start_checks(&mut self) -> Time {
+    pub(crate) fn start_checks(&mut self) -> zabsim_types::Time {
         self.now
     }
 
