@@ -161,7 +161,9 @@ fn even_at_the_same_server_a_session_has_one_connection() {
         e.settle();
         e.take(conn);
         let moved = Client { conn, ..a };
-        e.op(&moved, exists("/lost", false)).ok();
+        // The create was in flight when its connection closed, so either result is valid.
+        let read = e.op(&moved, exists("/lost", false));
+        assert!(matches!(read, Ok(_) | Err(ErrorCode::NoNode)), "{read:?}");
         e.ok(&moved, set("/", "r"));
         assert!(
             e.received(conn).is_empty(),

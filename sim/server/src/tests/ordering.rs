@@ -290,11 +290,11 @@ fn set_watches_waits_for_an_earlier_write() {
 }
 
 #[test]
-fn a_sync_completes_after_earlier_deliveries() {
+fn a_read_after_a_sync_sees_writes_delivered_during_the_sync() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
     let b = e.connect(2, 0);
-    e.submit(b.conn, create("/a", Persistent));
+    e.hold_syncs = true;
     e.submit(
         a.conn,
         Op::Sync {
@@ -304,9 +304,13 @@ fn a_sync_completes_after_earlier_deliveries() {
     );
     e.submit(a.conn, exists("/a", false));
     e.settle();
+    e.ok(&b, create("/a", Persistent));
+    let (at, sync) = e.held_syncs.pop_back().unwrap();
+    e.with_service(at, |s, _, out| s.on_sync_done(sync, out));
+    e.settle();
     let received = e.received(a.conn);
     assert!(received[0].starts_with("synced"), "{received:?}");
-    assert_eq!(received.len(), 2);
+    assert_eq!(received[1..], ["exists @3"]);
 }
 
 /// Other sessions write during a quorum sync's round trip. A write sent after the sync must wait,
