@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// fields of violations.
 pub const CAMPAIGN_SCHEMA: u32 = 3;
 
-/// The number of seeds kept for each failure. The runs with the fewest events are kept.
+/// The number of seeds kept for each failure, regardless of scenario. See [`Failure::seeds`].
 pub const SEEDS_KEPT: usize = 4;
 
 /// The number of slowest runs that a summary lists.
@@ -162,7 +162,8 @@ pub struct Failure {
     pub verdict: String,
     /// The number of runs with this failure.
     pub runs: u64,
-    /// Up to [`SEEDS_KEPT`] of these runs, those with the fewest events first.
+    /// Up to [`SEEDS_KEPT`] of these runs, those with the fewest events first. They are followed by
+    /// the smallest run of every other scenario that has this failure.
     pub seeds: Vec<FailedRun>,
     /// The violation message of the first run in `seeds`.
     pub message: String,

@@ -24,7 +24,7 @@ pub fn junit(summary: &Summary) -> Result<String, String> {
             suite.add_test_case(TestCase::new(name, TestCaseStatus::success()));
         }
         for failure in scenario_failures {
-            suite.add_test_case(failed_test_case(failure));
+            suite.add_test_case(failed_test_case(failure, &scenario.name));
         }
         report.add_test_suite(suite);
     }
@@ -35,7 +35,8 @@ pub fn junit(summary: &Summary) -> Result<String, String> {
     Ok(text.replacen(" skipped=\"0\"", "", 1))
 }
 
-fn failed_test_case(failure: &Failure) -> TestCase {
+/// Builds the test case of a failure, with the commands that reproduce it in `scenario`.
+fn failed_test_case(failure: &Failure, scenario: &str) -> TestCase {
     let kind = match failure.verdict.as_str() {
         "fail" | "stuck" | "diverged" => NonSuccessKind::Failure,
         _ => NonSuccessKind::Error,
@@ -46,6 +47,7 @@ fn failed_test_case(failure: &Failure) -> TestCase {
     let commands: Vec<String> = failure
         .seeds
         .iter()
+        .filter(|run| run.scenario == scenario)
         .map(|run| typed(&run.reproduce))
         .collect();
     status.set_description(shown(&format!(
@@ -61,6 +63,24 @@ fn failed_test_case(failure: &Failure) -> TestCase {
 mod tests {
     use super::super::tests::summary;
     use super::*;
+
+    #[test]
+    fn a_shared_failure_fails_each_scenario_with_its_own_commands() {
+        let mut summary = summary();
+        let run = &mut summary.failures[0].seeds[1];
+        run.scenario = "standard".to_string();
+        run.reproduce = run.reproduce.replace("swarm", "standard");
+        let xml = junit(&summary).expect("serializable");
+        let (standard, swarm) = xml.split_once("</testsuite>").expect("two suites");
+        assert!(
+            standard.contains("run standard") && !standard.contains("run swarm"),
+            "{xml}"
+        );
+        assert!(
+            swarm.contains("run swarm") && !swarm.contains("run standard"),
+            "{xml}"
+        );
+    }
 
     #[test]
     fn junit_groups_failures_by_scenario_and_escapes_xml() {

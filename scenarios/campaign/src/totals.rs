@@ -1,9 +1,9 @@
 //! Aggregates the runs of a campaign.
 //!
 //! The totals depend only on the set of runs, not on their order or sharding. Their size does not
-//! grow with the number of runs: they keep seed ranges, counts, and four example runs per distinct
-//! failure. The examples are the runs with the fewest events, because wall-clock time would depend
-//! on the machine.
+//! grow with the number of runs: they keep seed ranges, counts, and example runs of each distinct
+//! failure (four overall, and at least one per affected scenario). The examples are the runs with
+//! the fewest events, because wall-clock time would depend on the machine.
 
 use super::MINIMAL;
 use super::files::is_saved;
@@ -289,9 +289,15 @@ impl Totals {
         failing.runs += 1;
         let details = (failure.message.clone(), line.verdict.clone());
         failing.seeds.insert(run, details);
-        if failing.seeds.len() > SEEDS_KEPT {
-            failing.seeds.pop_last();
-        }
+        // Keep each scenario's smallest run too, because reports use the examples to determine
+        // which scenarios failed. `retain` visits the runs in ascending order.
+        let mut scenarios = BTreeSet::new();
+        let mut rank = 0;
+        failing.seeds.retain(|run, _| {
+            rank += 1;
+            let is_smallest_of_scenario = scenarios.insert(run.scenario.clone());
+            is_smallest_of_scenario || rank <= SEEDS_KEPT
+        });
     }
 
     /// Returns the number of runs.
@@ -508,6 +514,31 @@ mod tests {
         );
         assert_eq!(often.saved, None, "no run was saved");
         assert_eq!((once.fingerprint.as_str(), once.runs), ("b", 1));
+    }
+
+    #[test]
+    fn a_shared_failure_keeps_a_run_of_every_scenario_in_any_order() {
+        let small = spec((1, 40), Shard::WHOLE);
+        let mut large = spec((1, 40), Shard::WHOLE);
+        large.scenarios[0].name = "large".to_string();
+        let mut seeds: Vec<u64> = (1..=9).collect();
+        for _ in 0..seeds.len() {
+            seeds.rotate_left(1);
+            let mut totals = Totals::default();
+            for &seed in &seeds {
+                let header_index = totals.begin(if seed < 7 { &small } else { &large });
+                totals
+                    .add(&header_index, &failed_run(seed, 100 + seed, "a"))
+                    .expect("a run of this campaign");
+            }
+            let summary = totals.summary(7, Path::new("nowhere"));
+            let kept: Vec<u64> = summary.failures[0]
+                .seeds
+                .iter()
+                .map(|run| run.events)
+                .collect();
+            assert_eq!(kept, [101, 102, 103, 104, 107], "{seeds:?}");
+        }
     }
 
     #[test]
