@@ -62,6 +62,8 @@ fn simplify_settings(all: &mut Changes) {
         out.plan.ensemble = Ensemble {
             observers,
             joiners,
+            // Real servers are the system under test, so they are never replaced.
+            foreign: out.plan.ensemble.foreign.take(),
             ..plain
         };
     });

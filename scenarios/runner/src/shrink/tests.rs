@@ -440,3 +440,18 @@ fn copies_are_removed_but_the_program_stays() {
     );
     assert_eq!(fewer(3), None);
 }
+
+#[test]
+fn simplification_keeps_real_servers() {
+    let text = "name = \"real\"\n[server]\nzookeeper = \"apache-zookeeper-3.9.5-bin\"\n";
+    let scenario = Scenario::parse("real.toml", text).expect("valid input");
+    assert!(scenario.plan.ensemble.foreign.is_some());
+    for change in simplify::simpler(&scenario) {
+        let mut candidate = scenario.clone();
+        change(&mut candidate);
+        assert_eq!(
+            candidate.plan.ensemble.foreign,
+            scenario.plan.ensemble.foreign
+        );
+    }
+}
