@@ -448,6 +448,26 @@ mod tests {
     }
 
     #[test]
+    fn a_fault_without_named_clients_selects_among_the_clients_of_the_test() {
+        check(1..=3, |sim| async move {
+            let lasts = Some(Duration::from_millis(100));
+            let _first = sim.connect().await;
+            let _raw = sim.raw_connection(1).await;
+            let _third = sim.connect().await;
+            let cut = sim
+                .fault(Action::ClientCut { clients: vec![] }, lasts)
+                .await;
+            let cut = cut.expect("the cut has targets");
+            assert!(cut.contains("cuts off c1 c3"), "{cut}");
+            let pause = sim
+                .fault(Action::ClientPause { clients: vec![] }, lasts)
+                .await;
+            let pause = pause.expect("the pause has a target");
+            assert_ne!(pause.contains("c1"), pause.contains("c3"), "{pause}");
+        });
+    }
+
+    #[test]
     fn clients_can_be_paused_and_killed_and_lose_their_sessions() {
         check(1..=3, |sim| async move {
             let (one, two) = (sim.connect().await, sim.connect().await);

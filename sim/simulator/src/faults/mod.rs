@@ -68,8 +68,12 @@ pub(crate) struct Nemesis {
     counts_from: [Time; CLASSES],
     /// The scripted operations, as (index in the plan, trigger).
     ops: Vec<(usize, Trigger)>,
-    /// The current number of clients.
+    /// The current number of planned and external clients.
     clients: u32,
+    /// The numbers of the clients that a test created. Raw connections leave gaps between them.
+    test_clients: Vec<u32>,
+    /// The number of faults in the plan. Later entries of `faults` were added during the run.
+    planned_faults: usize,
     /// The time from which triggers count, or `None` while they are on hold.
     origin: Option<Time>,
 }
@@ -114,6 +118,8 @@ impl Nemesis {
             counts_from: [NEVER; CLASSES],
             ops: ops.collect(),
             clients: plan.clients,
+            test_clients: Vec::new(),
+            planned_faults: plan.faults.len(),
             origin: Some(Time::ZERO),
         };
         for index in 0..nemesis.faults.len() {
@@ -165,6 +171,11 @@ impl Nemesis {
     /// Registers an additional client.
     pub(crate) fn add_client(&mut self) {
         self.clients += 1;
+    }
+
+    /// Registers a test's client by its one-based number. The plan's faults do not select it.
+    pub(crate) fn add_test_client(&mut self, number: u32) {
+        self.test_clients.push(number);
     }
 
     /// Adds a fault during the run and returns its index.
@@ -334,17 +345,20 @@ impl Nemesis {
     /// Returns the one-based numbers of a fault's target clients. If the fault names no client, the
     /// result is all clients or a random one, depending on the action.
     pub(crate) fn clients(&mut self, index: FaultIndex) -> Vec<u32> {
-        let all = self.clients;
+        let mut all: Vec<u32> = (1..=self.clients).collect();
+        if index >= self.planned_faults {
+            all.extend_from_slice(&self.test_clients);
+        }
         let Entry {
             fault, resolver, ..
         } = &mut self.faults[index];
         for keyed in fault.action.fields() {
             match keyed.field {
                 Field::Clients(named, _) if !named.is_empty() => return named.clone(),
-                Field::Clients(_, Unnamed::One) if all > 0 => {
-                    return vec![1 + resolver.below(u64::from(all)) as u32];
+                Field::Clients(_, Unnamed::One) if !all.is_empty() => {
+                    return vec![all[resolver.below(all.len() as u64) as usize]];
                 }
-                Field::Clients(..) => return (1..=all).collect(),
+                Field::Clients(..) => return all,
                 _ => {}
             }
         }

@@ -116,6 +116,7 @@ impl Simulator {
         let response = match request {
             TestRequest::Client => {
                 let client = self.new_client();
+                self.nemesis.add_test_client(client as u32 + 1);
                 let process = &mut self.clients[client];
                 process.port.set_now(self.now);
                 process.is_test_client = true;
@@ -142,7 +143,9 @@ impl Simulator {
                 TestResponse::Injected(self.inject_for_test(*action, lasts_us))
             }
             TestRequest::ClientFault(client, action, lasts_us) => {
-                let clients = self.client_number(&client).into_iter().collect();
+                // An unknown client must match no target. An empty list would select other clients.
+                let unused = self.clients.len() as u32 + 1;
+                let clients = vec![self.client_number(&client).unwrap_or(unused)];
                 TestResponse::Injected(self.inject_for_test(action(clients), lasts_us))
             }
             TestRequest::Expire(client) => TestResponse::Injected(self.expire_for_test(&client)),

@@ -175,3 +175,13 @@ fn removing_a_fault_does_not_affect_the_others() {
     let different: BTreeSet<_> = all.values().collect();
     assert!(different.len() > 1, "each fault has its own random stream");
 }
+
+#[test]
+fn only_unplanned_faults_select_the_clients_of_a_test() {
+    let cut = |label| fault(label, at_ms(1), Action::ClientCut { clients: vec![] });
+    let mut nemesis = Nemesis::new(&plan(3, 0, 2, vec![cut("planned")]), 1);
+    nemesis.add_test_client(4);
+    let unplanned = nemesis.add(cut("test-1"), 1);
+    assert_eq!(nemesis.clients(0), [1, 2]);
+    assert_eq!(nemesis.clients(unplanned), [1, 2, 4]);
+}
