@@ -33,7 +33,8 @@ impl std::fmt::Display for SaveError {
 /// Describes a write error, and how to raise the file size limit if that caused it.
 pub fn why_unwritten(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::FileTooLarge => {
+        // zabsim's own size limits use the same kind, but `ulimit` does not affect them.
+        io::ErrorKind::FileTooLarge if error.raw_os_error().is_some() => {
             format!("{error} (`ulimit -f unlimited` lifts the file size limit)")
         }
         _ => error.to_string(),
@@ -329,6 +330,14 @@ mod tests {
         }
     }
 
+    #[cfg(unix)]
+    #[test]
+    fn the_size_limit_of_the_operating_system_suggests_ulimit() {
+        const EFBIG: i32 = 27;
+        let reason = why_unwritten(&io::Error::from_raw_os_error(EFBIG));
+        assert!(reason.contains("ulimit"), "{reason}");
+    }
+
     #[test]
     fn an_oversized_run_is_not_saved() {
         let temp = tempfile::tempdir().expect("a directory");
@@ -343,6 +352,7 @@ mod tests {
             .to_string();
         let expected = format!("{bytes} bytes, which exceeds the limit of {}", bytes - 1);
         assert!(error.contains(&expected), "{error}");
+        assert!(!error.contains("ulimit"), "{error}");
         assert!(!dir.exists(), "something was left behind");
         save_bounded(&dir, &saved(&report), &[], bytes).expect("exactly at the limit");
     }
