@@ -30,6 +30,10 @@ const SOURCES: [&str; 6] = [
     "reports",
 ];
 
+/// The extensions of code, manifests and embedded data. The assets of HTML reports are omitted
+/// because they affect neither runs nor fingerprints.
+const EXTENSIONS: [&str; 5] = ["rs", "toml", "lock", "sql", "tsv"];
+
 /// The file that `cargo package` adds next to the manifest.
 const PACKAGE_MARKER: &str = "Cargo.toml.orig";
 
@@ -109,7 +113,7 @@ fn collect_sources(path: &Path, files: &mut Vec<PathBuf>) {
         }
     } else if path
         .extension()
-        .is_some_and(|e| e == "rs" || e == "toml" || e == "lock")
+        .is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
     {
         files.push(path.to_path_buf());
     }
@@ -127,4 +131,21 @@ fn hash(workspace: &Path, files: &[PathBuf]) -> u64 {
         }
     }
     hash
+}
+
+// `tests/build_script.rs` runs these tests.
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn embedded_data_counts_as_source() {
+        let runner = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let mut files = Vec::new();
+        collect_sources(&runner.join("src"), &mut files);
+        collect_sources(&runner.join("../workloads/src"), &mut files);
+        for name in ["superset/tables.sql", "stored/messages.tsv"] {
+            assert!(files.iter().any(|file| file.ends_with(name)), "{name}");
+        }
+    }
 }
