@@ -253,7 +253,7 @@ impl Simulator {
         let effect = Effect::Send(frame);
         self.record_external(client, &Entry::ClientEffect(&effect));
         let Effect::Send(frame) = effect else {
-            unreachable!("the input is a submit");
+            unreachable!("the effect is a send");
         };
         let (node, item) = (self.client_node(client), Item::ToServer(Box::new(frame)));
         self.net.send(&mut self.queue, self.now, link, node, item);
@@ -307,7 +307,7 @@ impl Simulator {
                 let input = Input::Frame(*frame);
                 self.record_external(client, &Entry::ClientInput(&input));
                 let Input::Frame(frame) = input else {
-                    unreachable!("the input is a submit");
+                    unreachable!("the input is a frame");
                 };
                 let frame = self.take_external_frame(id, frame);
                 self.external_mut()
