@@ -25,9 +25,14 @@
 //! let client = sim.connect().await;
 //! let migration = DistributedBarrier::new(&client, "/migration");
 //! migration.set().await?;
-//! // The reader waits until the migration has finished. let reader = migration.wait(); let
-//! (opened, passed) = join(migration.remove(), reader).await; opened.and(passed)?; # Ok::<(),
-//! zabsim_client::ClientError>(()) # }; # example.await.expect("the example succeeds"); # });
+//! // The reader waits until the migration has finished.
+//! let reader = migration.wait();
+//! let (opened, passed) = join(migration.remove(), reader).await;
+//! opened.and(passed)?;
+//! # Ok::<(), zabsim_client::ClientError>(())
+//! # };
+//! # example.await.expect("the example succeeds");
+//! # });
 //! ```
 
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};

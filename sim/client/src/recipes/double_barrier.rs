@@ -26,9 +26,14 @@
 //! let client = sim.connect().await;
 //! let start = DistributedDoubleBarrier::new(&client, "/race", 2);
 //! let (one, other) = join(start.enter(), start.enter()).await;
-//! // Both clients have entered and can do their work. let (one, other) = join(one?.leave(),
-//! other?.leave()).await; // Both clients have finished. one.and(other)?; # Ok::<(),
-//! zabsim_client::ClientError>(()) # }; # example.await.expect("the example succeeds"); # });
+//! // Both clients have entered and can do their work.
+//! let (one, other) = join(one?.leave(), other?.leave()).await;
+//! // Both clients have finished.
+//! one.and(other)?;
+//! # Ok::<(), zabsim_client::ClientError>(())
+//! # };
+//! # example.await.expect("the example succeeds");
+//! # });
 //! ```
 
 use super::ephemeral_node::EphemeralNode;
