@@ -28,6 +28,7 @@ pub(super) struct Reporter {
     /// The source file of the call site, read on first use. `None` if it cannot be found.
     source: OnceLock<Option<String>>,
     filter: Filter,
+    /// Whether the warning about unchecked clients has been printed.
     has_warned: AtomicBool,
     /// The hints that have been printed.
     hinted: Mutex<BTreeSet<Hint>>,
@@ -74,6 +75,7 @@ impl Reporter {
         self.test.as_deref().unwrap_or("a test")
     }
 
+    /// Saves a failed run and builds its messages.
     pub(super) fn failure(&self, outcome: &RunOutcome, seed: u64) -> Failure {
         let report = &outcome.report;
         let is_test_panic = report
@@ -114,13 +116,16 @@ impl Reporter {
             })
             .collect();
         let test = self.test.as_ref().map(|name| format!(" {name}"));
-        let typed = short_seed(seed);
-        let again = format!("ZABSIM_SEED={typed} cargo test{}", test.unwrap_or_default());
+        let shown_seed = short_seed(seed);
+        let command = format!(
+            "ZABSIM_SEED={shown_seed} cargo test{}",
+            test.unwrap_or_default()
+        );
         let mut full = format!(
-            "seed {typed}: {word}\n{violation}\nlast events:\n{}\nreproduce with: {again}",
+            "seed {shown_seed}: {word}\n{violation}\nlast events:\n{}\nreproduce with: {command}",
             timeline.join("\n"),
         );
-        match self.save(outcome, seed, &again) {
+        match self.save(outcome, seed, &command) {
             None => {}
             Some(Ok(location)) => {
                 let location = location.display();
@@ -132,7 +137,7 @@ impl Reporter {
         let message = violation.lines().next().unwrap_or_default();
         Failure {
             seed,
-            line: format!("seed {typed}: {message}"),
+            line: format!("seed {shown_seed}: {message}"),
             full,
         }
     }
@@ -179,7 +184,7 @@ impl Reporter {
         let changes = divergence::compare(&read(divergence::FILE)?, activity).ok()?;
         Some(format!(
             "this run differs from the one saved in {}\n{changes}",
-            short(&location).display()
+            relative_to_working_dir(&location).display()
         ))
     }
 
@@ -188,29 +193,32 @@ impl Reporter {
     fn run_directory(&self, seed: u64) -> Option<PathBuf> {
         let program = std::env::current_exe().ok()?;
         let deps_dir = program.parent().filter(|dir| dir.ends_with("deps"))?;
-        let built = deps_dir.parent()?.parent()?;
+        let target_dir = deps_dir.parent()?.parent()?;
         let name = self
             .name()
             .replace("::", "-")
             .replace([' ', '/', '\\'], "-");
         Some(
-            built
+            target_dir
                 .join("zabsim")
                 .join(format!("{name}-{}", short_seed(seed))),
         )
     }
 
     /// Saves a run and returns its directory, or `None` if there is no [`Self::run_directory`].
-    fn save(&self, outcome: &RunOutcome, seed: u64, again: &str) -> Option<io::Result<PathBuf>> {
+    fn save(&self, outcome: &RunOutcome, seed: u64, command: &str) -> Option<io::Result<PathBuf>> {
         let location = self.run_directory(seed)?;
         let report = RunReport {
             scenario: self.name().to_string(),
             about: "A test".to_string(),
-            reproduce: again.to_string(),
+            reproduce: command.to_string(),
             ..outcome.report.clone()
         };
         let activity = self.take_activity(seed);
-        Some(save_into(&location, &report, outcome, activity).map(|()| short(&location)))
+        Some(
+            save_into(&location, &report, outcome, activity)
+                .map(|()| relative_to_working_dir(&location)),
+        )
     }
 
     /// Prints the number of runs of a search that passed. `--show-output` displays it.
@@ -226,7 +234,7 @@ impl Reporter {
         self.warn_once(outcome);
     }
 
-    /// Prints what a passing run left unchecked, unless an earlier run has already done so.
+    /// Prints a passing run's hints and what it left unchecked. Each warning appears once per test.
     pub(super) fn warn_once(&self, outcome: &RunOutcome) {
         for (hint, warning) in Hint::warnings(&outcome.report) {
             if self
@@ -277,12 +285,13 @@ impl Reporter {
 }
 
 /// Makes a path relative to the working directory, if it is inside it.
-fn short(location: &Path) -> PathBuf {
+fn relative_to_working_dir(location: &Path) -> PathBuf {
     let here = std::env::current_dir().ok();
     let short = here.and_then(|here| location.strip_prefix(here).ok().map(Path::to_path_buf));
     short.unwrap_or_else(|| location.to_path_buf())
 }
 
+/// Writes the run's files to the directory `location`, replacing its contents.
 fn save_into(
     location: &Path,
     report: &RunReport,
@@ -336,18 +345,18 @@ mod tests {
     use zabsim_client::Client;
     use zabsim_types::CreateMode;
 
-    async fn take(client: &Client, mode: CreateMode) {
+    async fn create_with_retry(client: &Client, mode: CreateMode) {
         while client.create("/office", "", mode).await.is_err() {
             client.sleep(std::time::Duration::from_millis(100)).await;
         }
     }
 
     /// Two clients create a node in turn. The first claims it if `claims` is set.
-    async fn two(sim: Sim, mode: CreateMode, claims: bool) {
+    async fn contend_for_node(sim: Sim, mode: CreateMode, claims: bool) {
         let (one, two) = (sim.connect().await, sim.connect().await);
-        take(&one, mode).await;
+        create_with_retry(&one, mode).await;
         let held = claims.then(|| one.claim("office"));
-        let second = sim.spawn(async move { take(&two, mode).await });
+        let second = sim.spawn(async move { create_with_retry(&two, mode).await });
         sim.sleep(std::time::Duration::from_secs(1)).await;
         drop(held);
         one.close().await.expect("closes");
@@ -414,7 +423,7 @@ mod tests {
     #[test]
     fn an_unclaimed_lock_is_detected() {
         let unchecked_lock = |mode, claims| {
-            let outcome = ensemble(3).outcome(1, move |sim| two(sim, mode, claims));
+            let outcome = ensemble(3).outcome(1, move |sim| contend_for_node(sim, mode, claims));
             assert_eq!(outcome.report.verdict.word(), "pass");
             unjudged_lock(&outcome.report, &outcome.history)
         };

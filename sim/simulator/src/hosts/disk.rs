@@ -1,7 +1,8 @@
 //! The disk of a host: real files with an undo log.
 //!
-//! When its processes are killed, the changes that they made ahead of the simulator are rolled
-//! back. When its machine crashes, unsynced changes may be lost too.
+//! A host's processes can run ahead of the simulator's virtual time. If they are killed, the
+//! changes that they made ahead of it are rolled back. If the machine crashes, unsynced changes may
+//! be lost too.
 //!
 //! An fsync makes its file durable along with all directory changes, as the ext4 and XFS journals
 //! do. With `directory_sync`, a directory change is durable only once that directory is synced.
@@ -25,14 +26,16 @@ const SECTOR: u64 = 512;
 /// A host's files and their unsynced changes.
 pub(crate) struct Disk {
     directory: PathBuf,
+    /// The directory that preserves removed and replaced files, so that they can be restored.
     kept: PathBuf,
     /// Contains the temporary directories, from which files can be renamed or linked onto the disk.
     scratch: PathBuf,
-    /// The unsynced writes by inode, and the unsynced directory changes. Each has a sequence
-    /// number.
+    /// The unsynced writes with their sequence numbers, by inode.
     writes: Lookup<u64, Vec<(u64, Output)>>,
-    names: Vec<(u64, Output)>,
-    changes: u64,
+    /// The unsynced creations, renames and removals, with their sequence numbers.
+    directory_changes: Vec<(u64, Output)>,
+    last_sequence: u64,
+    /// Decides which unsynced changes survive a crash.
     crash_stream: Stream,
     directory_sync: bool,
 }
@@ -73,8 +76,8 @@ impl Disk {
             kept,
             scratch,
             writes: Lookup::new(),
-            names: Vec::new(),
-            changes: 0,
+            directory_changes: Vec::new(),
+            last_sequence: 0,
             crash_stream,
             directory_sync,
         }
@@ -82,23 +85,23 @@ impl Disk {
 
     /// Records a file change or sync at the current virtual time. Other outputs are ignored.
     pub(crate) fn record(&mut self, output: Output) {
-        self.changes += 1;
+        self.last_sequence += 1;
         match output {
             // Inode 0 stands for `sync` and `syncfs`.
             Output::Synced { file: 0, .. } => self.flush(),
             Output::Synced { file, .. } => {
                 self.writes.remove(&file);
                 if !self.directory_sync {
-                    self.names.clear();
+                    self.directory_changes.clear();
                 }
             }
             Output::Wrote { file, .. } => self
                 .writes
                 .entry(file)
                 .or_default()
-                .push((self.changes, output)),
+                .push((self.last_sequence, output)),
             Output::Made { .. } | Output::Moved { .. } | Output::Removed { .. } => {
-                self.names.push((self.changes, output))
+                self.directory_changes.push((self.last_sequence, output))
             }
             _ => {}
         }
@@ -108,7 +111,7 @@ impl Disk {
     /// the real files may be ahead of virtual time.
     pub(crate) fn sync_directory(&mut self, path: &[u8]) {
         let mut directory = self.path(path);
-        let mut earlier = std::mem::take(&mut self.names);
+        let mut earlier = std::mem::take(&mut self.directory_changes);
         while let Some((number, mut change)) = earlier.pop() {
             // A rename is atomic, so syncing either of its directories is enough.
             let paths: Vec<_> = paths_of(&mut change).map(|path| self.path(path)).collect();
@@ -121,10 +124,10 @@ impl Disk {
                 }
             }
             if !is_synced {
-                self.names.push((number, change));
+                self.directory_changes.push((number, change));
             }
         }
-        self.names.reverse();
+        self.directory_changes.reverse();
     }
 
     /// Updates the changes inside a directory whose rename has become durable.
@@ -148,7 +151,7 @@ impl Disk {
     /// Treats all changes so far as durable.
     pub(crate) fn flush(&mut self) {
         self.writes.clear();
-        self.names.clear();
+        self.directory_changes.clear();
     }
 
     /// Rolls back the changes that were made ahead of the simulator.
@@ -168,24 +171,29 @@ impl Disk {
             // Only the process crashed. The changes stay unsynced, so a later machine crash can
             // lose them.
             let writes = self.writes.in_any_order().map(|(_, writes)| writes.len());
-            loss.kept = self.names.len() + writes.sum::<usize>();
+            loss.kept = self.directory_changes.len() + writes.sum::<usize>();
             return Ok(loss);
         }
         let changes = self.take_changes()?;
-        let is_name = |change: &Output| !matches!(change, Output::Wrote { .. });
-        let names = changes.iter().filter(|change| is_name(change)).count();
+        let is_directory_change = |change: &Output| !matches!(change, Output::Wrote { .. });
+        let directory_changes = changes
+            .iter()
+            .filter(|change| is_directory_change(change))
+            .count();
         // A prefix of the directory changes survives, and any subset of the writes.
-        let names_kept = match unsynced {
+        let surviving_prefix = match unsynced {
             Unsynced::Lost => 0,
-            Unsynced::Torn | Unsynced::Kept => names,
-            Unsynced::Drawn => self.crash_stream.below(names as u64 + 1) as usize,
+            Unsynced::Torn | Unsynced::Kept => directory_changes,
+            Unsynced::Drawn => self.crash_stream.below(directory_changes as u64 + 1) as usize,
         };
-        let last = changes.iter().rposition(|change| !is_name(change));
-        let (mut inodes, mut name) = (InodeIndex::default(), names);
+        let last = changes
+            .iter()
+            .rposition(|change| !is_directory_change(change));
+        let (mut inodes, mut position) = (InodeIndex::default(), directory_changes);
         for (at, change) in changes.iter().enumerate().rev() {
-            if is_name(change) {
-                name -= 1;
-                match name >= names_kept {
+            if is_directory_change(change) {
+                position -= 1;
+                match position >= surviving_prefix {
                     true => self.undo(change, &mut inodes)?,
                     false => {
                         loss.kept += 1;
@@ -195,13 +203,14 @@ impl Disk {
                 loss.lost += 1;
                 continue;
             }
+            // 0: the write is lost. 1: it is torn, if possible. 2: it is kept.
             let survival = match unsynced {
                 Unsynced::Lost => 0,
                 Unsynced::Torn => u64::from(Some(at) != last) + 1,
                 Unsynced::Kept => 2,
                 Unsynced::Drawn => self.crash_stream.below(3),
             };
-            match (survival, torn(change)) {
+            match (survival, torn_suffix(change)) {
                 (0, _) => {
                     self.undo(change, &mut inodes)?;
                     loss.lost += 1;
@@ -226,10 +235,13 @@ impl Disk {
 
     /// Takes the unsynced changes of this disk's own files, in order.
     fn take_changes(&mut self) -> io::Result<Vec<Output>> {
-        let (mut changes, mut inodes) = (std::mem::take(&mut self.names), InodeIndex::default());
+        let (mut changes, mut inodes) = (
+            std::mem::take(&mut self.directory_changes),
+            InodeIndex::default(),
+        );
         changes.retain(|(_, change)| self.has_paths_of(change));
         for (inode, writes) in std::mem::take(&mut self.writes).into_any_order() {
-            if inodes.of(inode, self)?.is_some() {
+            if inodes.path_of(inode, self)?.is_some() {
                 changes.extend(writes);
             }
         }
@@ -267,7 +279,7 @@ impl Disk {
                 size,
                 old,
             } => {
-                let Some(path) = inodes.of(*file, self)? else {
+                let Some(path) = inodes.path_of(*file, self)? else {
                     return Ok(());
                 };
                 // The program may have made the file read-only since.
@@ -275,27 +287,28 @@ impl Disk {
                 fs::set_permissions(&path, fs::Permissions::from_mode(0o600))?;
                 let open = OpenOptions::new().write(true).open(path)?;
                 open.set_permissions(permissions)?;
-                write_back(&open, (*at, *length), *size, old)
+                undo_write(&open, (*at, *length), *size, old)
             }
             Output::Made { path } => {
-                inodes.forget();
+                inodes.invalidate();
                 ignore_settled(fs::remove_file(self.path(path)))
             }
             Output::Moved { from, to, kept } => {
-                inodes.forget();
+                inodes.invalidate();
                 self.recreate_parents(from)?;
                 ignore_settled(fs::rename(self.path(to), self.path(from)))?;
                 self.restore(*kept, to)
             }
             Output::Removed { path, kept } => {
-                inodes.forget();
+                inodes.invalidate();
                 self.restore(*kept, path)
             }
             _ => Ok(()),
         }
     }
 
-    /// Undoes the removal of the directories above `path`, which is not reported as a change.
+    /// Recreates the missing parent directories of `path`, because the shim does not report the
+    /// removal of a directory.
     fn recreate_parents(&self, path: &[u8]) -> io::Result<()> {
         ignore_settled(
             self.path(path)
@@ -304,6 +317,8 @@ impl Disk {
         )
     }
 
+    /// Links the preserved file with the number `kept` back to `path`. Zero means that no file was
+    /// preserved.
     fn restore(&self, kept: u32, path: &[u8]) -> io::Result<()> {
         self.recreate_parents(path)?;
         match kept {
@@ -315,6 +330,7 @@ impl Disk {
         }
     }
 
+    /// Resolves a path that the shim reported against the host's directory.
     fn path(&self, path: &[u8]) -> PathBuf {
         self.directory
             .join(Path::new(std::ffi::OsStr::from_bytes(path)))
@@ -332,7 +348,7 @@ fn paths_of(change: &mut Output) -> impl Iterator<Item = &mut Vec<u8>> {
 }
 
 /// Undoes a write by restoring the `old` bytes and the previous `size`.
-fn write_back(file: &File, (at, length): (u64, u64), size: u64, old: &[u8]) -> io::Result<()> {
+fn undo_write(file: &File, (at, length): (u64, u64), size: u64, old: &[u8]) -> io::Result<()> {
     let now = file.metadata()?.len();
     // Keep the length if a later write beyond this one survives.
     if now <= at.saturating_add(length) || now < size {
@@ -352,7 +368,7 @@ fn write_back(file: &File, (at, length): (u64, u64), size: u64, old: &[u8]) -> i
 
 /// Returns the part of a write that tearing loses, from a sector boundary onward. Returns `None` if
 /// the write has no boundary in its second half.
-fn torn(change: &Output) -> Option<Output> {
+fn torn_suffix(change: &Output) -> Option<Output> {
     let Output::Wrote {
         file,
         at,
@@ -374,7 +390,7 @@ fn torn(change: &Output) -> Option<Output> {
     })
 }
 
-/// Ignores the errors that mean that a change needs no rollback, or that an untracked `mkdir` or
+/// Ignores two kinds of rollback error: the change is already undone, or an untracked `mkdir` or
 /// `rmdir` has made it permanent.
 fn ignore_settled(result: io::Result<()>) -> io::Result<()> {
     use io::ErrorKind::{AlreadyExists, DirectoryNotEmpty, IsADirectory, NotADirectory, NotFound};
@@ -390,25 +406,26 @@ fn ignore_settled(result: io::Result<()>) -> io::Result<()> {
 struct InodeIndex(Option<Lookup<u64, (PathBuf, u64)>>);
 
 impl InodeIndex {
-    fn of(&mut self, inode: u64, disk: &Disk) -> io::Result<Option<PathBuf>> {
+    /// Returns a path to `inode`, or `None` if it is not on the disk or has a hard link outside it.
+    fn path_of(&mut self, inode: u64, disk: &Disk) -> io::Result<Option<PathBuf>> {
         if self.0.is_none() {
             let mut found: Lookup<u64, (PathBuf, u64)> = Lookup::new();
             for directory in [&disk.kept, &disk.directory] {
                 visit_files(directory, &mut |path, metadata| {
-                    let (_, elsewhere) = found
+                    let (_, outside_links) = found
                         .entry(metadata.ino())
                         .or_insert((path, metadata.nlink()));
-                    *elsewhere = elsewhere.saturating_sub(1);
+                    *outside_links = outside_links.saturating_sub(1);
                 })?;
             }
             if found
                 .in_any_order()
-                .any(|(_, (_, elsewhere))| *elsewhere > 0)
+                .any(|(_, (_, outside_links))| *outside_links > 0)
             {
                 // Links in the temporary directories do not belong to the user.
                 visit_files(&disk.scratch, &mut |_, metadata| {
-                    if let Some((_, elsewhere)) = found.get_mut(&metadata.ino()) {
-                        *elsewhere = elsewhere.saturating_sub(1);
+                    if let Some((_, outside_links)) = found.get_mut(&metadata.ino()) {
+                        *outside_links = outside_links.saturating_sub(1);
                     }
                 })?;
             }
@@ -418,11 +435,11 @@ impl InodeIndex {
             .0
             .as_ref()
             .and_then(|found| found.get(&inode))
-            .filter(|(_, elsewhere)| *elsewhere == 0)
+            .filter(|(_, outside_links)| *outside_links == 0)
             .map(|(path, _)| path.clone()))
     }
 
-    fn forget(&mut self) {
+    fn invalidate(&mut self) {
         self.0 = None;
     }
 }

@@ -8,7 +8,8 @@ pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
 
 /// Converts the end of a program. Fails with the reason if a limitation of zabsim ended it.
 ///
-/// These texts enter fingerprints. To reword one, update `FINGERPRINT_TEXTS` too.
+/// Converts the end of a process to a [`ProgramEnd`]. The messages enter fingerprints, so to reword
+/// one, also update `FINGERPRINT_TEXTS`.
 pub(super) fn program_end(end: End) -> Result<ProgramEnd, String> {
     Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),
@@ -20,18 +21,18 @@ pub(super) fn program_end(end: End) -> Result<ProgramEnd, String> {
         }
         End::Hung { thread, stack } => ProgramEnd::Hung(format!(
             "exceeded the CPU watchdog: its thread {thread} makes no system calls{}",
-            functions(&stack)
+            format_stack(&stack)
         )),
         End::Busy { thread, stack } => ProgramEnd::Hung(format!(
             "never blocks: its thread {thread} is in a busy loop{}",
-            functions(&stack)
+            format_stack(&stack)
         )),
     })
 }
 
 /// Formats the function names of a stack trace on one line, without source locations. Returns an
 /// empty string if no name is known.
-fn functions(stack: &str) -> String {
+fn format_stack(stack: &str) -> String {
     let lines = stack.lines().map(str::trim);
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with("at "));
     let names = lines.map(|line| line.split_once(": ").map_or(line, |(_, name)| name));

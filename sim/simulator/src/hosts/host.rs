@@ -2,7 +2,7 @@
 //!
 //! The processes advance in steps. A step starts at a virtual time and may continue up to a
 //! horizon before which no input can arrive, so a host can be ahead of the simulator. Its effects
-//! are buffered until the simulator catches up, and a crash rolls back the rest. Starting a step
+//! are buffered until the simulator catches up, and a crash rolls them back. Starting a step
 //! and collecting it are separate, so that hosts compute in parallel.
 
 use super::activity::record_step;
@@ -23,7 +23,7 @@ use zabsim_types::Time;
 /// The length of a step before a process first uses the network, in microseconds.
 const OFFLINE_STEP_US: u64 = 100_000;
 
-/// On a slow disk, a write is delayed by the extra time of an fsync divided by this.
+/// The ratio of an fsync's extra delay to a write's extra delay on a slow disk.
 const WRITE_DELAY_DIVISOR: u64 = 10;
 
 /// Something that a host's processes did.
@@ -35,6 +35,7 @@ pub(crate) enum Effect {
     Limitation(String),
 }
 
+/// A simulated machine. Its disk, clock and active faults outlast its processes.
 pub(crate) struct Host {
     /// The settings for the next start.
     pub(crate) launch: Launch,
@@ -47,12 +48,15 @@ pub(crate) struct Host {
     clock: Clock,
     /// The wall clock minus the monotonic clock, in microseconds.
     wall_offset_us: u64,
-    /// The active disk faults, by injection.
+    /// The active slow-disk faults, as (injection ID, range of the extra delay in microseconds).
     slowdowns: Vec<(u32, (u64, u64))>,
+    /// The injection IDs of the active disk-full faults.
     full: Vec<u32>,
     /// Whether an fsync error is pending. It outlasts the processes.
     pub(crate) fails_next_sync: bool,
+    /// The number of active pause faults.
     pauses: u32,
+    /// The number of times that a command was started.
     starts: u64,
     process: Option<Process>,
     /// The effects that the simulator has not reached yet, in order.
@@ -67,11 +71,13 @@ struct Process {
     stepping: Option<Time>,
     /// The monotonic clock reading at which a thread wakes up, in microseconds.
     wake_us: Option<u64>,
+    /// The inputs for the next step.
     inputs: Vec<Input>,
     /// Whether a pending input can unblock a thread.
     is_interrupted: bool,
     /// The send window that pending inputs reopen, in bytes.
     reopened: usize,
+    /// Whether the processes have used the network or received a control message.
     is_online: bool,
 }
 
@@ -168,6 +174,7 @@ impl Host {
         self.wall_offset_us = wall_us.saturating_sub(self.clock.read(now));
     }
 
+    /// Passes the active disk faults to the running processes.
     fn update_disk(&mut self, fails_next_sync: bool) {
         let Some(process) = &mut self.process else {
             return;
@@ -214,6 +221,7 @@ impl Host {
         self.interrupt();
     }
 
+    /// Makes the host runnable immediately.
     fn interrupt(&mut self) {
         if let Some(process) = &mut self.process {
             process.is_interrupted = true;
@@ -232,6 +240,8 @@ impl Host {
         next.filter(|_| self.pauses == 0)
     }
 
+    /// Returns when the next step can start. Returns `None` if there is no process, a step is in
+    /// progress, or all threads wait for input.
     fn runnable_at(&self, now: Time) -> Option<Time> {
         let process = self
             .process

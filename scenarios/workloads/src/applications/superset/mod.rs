@@ -71,7 +71,7 @@ pub(crate) async fn superset(actor: &mut Actor) -> Result<(), SessionOver> {
         actor
             .external_resources
             .left
-            .put(name, unwrap_sqlite(database.tables.to_bytes()));
+            .put(name, unwrap_sqlite(database.tables.serialize()));
     }
     actor.caches.database = Mutex::new(Some(database));
     outcome

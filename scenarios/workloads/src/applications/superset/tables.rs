@@ -147,7 +147,7 @@ impl Tables {
     }
 
     /// Serializes the database to the bytes of a SQLite file.
-    pub(super) fn to_bytes(&mut self) -> Result<Vec<u8>> {
+    pub(super) fn serialize(&mut self) -> Result<Vec<u8>> {
         Ok(self.connection.serialize(MAIN_DB)?.to_vec())
     }
 }

@@ -96,7 +96,7 @@ pub(crate) fn check_placeholders(
     let mut texts = argv
         .iter()
         .chain(environment.iter().map(|(_, value)| value));
-    let Some(found) = texts.find_map(|text| placeholders::unknown(text, placeholders)) else {
+    let Some(found) = texts.find_map(|text| placeholders::find_unknown(text, placeholders)) else {
         return Ok(());
     };
     let known: Vec<&str> = placeholders

@@ -3,7 +3,7 @@
 use regex::Regex;
 use std::sync::LazyLock;
 
-/// Stands for a literal `{`.
+/// The placeholder for a literal `{`.
 const LEFT_BRACE: &str = "{lbrace}";
 
 /// Replaces each placeholder of `placeholders` in `text` by its value.
@@ -20,7 +20,7 @@ pub(crate) fn expand(text: &str, placeholders: &[(&str, String)]) -> String {
 ///
 /// Other languages use braces too. `${x}`, `#{x}` and `{{x}}` are never placeholders. In a script
 /// or format string, only a near miss of a known name counts, such as `{server}`.
-pub(crate) fn unknown<'a>(text: &'a str, placeholders: &[(&str, String)]) -> Option<&'a str> {
+pub(crate) fn find_unknown<'a>(text: &'a str, placeholders: &[(&str, String)]) -> Option<&'a str> {
     static BRACED: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"\{(?:host\.)?[A-Za-z][A-Za-z0-9_-]*\}").expect("the pattern is valid")
     });
@@ -35,10 +35,10 @@ pub(crate) fn unknown<'a>(text: &'a str, placeholders: &[(&str, String)]) -> Opt
     })
 }
 
-/// Escapes each `{word}` that [`unknown`] finds. It stops at a likely typo, which remains an error.
+/// Escapes each `{word}` that [`find_unknown`] finds. It stops at a likely typo, which remains an error.
 pub(crate) fn escape_unknown(text: &str, placeholders: &[(&str, String)]) -> String {
     let mut text = text.to_string();
-    while let Some(found) = unknown(&text, placeholders)
+    while let Some(found) = find_unknown(&text, placeholders)
         && !is_typo(found, placeholders)
     {
         text = text.replace(found, &found.replace('{', LEFT_BRACE));
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn typos_are_found_and_braces_of_other_languages_are_not() {
+    fn typos_are_reported_and_other_brace_syntax_is_ignored() {
         let placeholders = [("{servers}", "s1".to_string()), ("{name}", "a".to_string())];
         for (text, expected) in [
             ("{server}", Some("{server}")),
@@ -88,7 +88,7 @@ mod tests {
             ("awk '{print}' | xargs -I{} echo {a,b}", None),
             ("%d{yyyy}", None),
         ] {
-            assert_eq!(unknown(text, &placeholders), expected, "{text}");
+            assert_eq!(find_unknown(text, &placeholders), expected, "{text}");
         }
         assert_eq!(expand("{lbrace}name} {name}", &placeholders), "{name} a");
     }
