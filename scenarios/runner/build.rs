@@ -30,6 +30,10 @@ const SOURCES: [&str; 6] = [
     "reports",
 ];
 
+/// The extensions of code, manifests and embedded data. The assets of HTML reports are omitted
+/// because they affect neither runs nor fingerprints.
+const EXTENSIONS: [&str; 5] = ["rs", "toml", "lock", "sql", "tsv"];
+
 /// The file that `cargo package` adds next to the manifest.
 const PACKAGE_MARKER: &str = "Cargo.toml.orig";
 
@@ -37,7 +41,7 @@ const PACKAGE_MARKER: &str = "Cargo.toml.orig";
 /// zabsim crates too, because their versions are pinned exactly.
 fn package_source(package: &Path) -> String {
     let mut files = Vec::new();
-    collect(package, &mut files);
+    collect_sources(package, &mut files);
     files.sort();
     let info = fs::read_to_string(package.join(".cargo_vcs_info.json")).unwrap_or_default();
     let after = |key: &str| {
@@ -46,12 +50,12 @@ fn package_source(package: &Path) -> String {
     };
     let commit = after("\"sha1\"").and_then(|value| value.split('"').nth(1));
     let is_dirty = after("\"dirty\"").is_some_and(|value| value.starts_with("true"));
-    name(commit, !is_dirty, || hash(package, &files))
+    source_id(commit, !is_dirty, || hash(package, &files))
 }
 
 /// Returns the commit, followed by a hash of the sources if they are modified or not in a
 /// repository.
-fn name(commit: Option<&str>, is_clean: bool, hash: impl Fn() -> u64) -> String {
+fn source_id(commit: Option<&str>, is_clean: bool, hash: impl Fn() -> u64) -> String {
     match commit {
         Some(commit) if is_clean => commit.to_string(),
         Some(commit) => format!("{commit}+{:016x}", hash()),
@@ -63,7 +67,7 @@ fn name(commit: Option<&str>, is_clean: bool, hash: impl Fn() -> u64) -> String 
 fn workspace_source(workspace: &Path) -> String {
     let mut files = Vec::new();
     for name in SOURCES {
-        collect(&workspace.join(name), &mut files);
+        collect_sources(&workspace.join(name), &mut files);
     }
     files.sort();
     // Watch files rather than directories, which also contain tests. Adding a source file changes
@@ -79,7 +83,7 @@ fn workspace_source(workspace: &Path) -> String {
     };
     // Debug builds use only the hash, so that committing does not trigger a rebuild.
     if env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
-        return name(None, false, || hash(workspace, &files));
+        return source_id(None, false, || hash(workspace, &files));
     }
     // The reflog changes with every commit and checkout.
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {
@@ -91,11 +95,11 @@ fn workspace_source(workspace: &Path) -> String {
     let mut status = vec!["status", "--porcelain", "--untracked-files=all", "--"];
     status.extend(SOURCES);
     let is_clean = git(&status).is_some_and(|changes| changes.is_empty());
-    name(head.as_deref(), is_clean, || hash(workspace, &files))
+    source_id(head.as_deref(), is_clean, || hash(workspace, &files))
 }
 
 /// Collects the source files under `path`, except tests and benchmarks, which cannot affect a run.
-fn collect(path: &Path, files: &mut Vec<PathBuf>) {
+fn collect_sources(path: &Path, files: &mut Vec<PathBuf>) {
     if path.is_symlink() {
         return;
     }
@@ -105,11 +109,11 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) {
         }
         let entries = fs::read_dir(path).expect("the source is readable");
         for entry in entries {
-            collect(&entry.expect("readable").path(), files);
+            collect_sources(&entry.expect("readable").path(), files);
         }
     } else if path
         .extension()
-        .is_some_and(|e| e == "rs" || e == "toml" || e == "lock")
+        .is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
     {
         files.push(path.to_path_buf());
     }
@@ -127,4 +131,21 @@ fn hash(workspace: &Path, files: &[PathBuf]) -> u64 {
         }
     }
     hash
+}
+
+// `tests/build_script.rs` runs these tests.
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn embedded_data_counts_as_source() {
+        let runner = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let mut files = Vec::new();
+        collect_sources(&runner.join("src"), &mut files);
+        collect_sources(&runner.join("../workloads/src"), &mut files);
+        for name in ["superset/tables.sql", "stored/messages.tsv"] {
+            assert!(files.iter().any(|file| file.ends_with(name)), "{name}");
+        }
+    }
 }

@@ -1,9 +1,9 @@
 //! Aggregates the runs of a campaign.
 //!
 //! The totals depend only on the set of runs, not on their order or sharding. Their size does not
-//! grow with the number of runs: they keep seed ranges, counts, and four example runs per distinct
-//! failure. The examples are the runs with the fewest events, because wall-clock time would depend
-//! on the machine.
+//! grow with the number of runs: they keep seed ranges, counts, and example runs of each distinct
+//! failure (four overall, and at least one per affected scenario). The examples are the runs with
+//! the fewest events, because wall-clock time would depend on the machine.
 
 use super::MINIMAL;
 use super::files::is_saved;
@@ -38,9 +38,12 @@ pub struct Totals {
     rechecked: u64,
     /// Keyed by the scenario's name and its injected bugs.
     scenarios: BTreeMap<(String, Vec<String>), ScenarioTotals>,
+    /// Keyed by fingerprint.
     failures: BTreeMap<String, FailureTotals>,
     unexercised: Unexercised,
+    /// How often each coverage mark was reached.
     marks: BTreeMap<Arc<str>, u64>,
+    /// The pairs of distinct marks that some run reached together.
     pairs: BTreeSet<Pair>,
     /// Pairs that the corpora reached before the campaign.
     known_pairs: BTreeSet<Pair>,
@@ -66,6 +69,7 @@ struct ScenarioTotals {
     last: u64,
 }
 
+/// The aggregate of the runs that failed with one fingerprint.
 #[derive(Clone, Debug)]
 struct FailureTotals {
     line: FailureLine,
@@ -230,6 +234,7 @@ impl Totals {
         }
     }
 
+    /// Counts a run's marks and their pairs, and considers the run for the corpus.
     fn add_marks(&mut self, header_index: &HeaderIndex, line: &RunLine) -> Result<(), String> {
         let mut reached = Vec::with_capacity(line.marks.len());
         for (index, count) in &line.marks {
@@ -284,9 +289,15 @@ impl Totals {
         failing.runs += 1;
         let details = (failure.message.clone(), line.verdict.clone());
         failing.seeds.insert(run, details);
-        if failing.seeds.len() > SEEDS_KEPT {
-            failing.seeds.pop_last();
-        }
+        // Keep each scenario's smallest run too, because reports use the examples to determine
+        // which scenarios failed. `retain` visits the runs in ascending order.
+        let mut scenarios = BTreeSet::new();
+        let mut rank = 0;
+        failing.seeds.retain(|run, _| {
+            rank += 1;
+            let is_smallest_of_scenario = scenarios.insert(run.scenario.clone());
+            is_smallest_of_scenario || rank <= SEEDS_KEPT
+        });
     }
 
     /// Returns the number of runs.
@@ -331,7 +342,7 @@ impl Totals {
                 Some(ToSave {
                     scenario: run.scenario.clone(),
                     seed: parse_seed(&run.seed).ok()?,
-                    dir: directory(fingerprint, run),
+                    dir: saved_run_dir(fingerprint, run),
                     abort_reason,
                 })
             })
@@ -399,9 +410,9 @@ fn pairs(reached: &[Arc<str>]) -> impl Iterator<Item = Pair> {
     })
 }
 
-/// Returns the relative directory of a saved run. It includes the identity because the same seed
-/// gives a different run with another scenario or build.
-fn directory(fingerprint: &str, run: &FailedRun) -> String {
+/// Returns the relative directory of a saved run. It includes [`CampaignSpec::identity`] because
+/// the same seed gives a different run with another scenario or build.
+fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
     format!("failures/{fingerprint}-{}-{}", run.seed, &run.of[..8])
 }
 
@@ -412,7 +423,7 @@ impl FailureTotals {
             Some((_, (message, verdict))) => (message.clone(), verdict.clone()),
             None => (self.line.message.clone(), self.verdict.clone()),
         };
-        let saved = first.map(|(run, _)| directory(&self.line.fingerprint, run));
+        let saved = first.map(|(run, _)| saved_run_dir(&self.line.fingerprint, run));
         let minimal = saved.as_ref().map(|dir| format!("{dir}/{MINIMAL}"));
         let minimal = minimal.filter(|file| campaign_dir.join(file).exists());
         Failure {
@@ -506,6 +517,31 @@ mod tests {
     }
 
     #[test]
+    fn a_shared_failure_keeps_a_run_of_every_scenario_in_any_order() {
+        let small = spec((1, 40), Shard::WHOLE);
+        let mut large = spec((1, 40), Shard::WHOLE);
+        large.scenarios[0].name = "large".to_string();
+        let mut seeds: Vec<u64> = (1..=9).collect();
+        for _ in 0..seeds.len() {
+            seeds.rotate_left(1);
+            let mut totals = Totals::default();
+            for &seed in &seeds {
+                let header_index = totals.begin(if seed < 7 { &small } else { &large });
+                totals
+                    .add(&header_index, &failed_run(seed, 100 + seed, "a"))
+                    .expect("a run of this campaign");
+            }
+            let summary = totals.summary(7, Path::new("nowhere"));
+            let kept: Vec<u64> = summary.failures[0]
+                .seeds
+                .iter()
+                .map(|run| run.events)
+                .collect();
+            assert_eq!(kept, [101, 102, 103, 104, 107], "{seeds:?}");
+        }
+    }
+
+    #[test]
     fn marks_are_summed_and_unreached_marks_are_zero() {
         let spec = spec((1, 40), Shard::WHOLE);
         let summary = summary_of(&runs());
@@ -528,14 +564,14 @@ mod tests {
         };
         totals
             .add(&header_index, &no_scenario)
-            .expect_err("one scenario");
+            .expect_err("the scenario index is out of range");
         let no_mark = RunLine {
             marks: vec![(9_999, 1)],
             ..passed(1)
         };
         totals
             .add(&header_index, &no_mark)
-            .expect_err("fewer marks");
+            .expect_err("the mark index is out of range");
         assert_eq!(totals.runs(), 0);
     }
 }

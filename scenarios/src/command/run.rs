@@ -14,7 +14,7 @@ use zabsim_runner::divergence;
 use zabsim_runner::run::subjects::Subject;
 use zabsim_runner::run::{Finished, How, run_as, shell_word};
 use zabsim_simulator::plan::Hint;
-use zabsim_simulator::{parse_seeds, seed_text, unjudged_lock};
+use zabsim_simulator::{ExternalInput, HostEvent, parse_seeds, seed_text, unjudged_lock};
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -92,6 +92,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     }
 }
 
+/// Runs one seed, prints and optionally saves the result, and returns the exit code.
 fn run_one(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -160,6 +161,25 @@ pub(super) fn saved_in(dir: &Path) -> String {
     )
 }
 
+/// Prints the warnings of a run's hosts, unless `printed` already contains them or is full.
+fn print_host_warnings(
+    finished: &Finished,
+    printed: &mut BTreeSet<String>,
+    output: &mut Output<'_>,
+) {
+    const PRINTED_MAX: usize = 20;
+    for (_, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
+        if let ExternalInput::Program(_, event) = input
+            && let Some(HostEvent::Warning(warning)) = HostEvent::of(event)
+            && printed.len() < PRINTED_MAX
+            && printed.insert(warning.clone())
+        {
+            let seed = zabsim_reports::seed(&finished.report.seed);
+            output.warning(&format!("seed {seed}: {warning}"));
+        }
+    }
+}
+
 /// Returns 0 if the run met the scenario's expectations, even an expected failure. Otherwise
 /// returns the verdict's exit code, and at least 1.
 pub(super) fn exit_code(finished: &Finished) -> u8 {
@@ -169,11 +189,15 @@ pub(super) fn exit_code(finished: &Finished) -> u8 {
     }
 }
 
+/// Serializes the run's report for `--json`.
 pub(super) fn json(finished: &Finished) -> Result<String, String> {
     serde_json::to_string(&finished.report)
         .map_err(|error| format!("cannot serialize the report: {error}"))
 }
 
+/// Runs a range of seeds and prints the unexpected results and a summary. Returns the exit code of
+/// the first unexpected result. Otherwise returns 1 if several runs all missed the same part of the
+/// scenario.
 fn run_several(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -181,15 +205,17 @@ fn run_several(
     seeds: RangeInclusive<u64>,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    let mut worst = 0;
+    let mut first_failure_code = 0;
     let mut verdicts: BTreeMap<&str, u64> = BTreeMap::new();
     let subjects = Subject::all(scenario);
-    // Indices of the subjects that no run has exercised so far.
+    // Indices of the scenario's parts, such as faults and operations, that no run has exercised so
+    // far.
     let mut missed: Vec<usize> = (0..subjects.len()).collect();
     let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
     // The command that reproduces the first unexpected result.
     let mut first: Option<String> = None;
     let mut hinted = BTreeSet::new();
+    let mut warned = BTreeSet::new();
     for seed in seeds {
         let finished = run(seed);
         let report = &finished.report;
@@ -202,29 +228,30 @@ fn run_several(
             missed.retain(|index| in_this_run.binary_search(index).is_ok());
         }
         unexpected += u64::from(!report.as_expected);
+        print_host_warnings(&finished, &mut warned, output);
         for (_, warning) in Hint::warnings(report).filter(|(hint, _)| hinted.insert(*hint)) {
             output.warning(&format!(
                 "seed {}: {warning}",
                 zabsim_reports::seed(&report.seed)
             ));
         }
-        let mut is_read = true;
+        let mut is_stdout_open = true;
         if arguments.json {
-            is_read = output.print_json(&json(&finished)?);
+            is_stdout_open = output.print_json(&json(&finished)?);
         } else if !report.as_expected {
             first.get_or_insert_with(|| zabsim_reports::typed(&report.reproduce));
             let cause = reason(report);
-            is_read = output.print(&format!(
+            is_stdout_open = output.print(&format!(
                 "seed {}  {}  {cause}\n",
                 zabsim_reports::seed(&report.seed),
                 report.verdict.word()
             ));
         }
-        if worst == 0 {
-            worst = exit_code(&finished);
+        if first_failure_code == 0 {
+            first_failure_code = exit_code(&finished);
         }
-        if !is_read {
-            return Ok(worst);
+        if !is_stdout_open {
+            return Ok(first_failure_code);
         }
     }
     let missed = missed.iter().map(|index| &subjects[*index]);
@@ -259,8 +286,8 @@ fn run_several(
             output.print(&format!("never triggered, so not tested: {labels}\n"));
         }
     }
-    if worst != 0 {
-        return Ok(worst);
+    if first_failure_code != 0 {
+        return Ok(first_failure_code);
     }
     let is_failure = runs > 1 && missed.len() > 0;
     // The text output has already listed the faults.

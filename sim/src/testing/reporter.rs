@@ -1,7 +1,8 @@
 //! A test's output: failure messages, saved runs, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
-use std::collections::BTreeSet;
+use super::seeds::{SEED_VARIABLE, env_var};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::panic::Location;
@@ -10,7 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use zabsim_model::znode;
 use zabsim_simulator::plan::Hint;
-use zabsim_simulator::{PICTURE, RunOutcome, parse_seed, short_seed, unjudged_lock};
+use zabsim_simulator::plan::limits::{Capture, HostActivity};
+use zabsim_simulator::{PICTURE, RunOutcome, divergence, parse_seed, short_seed, unjudged_lock};
 use zabsim_types::run::{RunReport, TimelineEntry, Verdict};
 use zabsim_types::text::by_name;
 
@@ -26,9 +28,12 @@ pub(super) struct Reporter {
     /// The source file of the call site, read on first use. `None` if it cannot be found.
     source: OnceLock<Option<String>>,
     filter: Filter,
+    /// Whether the warning about unchecked clients has been printed.
     has_warned: AtomicBool,
     /// The hints that have been printed.
     hinted: Mutex<BTreeSet<Hint>>,
+    /// The activity of the hosts in failed runs that have not been saved yet, by seed.
+    unsaved_activity: Mutex<BTreeMap<u64, HostActivity>>,
 }
 
 /// A run that failed.
@@ -62,6 +67,7 @@ impl Reporter {
             filter: Box::new(filter),
             has_warned: AtomicBool::new(false),
             hinted: Mutex::default(),
+            unsaved_activity: Mutex::default(),
         }
     }
 
@@ -69,6 +75,7 @@ impl Reporter {
         self.test.as_deref().unwrap_or("a test")
     }
 
+    /// Saves a failed run and builds its messages.
     pub(super) fn failure(&self, outcome: &RunOutcome, seed: u64) -> Failure {
         let report = &outcome.report;
         let is_test_panic = report
@@ -109,13 +116,16 @@ impl Reporter {
             })
             .collect();
         let test = self.test.as_ref().map(|name| format!(" {name}"));
-        let typed = short_seed(seed);
-        let again = format!("ZABSIM_SEED={typed} cargo test{}", test.unwrap_or_default());
+        let shown_seed = short_seed(seed);
+        let command = format!(
+            "ZABSIM_SEED={shown_seed} cargo test{}",
+            test.unwrap_or_default()
+        );
         let mut full = format!(
-            "seed {typed}: {word}\n{violation}\nlast events:\n{}\nreproduce with: {again}",
+            "seed {shown_seed}: {word}\n{violation}\nlast events:\n{}\nreproduce with: {command}",
             timeline.join("\n"),
         );
-        match self.save(outcome, seed, &again) {
+        match self.save(outcome, seed, &command) {
             None => {}
             Some(Ok(location)) => {
                 let location = location.display();
@@ -127,31 +137,88 @@ impl Reporter {
         let message = violation.lines().next().unwrap_or_default();
         Failure {
             seed,
-            line: format!("seed {typed}: {message}"),
+            line: format!("seed {shown_seed}: {message}"),
             full,
         }
     }
 
-    /// Saves a run in `target/zabsim`. Returns `None` if the executable is not in Cargo's target
-    /// directory, as for a doctest.
-    fn save(&self, outcome: &RunOutcome, seed: u64, again: &str) -> Option<io::Result<PathBuf>> {
+    /// Executes a run with programs, and keeps the activity of its hosts if it fails. If
+    /// `ZABSIM_SEED` asks to reproduce a saved run and this run differs, prints why.
+    pub(super) fn run_with_hosts(&self, seed: u64, run: impl FnOnce() -> RunOutcome) -> RunOutcome {
+        let (outcome, captured) = Capture::default().host_activity().during(run);
+        let activity = captured.host_activity;
+        if env_var(SEED_VARIABLE).is_some()
+            && let Some(why) = self.explain_divergence(seed, &outcome.report, &activity)
+        {
+            self.warn(why.trim_end());
+        }
+        if outcome.report.verdict != Verdict::Pass {
+            let unsaved = self.unsaved_activity.lock();
+            unsaved
+                .expect("the mutex is not poisoned")
+                .insert(seed, activity);
+        }
+        outcome
+    }
+
+    /// Removes and returns the activity that [`Self::run_with_hosts`] kept for `seed`.
+    pub(super) fn take_activity(&self, seed: u64) -> Option<HostActivity> {
+        let unsaved = self.unsaved_activity.lock();
+        unsaved.expect("the mutex is not poisoned").remove(&seed)
+    }
+
+    /// Describes how a run differs from the saved run of the same seed. Returns `None` if their
+    /// trace hashes are equal, or if no saved run can be read.
+    fn explain_divergence(
+        &self,
+        seed: u64,
+        report: &RunReport,
+        activity: &HostActivity,
+    ) -> Option<String> {
+        let location = self.run_directory(seed)?;
+        let read = |name| fs::read_to_string(location.join(name)).ok();
+        let saved: RunReport = serde_json::from_str(&read("run.json")?).ok()?;
+        if saved.trace_hash == report.trace_hash {
+            return None;
+        }
+        let changes = divergence::compare(&read(divergence::FILE)?, activity).ok()?;
+        Some(format!(
+            "this run differs from the one saved in {}\n{changes}",
+            relative_to_working_dir(&location).display()
+        ))
+    }
+
+    /// Returns the directory in `target/zabsim` for a failed run. Returns `None` if the executable
+    /// is not in Cargo's target directory, as for a doctest.
+    fn run_directory(&self, seed: u64) -> Option<PathBuf> {
         let program = std::env::current_exe().ok()?;
         let deps_dir = program.parent().filter(|dir| dir.ends_with("deps"))?;
-        let built = deps_dir.parent()?.parent()?;
+        let target_dir = deps_dir.parent()?.parent()?;
         let name = self
             .name()
             .replace("::", "-")
             .replace([' ', '/', '\\'], "-");
-        let location = built
-            .join("zabsim")
-            .join(format!("{name}-{}", short_seed(seed)));
+        Some(
+            target_dir
+                .join("zabsim")
+                .join(format!("{name}-{}", short_seed(seed))),
+        )
+    }
+
+    /// Saves a run and returns its directory, or `None` if there is no [`Self::run_directory`].
+    fn save(&self, outcome: &RunOutcome, seed: u64, command: &str) -> Option<io::Result<PathBuf>> {
+        let location = self.run_directory(seed)?;
         let report = RunReport {
             scenario: self.name().to_string(),
             about: "A test".to_string(),
-            reproduce: again.to_string(),
+            reproduce: command.to_string(),
             ..outcome.report.clone()
         };
-        Some(save_into(&location, &report, outcome).map(|()| short(&location)))
+        let activity = self.take_activity(seed);
+        Some(
+            save_into(&location, &report, outcome, activity)
+                .map(|()| relative_to_working_dir(&location)),
+        )
     }
 
     /// Prints the number of runs of a search that passed. `--show-output` displays it.
@@ -167,7 +234,7 @@ impl Reporter {
         self.warn_once(outcome);
     }
 
-    /// Prints what a passing run left unchecked, unless an earlier run has already done so.
+    /// Prints a passing run's hints and what it left unchecked. Each warning appears once per test.
     pub(super) fn warn_once(&self, outcome: &RunOutcome) {
         for (hint, warning) in Hint::warnings(&outcome.report) {
             if self
@@ -218,18 +285,27 @@ impl Reporter {
 }
 
 /// Makes a path relative to the working directory, if it is inside it.
-fn short(location: &Path) -> PathBuf {
+fn relative_to_working_dir(location: &Path) -> PathBuf {
     let here = std::env::current_dir().ok();
     let short = here.and_then(|here| location.strip_prefix(here).ok().map(Path::to_path_buf));
     short.unwrap_or_else(|| location.to_path_buf())
 }
 
-fn save_into(location: &Path, report: &RunReport, outcome: &RunOutcome) -> io::Result<()> {
+/// Writes the run's files to the directory `location`, replacing its contents.
+fn save_into(
+    location: &Path,
+    report: &RunReport,
+    outcome: &RunOutcome,
+    activity: Option<HostActivity>,
+) -> io::Result<()> {
     // Files from an earlier build belong to a different run.
     if location.exists() {
         fs::remove_dir_all(location)?;
     }
     fs::create_dir_all(location)?;
+    if let Some(json) = activity.and_then(divergence::to_json) {
+        fs::write(location.join(divergence::FILE), json)?;
+    }
     let mut file = BufWriter::new(File::create(location.join("history.jsonl"))?);
     znode::write(
         &mut file,
@@ -269,22 +345,61 @@ mod tests {
     use zabsim_client::Client;
     use zabsim_types::CreateMode;
 
-    async fn take(client: &Client, mode: CreateMode) {
+    async fn create_with_retry(client: &Client, mode: CreateMode) {
         while client.create("/office", "", mode).await.is_err() {
             client.sleep(std::time::Duration::from_millis(100)).await;
         }
     }
 
     /// Two clients create a node in turn. The first claims it if `claims` is set.
-    async fn two(sim: Sim, mode: CreateMode, claims: bool) {
+    async fn contend_for_node(sim: Sim, mode: CreateMode, claims: bool) {
         let (one, two) = (sim.connect().await, sim.connect().await);
-        take(&one, mode).await;
+        create_with_retry(&one, mode).await;
         let held = claims.then(|| one.claim("office"));
-        let second = sim.spawn(async move { take(&two, mode).await });
+        let second = sim.spawn(async move { create_with_retry(&two, mode).await });
         sim.sleep(std::time::Duration::from_secs(1)).await;
         drop(held);
         one.close().await.expect("closes");
         second.await;
+    }
+
+    #[test]
+    #[ignore = "runs as a child process of the next test"]
+    fn a_program_searches_its_input() {
+        let input = env_var("INPUT").expect("the parent sets INPUT");
+        crate::programs()
+            .without_zookeeper()
+            .faults("calm", std::time::Duration::from_secs(1))
+            .start("app", 1, ["grep", "new", &input])
+            .run();
+    }
+
+    #[test]
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+    fn reproducing_a_saved_run_names_the_changed_file() {
+        let program = std::env::current_exe().expect("the test has a path");
+        let input = program.with_extension("input");
+        let test = "testing::reporter::tests::a_program_searches_its_input";
+        let warnings_with = |contents: &str| {
+            fs::write(&input, contents).expect("the directory is writable");
+            let output = std::process::Command::new(&program)
+                .args(["--exact", "--ignored", test])
+                .env(SEED_VARIABLE, "1")
+                .env("INPUT", &input)
+                .output()
+                .expect("the test starts");
+            assert_eq!(output.status.success(), contents == "new", "{output:?}");
+            String::from_utf8_lossy(&output.stderr).into_owned()
+        };
+        warnings_with("old");
+        assert!(!warnings_with("old").contains("differs"));
+        let warnings = warnings_with("new");
+        for part in [
+            &format!("changed file: {input:?}"),
+            "difference on host app",
+        ] {
+            assert!(warnings.contains(part), "{part}: {warnings}");
+        }
     }
 
     #[test]
@@ -308,7 +423,7 @@ mod tests {
     #[test]
     fn an_unclaimed_lock_is_detected() {
         let unchecked_lock = |mode, claims| {
-            let outcome = ensemble(3).outcome(1, move |sim| two(sim, mode, claims));
+            let outcome = ensemble(3).outcome(1, move |sim| contend_for_node(sim, mode, claims));
             assert_eq!(outcome.report.verdict.word(), "pass");
             unjudged_lock(&outcome.report, &outcome.history)
         };

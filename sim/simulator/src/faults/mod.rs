@@ -46,7 +46,7 @@ use zabsim_types::{ServerId, Time};
 /// The index of a fault in the plan.
 pub(crate) type FaultIndex = usize;
 
-/// The label prefix of generated faults. Such a fault is not reported if its trigger never occurs.
+/// The label prefix of generated faults. Reports do not list generated faults that never fired.
 pub const RANDOM_PREFIX: &str = "random-";
 
 /// Delay before retrying a fault that had no target, in microseconds.
@@ -68,11 +68,17 @@ pub(crate) struct Nemesis {
     counts_from: [Time; CLASSES],
     /// The scripted operations, as (index in the plan, trigger).
     ops: Vec<(usize, Trigger)>,
+    /// The current number of planned and external clients.
     clients: u32,
+    /// The numbers of the clients that a test created. Raw connections leave gaps between them.
+    test_clients: Vec<u32>,
+    /// The number of faults in the plan. Later entries of `faults` were added during the run.
+    planned_faults: usize,
     /// The time from which triggers count, or `None` while they are on hold.
     origin: Option<Time>,
 }
 
+/// The faults and scripted operations that wait for one fault to fire.
 #[derive(Debug, Default)]
 struct Dependents {
     faults: Vec<FaultIndex>,
@@ -80,6 +86,7 @@ struct Dependents {
     ops: Vec<(usize, u64)>,
 }
 
+/// A fault and the progress of its trigger.
 #[derive(Debug)]
 struct Entry {
     fault: Fault,
@@ -111,6 +118,8 @@ impl Nemesis {
             counts_from: [NEVER; CLASSES],
             ops: ops.collect(),
             clients: plan.clients,
+            test_clients: Vec::new(),
+            planned_faults: plan.faults.len(),
             origin: Some(Time::ZERO),
         };
         for index in 0..nemesis.faults.len() {
@@ -133,6 +142,7 @@ impl Nemesis {
         nemesis
     }
 
+    /// Returns the time from which triggers count, or `None` while they are on hold.
     pub(crate) fn origin(&self) -> Option<Time> {
         self.origin
     }
@@ -161,6 +171,11 @@ impl Nemesis {
     /// Registers an additional client.
     pub(crate) fn add_client(&mut self) {
         self.clients += 1;
+    }
+
+    /// Registers a test's client by its one-based number. The plan's faults do not select it.
+    pub(crate) fn add_test_client(&mut self, number: u32) {
+        self.test_clients.push(number);
     }
 
     /// Adds a fault during the run and returns its index.
@@ -327,19 +342,23 @@ impl Nemesis {
             .resolve_ends(between, and, view, ends)
     }
 
-    /// Returns a fault's target clients. If it names none, its action selects all or a random one.
+    /// Returns the one-based numbers of a fault's target clients. If the fault names no client, the
+    /// result is all clients or a random one, depending on the action.
     pub(crate) fn clients(&mut self, index: FaultIndex) -> Vec<u32> {
-        let all = self.clients;
+        let mut all: Vec<u32> = (1..=self.clients).collect();
+        if index >= self.planned_faults {
+            all.extend_from_slice(&self.test_clients);
+        }
         let Entry {
             fault, resolver, ..
         } = &mut self.faults[index];
         for keyed in fault.action.fields() {
             match keyed.field {
                 Field::Clients(named, _) if !named.is_empty() => return named.clone(),
-                Field::Clients(_, Unnamed::One) if all > 0 => {
-                    return vec![1 + resolver.below(u64::from(all)) as u32];
+                Field::Clients(_, Unnamed::One) if !all.is_empty() => {
+                    return vec![all[resolver.below(all.len() as u64) as usize]];
                 }
-                Field::Clients(..) => return (1..=all).collect(),
+                Field::Clients(..) => return all,
                 _ => {}
             }
         }

@@ -6,32 +6,33 @@ use zabsim_programs::End;
 /// The reason for ending a program that prints too much.
 pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
 
-/// These texts enter fingerprints. To reword one, update `FINGERPRINT_TEXTS` too.
-pub(super) fn program_end(end: End) -> ProgramEnd {
-    match end {
+/// Converts the end of a program. Fails with the reason if a limitation of zabsim ended it.
+///
+/// Converts the end of a process to a [`ProgramEnd`]. The messages enter fingerprints, so to reword
+/// one, also update `FINGERPRINT_TEXTS`.
+pub(super) fn program_end(end: End) -> Result<ProgramEnd, String> {
+    Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),
         End::Killed(signal) => ProgramEnd::Killed(signal),
-        End::Unknown(call) => ProgramEnd::Failed(format!(
-            "cannot continue: it made a system call that is not simulated, {call}"
-        )),
+        End::Unknown(why) => return Err(why),
         End::Flooded => ProgramEnd::Failed(FLOODED.to_string()),
         End::Blocked(call) => {
-            ProgramEnd::Hung(format!("is blocked outside the simulation, in {call}"))
+            return Err(format!("{call} blocked outside the simulation"));
         }
         End::Hung { thread, stack } => ProgramEnd::Hung(format!(
             "exceeded the CPU watchdog: its thread {thread} makes no system calls{}",
-            functions(&stack)
+            format_stack(&stack)
         )),
         End::Busy { thread, stack } => ProgramEnd::Hung(format!(
             "never blocks: its thread {thread} is in a busy loop{}",
-            functions(&stack)
+            format_stack(&stack)
         )),
-    }
+    })
 }
 
 /// Formats the function names of a stack trace on one line, without source locations. Returns an
 /// empty string if no name is known.
-fn functions(stack: &str) -> String {
+fn format_stack(stack: &str) -> String {
     let lines = stack.lines().map(str::trim);
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with("at "));
     let names = lines.map(|line| line.split_once(": ").map_or(line, |(_, name)| name));

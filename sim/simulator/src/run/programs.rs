@@ -3,7 +3,7 @@
 //! saved run can be displayed without them.
 
 use crate::environment::external::{
-    ExternalInput, ExternalSettings, ProgramEnd, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
+    ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
 };
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
@@ -18,12 +18,15 @@ use zabsim_types::run::Verdict;
 use zabsim_types::text::quoted;
 use zabsim_types::{ProgramId, Time, Zxid};
 
-/// Programs start once all servers serve, as they would against a long-running ensemble, but no
-/// later than this virtual time in microseconds.
+/// The latest virtual time at which programs start, in microseconds. They normally start as soon as
+/// all servers serve, as if the ensemble had been running for a long time.
 const START_US: u64 = 10_000_000;
 
 /// Minimum time that programs run after the heal, in microseconds, unless all of them exit first.
 const RECOVERY_US: u64 = 30_000_000;
+
+/// The longest time that a session takes to expire with the usual 2 s tick, in microseconds.
+const SESSION_EXPIRY_US: u64 = 42_000_000;
 
 /// A run ends early when its programs' saved traffic and output reach this many bytes.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
@@ -56,13 +59,14 @@ pub fn run_with_programs(
     run_live(plan, seed, clients, options, settings, drive)
 }
 
+/// Drives the programs through startup, faults, recovery and the final checks.
 fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64) {
     declare(live, &programs);
     let examines_tree = live.ensemble().servers() > 0
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
     if let Err(why) = live.simulator.add_programs(programs) {
-        let failed = ProgramEvent::Ends(ProgramEnd::Failed(why));
+        let failed = HostEvent::Limitation(format!("it {why}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
     }
@@ -105,7 +109,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     let deadline = live.simulator.start_checks();
     continue_while(live, deadline, Simulator::has_running_checks);
     live.simulator.finish_programs();
-    // A replay handles all events of the last instant too.
+    // Handle the remaining events of the last instant, because a replay does so too.
     live.advance(live.now());
 }
 
@@ -125,6 +129,7 @@ fn expectations(programs: &[ProgramSpec]) -> impl Iterator<Item = Expectation> {
         .flat_map(|program| program.host().expectations)
 }
 
+/// Records each host's declaration and hint levels at time zero.
 fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     let declarations = programs.iter().flat_map(|program| {
         let host = program.host();
@@ -168,7 +173,11 @@ fn all_held(programs: &[ProgramSpec], held: &[HeldInCalm]) -> impl Iterator<Item
 /// How long the programs run after all faults have ended, in microseconds.
 fn recovery_us(programs: &[ProgramSpec], held: &[HeldInCalm]) -> u64 {
     let within_us = all_held(programs, held).map(|held| held.within_us);
-    let deadlines_us = expectations(programs).filter_map(|expectation| expectation.deadline_us());
+    let deadlines_us = expectations(programs).filter_map(|expectation| match expectation {
+        // An ephemeral node of an abandoned session must not satisfy the expectation.
+        Expectation::Znode { within_us, .. } => Some(SESSION_EXPIRY_US + within_us),
+        _ => expectation.deadline_us(),
+    });
     within_us.chain(deadlines_us).fold(RECOVERY_US, u64::max)
 }
 
@@ -205,8 +214,9 @@ pub fn calm_period(
     is_complete.then_some((healed, inputs.end))
 }
 
-/// Fails a run that has passed so far if a claim with `within_us`, or an entry of
-/// `held`, has no holder in time after all faults have ended, or if that could not be evaluated.
+/// Checks that each required resource gets a holder in time after all faults have ended. The
+/// required resources are the entries of `held` and the claims with `within_us`. A passing run
+/// fails if a holder is missing or if the run ended too early to tell.
 pub fn hold_to_claims(programs: &[ProgramSpec], held: &[HeldInCalm], outcome: &mut RunOutcome) {
     let Some(first) = all_held(programs, held).next() else {
         return;

@@ -4,7 +4,7 @@ pub(crate) mod environment;
 mod placeholders;
 mod resolve;
 
-pub(crate) use placeholders::expand;
+pub(crate) use placeholders::{escape_unknown, expand};
 pub(crate) use resolve::resolve;
 
 use super::disk::Disk;
@@ -42,9 +42,8 @@ pub(super) fn new_host(
 ) -> io::Result<Host> {
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
     let scratch = root.join(format!("{name}.tmp"));
-    [&directory, &kept, &scratch]
-        .into_iter()
-        .try_for_each(fs::create_dir)?;
+    super::directory::create_for_host(&directory)?;
+    [&kept, &scratch].into_iter().try_for_each(fs::create_dir)?;
     let (min_us, max_us) = plan.climate.fsync_us;
     let launch = Launch {
         host: name.to_string(),
@@ -57,12 +56,12 @@ pub(super) fn new_host(
     };
     let mut options = Options::default();
     options.visible_directory = Some(HOST_DIRECTORY.into());
-    options.scratch_directory = Some(scratch);
+    options.scratch_directory = Some(scratch.clone());
     options.shared_directories.extend(env::current_dir());
     Ok(Host::new(
         launch,
         options,
-        Disk::new(directory, kept, crash_stream, directory_sync),
+        Disk::new(directory, kept, scratch, crash_stream, directory_sync),
     ))
 }
 
@@ -97,7 +96,7 @@ pub(crate) fn check_placeholders(
     let mut texts = argv
         .iter()
         .chain(environment.iter().map(|(_, value)| value));
-    let Some(found) = texts.find_map(|text| placeholders::unknown(text, placeholders)) else {
+    let Some(found) = texts.find_map(|text| placeholders::find_unknown(text, placeholders)) else {
         return Ok(());
     };
     let known: Vec<&str> = placeholders

@@ -5,8 +5,8 @@
 //! `servers.rs` and `quorum_port.rs` for real servers, and `programs.rs`, `supervisor.rs` and
 //! `client_port.rs` for programs.
 //!
-//! A saved run must replay without its programs. Their events therefore come last in each instant,
-//! and they affect the rest of the simulator only through recorded inputs.
+//! A saved run must replay without its programs. The programs' events therefore come last in each
+//! instant, and affect the rest of the simulator only through recorded inputs.
 
 mod backend;
 mod client_port;
@@ -24,7 +24,7 @@ pub(super) use servers::accepts_client;
 
 use super::Simulator;
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::{HostOrder, Impairment};
+use crate::environment::host_event::{HostEvent, HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::hosts::launch::min_latency_us;
 use crate::hosts::network::{Delivery, HostId, Network, Timeouts};
@@ -33,7 +33,7 @@ use crate::hosts::{Effect, Host, Loss};
 use crate::plan::Unsynced;
 use std::io;
 use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
-use zabsim_types::{Time, diagnosis};
+use zabsim_types::Time;
 
 /// A service that fails this often after all faults have ended is in a crash loop.
 const CRASH_LOOP_FAILURES: u32 = 3;
@@ -68,7 +68,7 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Schedules the hosts to which something was sent.
+    /// Schedules the hosts whose network state has changed, and any pending exchange with programs.
     #[inline]
     pub(super) fn schedule_hosts(&mut self) {
         if let Some(hosts) = &mut self.hosts {
@@ -79,6 +79,8 @@ impl Simulator {
         }
     }
 
+    /// Queues an event for the host's next packet, step or supervisor timer, unless an event that
+    /// is at least as early is already queued.
     fn schedule_host(&mut self, host: HostId) {
         let (now, program) = (self.now, host.checked_sub(self.servers.len()));
         let is_real_server = program.is_none() && self.has_machine(host);
@@ -141,13 +143,15 @@ impl Simulator {
         }
     }
 
+    /// Performs the host's due effects, and starts its next step if it is runnable.
     fn advance_host(&mut self, host: HostId) {
         let now = self.now;
         match self.is_server(host) {
             true => self.perform_server_effects(host),
             false => self.perform_program_effects(host),
         }
-        // The host's next event collects the step, after the other due hosts have started theirs.
+        // Only start the step here. The host's next event collects the result, so that the other
+        // due hosts can start their steps in the meantime.
         if self.host(host).is_runnable(now) {
             let horizon = self.horizon(host);
             self.host(host).begin_step(now, horizon);
@@ -174,6 +178,7 @@ impl Simulator {
         match effect {
             Effect::Output(output) => self.perform_output(host, output),
             Effect::Event(event) => self.perform_event(host, event),
+            Effect::Limitation(why) => self.report_limitation(host, why),
             Effect::Exit(_) => unreachable!("supervisors handle exits"),
         }
     }
@@ -260,12 +265,17 @@ impl Simulator {
         let capture = self.trace.capture.clone();
         let machine = self.host(host);
         (machine.launch.address, machine.launch.names) = (address, names);
-        machine.start(now.plus(delay_us), capture)?;
+        let started = machine.start(now.plus(delay_us), capture);
+        if let Err(Error::Unfit(why)) = &started {
+            self.report_limitation(host, why.clone());
+        }
+        started?;
         self.schedule_host(host);
         Ok(())
     }
 
-    /// Ends the host's processes, and crashes its machine unless unsynced writes are kept.
+    /// Ends the host's processes, and crashes its machine unless unsynced writes are kept. Returns
+    /// the data that was lost, or `None` after an I/O error.
     fn stop_host(&mut self, host: HostId, unsynced: Unsynced) -> Option<Loss> {
         let now = self.now;
         let hosts = self.hosts();
@@ -275,15 +285,20 @@ impl Simulator {
         self.check_disk_io(host, loss)
     }
 
+    /// Halts the run because zabsim cannot simulate `host` further.
+    fn report_limitation(&mut self, host: HostId, why: String) {
+        if self.is_server(host) {
+            let name = self.hosts().names[host].clone();
+            self.halt_at_limitation(&name, &why);
+        } else {
+            self.report(host, HostEvent::Limitation(why));
+        }
+    }
+
     /// Halts the run if an operation on the host's real files failed.
     fn check_disk_io<T>(&mut self, host: HostId, result: io::Result<T>) -> Option<T> {
         if let Err(error) = &result {
-            let name = &self.hosts().names[host];
-            let why = diagnosis!(
-                "disk-not-simulated",
-                "the disk of {name} cannot be simulated: {error}"
-            );
-            self.panicked.get_or_insert(why.with_error(error));
+            self.report_limitation(host, format!("its disk cannot be updated: {error}"));
         }
         result.ok()
     }
@@ -316,6 +331,8 @@ impl Simulator {
         }
     }
 
+    /// Applies `change` to the hosts' network and reschedules the affected hosts. Returns the
+    /// default value if the run has no hosts.
     fn change_network<T: Default>(&mut self, change: impl FnOnce(&mut Network, Time) -> T) -> T {
         let result = self
             .hosts
@@ -334,6 +351,7 @@ impl Simulator {
         self.change_network(|network, _| network.impair(injection, path, how));
     }
 
+    /// Drops and duplicates datagrams between hosts. Both rates are per 1,000.
     pub(super) fn disturb_host_datagrams(&mut self, injection: u32, lost: u32, duplicated: u32) {
         self.change_network(|network, _| network.disturb_datagrams(injection, lost, duplicated));
     }

@@ -15,8 +15,8 @@ use crate::simulator::Simulator;
 use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::ProgramId;
 
-/// Maximum number of lines that a program may print. Every line is kept, with overhead beyond its
-/// bytes.
+/// Maximum number of lines that a program may print. A byte limit is not enough, because each
+/// stored line has a fixed overhead.
 const LINES_MAX: u32 = 100_000;
 
 /// Maximum number of warnings about one host.
@@ -59,6 +59,7 @@ impl Simulator {
         self.abandon_rolling_restarts();
         self.warn_of_file_races();
         for host in self.program_hosts() {
+            self.finish_output(host);
             let unit = self.unit(host);
             let unmet = match (unit.options.kind, unit.phase) {
                 (Some(ProgramKind::Service), phase)
@@ -112,6 +113,7 @@ impl Simulator {
         self.servers.len()..self.servers.len() + self.hosts().programs.units.len()
     }
 
+    /// Returns the supervisor's state for the program on `host`.
     pub(super) fn unit(&mut self, host: HostId) -> &mut Unit {
         let program = host - self.servers.len();
         &mut self.hosts().programs.units[program]
@@ -131,11 +133,13 @@ impl Simulator {
         }
     }
 
+    /// Submits an event of the program on `host` as a recorded input.
     pub(super) fn report(&mut self, host: HostId, event: impl Into<ProgramEvent>) {
         self.submit_input(ExternalInput::Program(self.program_id(host), event.into()));
     }
 
-    /// Reports a warning, once for each host.
+    /// Reports a warning, unless the host has already had the same one or has reached
+    /// `WARNINGS_MAX`.
     pub(super) fn warn(&mut self, host: HostId, warning: String) {
         let warnings = &mut self.unit(host).warnings;
         if warnings.len() < WARNINGS_MAX && warnings.insert(warning.clone()) {
@@ -158,6 +162,7 @@ impl Simulator {
         }
     }
 
+    /// Handles [`Event::Exchange`].
     pub(in crate::simulator) fn exchange_due(&mut self) {
         self.exchange_with_programs();
         self.schedule_hosts();
@@ -181,9 +186,9 @@ impl Simulator {
         let now = self.now;
         while let Some(effect) = self.host(host).next_effect(now) {
             match effect {
-                Effect::Exit(end) => self.program_exited(host, end),
+                Effect::Exit(end) => self.flush_output_and_exit(host, end),
                 Effect::Output(Output::Text { stream, bytes }) => {
-                    self.program_prints(host, stream, &bytes)
+                    self.buffer_output(host, stream, &bytes)
                 }
                 Effect::Output(output) if self.intercept_client_port(host, &output) => {}
                 effect => {
@@ -195,6 +200,7 @@ impl Simulator {
         self.supervise(host);
     }
 
+    /// Tracks a program's traffic and listening ports, and reports its warnings.
     fn observe_program_effect(&mut self, host: HostId, effect: &Effect) {
         let now = self.now;
         match effect {
@@ -238,6 +244,8 @@ impl Simulator {
         }
     }
 
+    /// Tracks which of a program's connections were accepted or refused, and whether a peer has
+    /// contacted it.
     pub(super) fn observe_program_delivery(&mut self, host: HostId, delivery: &Delivery) {
         let mut destination =
             |flow: &Flow| format!("{}:{}", self.hosts().names[flow.peer], flow.port);
@@ -264,10 +272,12 @@ impl Simulator {
         }
     }
 
-    fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
+    /// Handles a line of output: records it, and matches it against the claim and readiness
+    /// patterns.
+    pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
         let unit = self.unit(host);
         if let Some(tap) = Tap::of(stream, &unit.options) {
-            return self.program_writes(host, tap, bytes);
+            return self.record_tapped_text(host, tap, bytes);
         }
         unit.lines += 1;
         if unit.lines > LINES_MAX {

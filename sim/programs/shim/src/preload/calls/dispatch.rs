@@ -17,7 +17,7 @@ const PROCESS_COST: u64 = 2 * MILLISECOND;
 const NOFOLLOW: usize = AT_SYMLINK_NOFOLLOW;
 
 /// Returns whether a call polled without success. Time must pass, or polling would never end.
-fn polled_in_vain(call: usize, result: SysResult) -> bool {
+fn is_unsuccessful_poll(call: usize, result: SysResult) -> bool {
     match result {
         Err(EAGAIN) => call != futex,
         Ok(0) => matches!(
@@ -55,7 +55,7 @@ impl Task {
             }
         }
         if matches!(call, tgkill) && context.interrupted_shim() {
-            self.fail("an operation that made the shim panic or run out of memory");
+            self.fail("the shim panicked");
         }
         // The dynamic linker compares inodes with those that it saw before the shim started.
         let is_fstat = call == fstat || (call == newfstatat && a[3] & AT_EMPTY_PATH != 0);
@@ -64,12 +64,17 @@ impl Task {
         }
         let result = self.io_call(call, a, context);
         self.release_held_files();
-        if polled_in_vain(call, result) {
+        if is_unsuccessful_poll(call, result) {
             self.advance(CALL_COST);
         } else if let Err(EFBIG) = result
             && !matches!(call, semop | semtimedop)
         {
+            if self.process().attributes.limits[RLIMIT_FSIZE][0] == self.setup.file_bytes {
+                self.warn_of_limit("zabsim's limit on the size of a file");
+            }
             self.raise(SIGXFSZ);
+        } else if result == Err(EMFILE) && self.descriptor_limit() == reserved::FIRST {
+            self.warn_of_limit("zabsim's limit on open files");
         }
         result
     }
@@ -362,7 +367,7 @@ impl Task {
 
     fn other_call(self, call: usize, a: [usize; 6]) -> SysResult {
         let id = a[0] as i32;
-        let name = || call_name(call).map_or_else(|| format!("system call {call}"), Into::into);
+        let name = || call_name(call).map_or_else(|| format!("number {call}"), Into::into);
         match call {
             mmap => self.mmap(a),
             munmap => self.munmap(a[0], a[1]),

@@ -1,6 +1,6 @@
 //! The saved state of an interrupted thread, and the x86-64 signal frame.
 
-use super::{SysResult, arch, user};
+use super::{SysResult, arch, cpuid, user};
 use crate::abi::*;
 
 /// `stack_t`.
@@ -90,6 +90,7 @@ impl Context {
         self.registers.rip -= 2;
     }
 
+    /// Whether the signal interrupted the shim's own code rather than the program's.
     pub fn interrupted_shim(&self) -> bool {
         self.stack.contains(self.registers.rsp)
     }
@@ -144,6 +145,19 @@ impl Context {
         true
     }
 
+    /// Emulates the current instruction and returns `true` if it is `cpuid`.
+    pub fn emulate_cpuid(&mut self) -> bool {
+        let r = &mut self.registers;
+        if user::read::<[u8; 2]>(r.rip) != Ok([0x0f, 0xa2]) {
+            return false;
+        }
+        [r.rax, r.rbx, r.rcx, r.rdx] =
+            cpuid::emulate(r.rax as u32, r.rcx as u32).map(|value| value as usize);
+        r.rip += 2;
+        true
+    }
+
+    /// Returns the size of the saved floating-point state, in bytes.
     fn fpu_size(&self) -> SysResult {
         const XSAVE_MAGIC: u32 = 0x4650_5853;
         let [magic, size] = user::read::<[u32; 2]>(self.fpu + 464)?;

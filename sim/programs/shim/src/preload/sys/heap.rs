@@ -18,11 +18,13 @@ const SIZE: usize = crate::protocol::HEAP_BYTES;
 
 #[repr(C)]
 struct State {
+    /// The offset of the first byte that has never been allocated.
     used: usize,
     /// A linked list of free blocks for each power of two.
     free: [usize; 64],
 }
 
+/// Returns the base-2 logarithm of the block size for `layout`.
 fn size_class(layout: Layout) -> usize {
     (((layout.size() - 1) | (layout.align() - 1) | 15).ilog2() + 1) as usize
 }
@@ -48,7 +50,7 @@ unsafe impl GlobalAlloc for SharedHeap {
         let size = 1 << class;
         let offset = state.used.max(PAGE).next_multiple_of(size);
         if offset.saturating_add(size) > SIZE {
-            return std::ptr::null_mut();
+            abort_with_flag(crate::protocol::watch::HEAP_FULL);
         }
         state.used = offset + size;
         (START + offset) as *mut u8
@@ -81,6 +83,14 @@ pub fn map() -> SysResult {
         flags,
         reserved::HEAP
     )
+}
+
+/// Sets a word from [`crate::protocol::watch`] to 1 and kills the program. This reports a failure
+/// to the simulator even if the heap is full or not mapped.
+pub fn abort_with_flag(offset: usize) -> ! {
+    let flag = 1i32;
+    let _ = native!(pwrite64, reserved::HEAP, &raw const flag, 4, offset);
+    super::kill_program()
 }
 
 /// Returns the word at an offset from [`crate::protocol::watch`].

@@ -2,6 +2,7 @@
 
 pub mod arch;
 pub mod context;
+pub mod cpuid;
 pub mod elf;
 pub mod fs;
 pub mod heap;
@@ -29,6 +30,13 @@ macro_rules! native {
     }};
 }
 pub(crate) use native;
+
+/// Kills the program's native process group.
+pub fn kill_program() -> ! {
+    loop {
+        let _ = native!(kill, 0, crate::abi::SIGKILL);
+    }
+}
 
 /// The descriptors that the shim keeps open in every process.
 pub mod reserved {

@@ -4,7 +4,7 @@
 //! changes after a crash. Writes through a shared mapping are not seen.
 
 use super::inodes::Identity;
-use super::path::{Area, Path, below, file_name};
+use super::path::{Area, Path, Storage, file_name};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::preload::sys::user::Buffers;
@@ -19,6 +19,7 @@ pub struct Disk {
     pub write_delay: (u64, u64),
     pub next_sync_fails: bool,
     pub is_full: bool,
+    /// The number in the name of the most recently preserved file.
     last_preserved: u32,
 }
 
@@ -46,9 +47,19 @@ impl Task {
         self.setup.disk.is_some() && !matches!(file.area, Area::Temporary | Area::System)
     }
 
+    /// Whether writes to `file` are reported, and are subject to the disk's latency and faults.
+    fn tracks_writes(self, file: &Identity) -> bool {
+        self.is_on_disk(file)
+            || self
+                .fs
+                .inodes
+                .get(&file.key)
+                .is_some_and(|inode| inode.is_tracked)
+    }
+
     fn report_write(self, file: &Identity, at: usize, length: usize, size: usize, old: Vec<u8>) {
         let [at, length, size] = [at as u64, length as u64, size as u64];
-        self.output(Output::Wrote {
+        self.queue_output(Output::Wrote {
             file: file.key.1,
             at,
             length,
@@ -62,12 +73,13 @@ impl Task {
         let mut streams = (3..).zip(&self.setup.tapped_files);
         if let Some((stream, _)) = streams.find(|(_, path)| path.as_bytes() == file.path) {
             let bytes = buffers.gather(0, length)?;
-            self.output(Output::Text { stream, bytes });
+            self.queue_output(Output::Text { stream, bytes });
         }
         Ok(length)
     }
 
-    /// `flags` are those of `pwritev2`.
+    /// Writes at `offset`, or at the file position if that is `None`. `flags` are those of
+    /// `pwritev2`.
     pub fn write_native(
         mut self,
         fd: i32,
@@ -94,8 +106,13 @@ impl Task {
         if file.file_type != S_IFREG || buffers.length == 0 {
             return write();
         }
-        if !self.is_on_disk(&file) {
+        let is_synchronous = mode & O_DSYNC != 0 || flags & (RWF_SYNC | RWF_DSYNC) != 0;
+        if !self.tracks_writes(&file) {
+            self.mark_unsynced(fd, &file, u64::MAX)?;
             let length = write()?;
+            if is_synchronous {
+                self.fsync(fd)?;
+            }
             self.contents_changed(fd, &file);
             return self.report_text(&file, buffers, length);
         }
@@ -120,7 +137,7 @@ impl Task {
         self.report_write(&file, at, length, size, old);
         self.report_text(&file, buffers, length)?;
         self.contents_changed(fd, &file);
-        if mode & O_DSYNC != 0 || flags & (RWF_SYNC | RWF_DSYNC) != 0 {
+        if is_synchronous {
             self.fsync(fd)?;
         }
         Ok(length)
@@ -131,10 +148,12 @@ impl Task {
         self.notify(file, IN_MODIFY);
     }
 
+    /// Sets the size of a file, and reports the data that this removes.
     pub(super) fn resize(self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
-        let mut size = if self.is_on_disk(file) {
+        let mut size = if self.tracks_writes(file) {
             fs::fstat(fd)?.size as usize
         } else {
+            self.mark_unsynced(fd, file, new_size as u64)?;
             new_size
         };
         loop {
@@ -178,17 +197,20 @@ impl Task {
         }
     }
 
-    pub fn fsync(self, fd: i32) -> SysResult {
+    pub fn fsync(mut self, fd: i32) -> SysResult {
         let file = self.native_file(fd, EINVAL)?;
+        if let Some(inode) = self.fs.inodes.get_mut(&file.key) {
+            inode.unsynced_from = None;
+        }
         match file.file_type {
-            S_IFREG | S_IFDIR if self.is_on_disk(&file) => {
+            S_IFREG | S_IFDIR if self.tracks_writes(&file) => {
                 let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
                 self.wait_for_sync(file.key.1)?;
                 // Syncing another file system does not commit the journal of the host's disk.
-                if self.is_in_own_directory(&path) {
+                if matches!(self.storage_of(&path), Storage::Disk | Storage::Temporary) {
                     self.report_sync(file.key.1, file_name(&file.path));
                     if file.file_type == S_IFDIR {
-                        self.event(Event::DirectorySynced { path });
+                        self.queue_event(Event::DirectorySynced { path });
                     }
                 }
                 Ok(0)
@@ -198,21 +220,19 @@ impl Task {
         }
     }
 
-    pub fn sync_all(self) -> SysResult {
+    pub fn sync_all(mut self) -> SysResult {
         if self.setup.disk.is_some() {
             self.wait_for_sync(0)?;
             self.report_sync(0, b"");
+            for inode in self.fs.inodes.values_mut() {
+                inode.unsynced_from = None;
+            }
         }
         Ok(0)
     }
 
-    /// The host's own directory is the only private one that is also visible at its native path.
-    fn is_in_own_directory(self, native: &[u8]) -> bool {
-        self.setup.mounts.iter().any(|mount| {
-            mount.private && mount.visible == mount.native && below(native, &mount.native).is_some()
-        })
-    }
-
+    /// Blocks for the duration of an fsync, then fails if an error was injected. `file` is a native
+    /// inode number, or 0 for all files.
     fn wait_for_sync(mut self, file: u64) -> SysResult {
         let Some(setup) = &self.setup.disk else {
             return Ok(0);
@@ -224,14 +244,14 @@ impl Task {
             .saturating_add(self.disk_latency.between(extra));
         self.block(Wait::Disk, Some(self.after(delay)));
         if std::mem::take(&mut self.fs.disk.next_sync_fails) {
-            self.event(Event::SyncFailed { file });
+            self.queue_event(Event::SyncFailed { file });
             return Err(EIO);
         }
         Ok(0)
     }
 
     fn report_sync(self, file: u64, name: &[u8]) {
-        self.output(Output::Synced {
+        self.queue_output(Output::Synced {
             file,
             name: String::from_utf8_lossy(name).into_owned(),
         });
@@ -239,35 +259,35 @@ impl Task {
 
     /// Runs `remove` after giving the file a second name, so that the simulator can restore it.
     /// Returns the number in that name, or 0 if the file is not preserved.
-    pub(super) fn preserving(
-        mut self,
+    pub(super) fn remove_preserving(
+        self,
         path: &Path,
         file: &Identity,
         remove: impl FnOnce() -> SysResult,
     ) -> SysResult<u32> {
-        while self.is_on_disk(file)
-            && let Some(setup) = &self.setup.disk
+        if self.is_on_disk(file)
+            && let Some((number, name)) = self.preserve(path.directory, path.native())
         {
-            let number = self.fs.disk.last_preserved + 1;
-            let name = format!("{}/{number}\0", setup.kept);
-            self.fs.disk.last_preserved = number;
-            match native!(
-                linkat,
-                path.directory,
-                path.pointer(),
-                AT_FDCWD,
-                name.as_ptr()
-            ) {
-                Ok(_) => {
-                    remove().inspect_err(|_| _ = native!(unlink, name.as_ptr()))?;
-
-                    return Ok(number);
-                }
-                // The number was used before the host restarted.
-                Err(EEXIST) => {}
-                Err(_) => break,
-            }
+            remove().inspect_err(|_| _ = native!(unlink, name.as_ptr()))?;
+            return Ok(number);
         }
         remove().and(Ok(0))
+    }
+
+    /// Links a file into the directory of preserved files. Returns its number and its path there as
+    /// a C string, or `None` if it cannot be linked.
+    pub(super) fn preserve(mut self, directory: i32, native: &[u8]) -> Option<(u32, String)> {
+        let source = fs::nul_terminated(native);
+        loop {
+            self.fs.disk.last_preserved += 1;
+            let number = self.fs.disk.last_preserved;
+            let name = format!("{}/{number}\0", self.setup.disk.as_ref()?.kept);
+            match native!(linkat, directory, source.as_ptr(), AT_FDCWD, name.as_ptr()) {
+                Ok(_) => return Some((number, name)),
+                // The number was used before the host restarted.
+                Err(EEXIST) => {}
+                Err(_) => return None,
+            }
+        }
     }
 }

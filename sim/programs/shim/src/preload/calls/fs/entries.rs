@@ -1,12 +1,13 @@
 //! Creates, removes and renames directory entries.
 
 use super::inodes::Identity;
-use super::path::{Area, Path, below, file_name, join, parent};
+use super::path::{Path, Storage, file_name, join, parent, strip_directory};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 
 impl Task {
-    /// Identifies an entry without following a link, and fixes its inode number.
+    /// Returns the identity and link count of an entry, without following a symbolic link. Also
+    /// assigns its virtual inode number, so that a rename does not change it.
     fn entry(self, path: &Path) -> SysResult<(Identity, u64)> {
         let stat = path.stat(AT_SYMLINK_NOFOLLOW)?;
         Ok((
@@ -16,7 +17,7 @@ impl Task {
     }
 
     /// Returns the native path of an entry, without symbolic links in its directory.
-    fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
+    pub(super) fn resolved_path(self, visible: &[u8]) -> Vec<u8> {
         let native = self.native_path(visible);
         fs::open(parent(&native), O_PATH)
             .and_then(|directory| fs::read_link(AT_FDCWD, &fs::descriptor_path(directory.0)))
@@ -34,12 +35,13 @@ impl Task {
     pub(super) fn entry_added(self, entry: &Identity) {
         self.directory_changed(entry, IN_CREATE, 0);
         if entry.file_type != S_IFDIR && self.is_on_disk(entry) {
-            self.output(Output::Made {
+            self.queue_output(Output::Made {
                 path: self.resolved_path(&entry.path),
             });
         }
     }
 
+    /// Creates an entry with the native `operation`, and records and reports it.
     fn create(self, path: &Path, operation: impl FnOnce() -> SysResult) -> SysResult {
         if self.stat(path, AT_SYMLINK_NOFOLLOW).is_ok() {
             return Err(EEXIST);
@@ -67,48 +69,10 @@ impl Task {
     }
 
     pub fn symlink(self, target: usize, path: &Path) -> SysResult {
-        let target = fs::terminated(&self.native_path(&user::string(target)?));
+        let target = fs::nul_terminated(&self.native_path(&user::string(target)?));
         self.create(path, || {
             native!(symlinkat, target.as_ptr(), path.directory, path.pointer())
         })
-    }
-
-    /// Returns the native root of the simulated disk or the volume that contains a file, if any.
-    fn disk_of(self, file: &fs::OwnedFd) -> SysResult<Option<Vec<u8>>> {
-        let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(file.0))?;
-        let mounts = self.setup.mounts.iter();
-        let mount = mounts
-            .filter(|mount| mount.private && below(&path, &mount.native).is_some())
-            .max_by_key(|mount| mount.native.len());
-        Ok(mount
-            .filter(|mount| !mount.volatile)
-            .map(|mount| mount.native.clone()))
-    }
-
-    /// Fails with `EXDEV` if a rename or a link would enter or leave the simulated disk or a volume.
-    /// A crash could not undo that, so the file would be durable without an fsync. `flags` may
-    /// contain `AT_SYMLINK_FOLLOW`.
-    fn check_same_disk(self, from: &Path, to: &Path, flags: usize) -> SysResult<()> {
-        if self.setup.disk.is_none() {
-            return Ok(());
-        }
-        // Linux resolves both paths, because symbolic links can lead to another mount.
-        let no_follow = if flags & AT_SYMLINK_FOLLOW == 0 {
-            O_NOFOLLOW
-        } else {
-            0
-        };
-        let source = self.disk_of(&from.open(O_PATH | no_follow, 0)?)?;
-        let mut directory = to.standalone();
-        while directory.len() > 1 && directory.ends_with(b"/") {
-            directory.pop();
-        }
-        directory.truncate(directory.len() - file_name(&directory).len());
-        directory.push(b'.');
-        match source == self.disk_of(&fs::open(&directory, O_PATH)?)? {
-            true => Ok(()),
-            false => Err(EXDEV),
-        }
     }
 
     pub fn hard_link(self, from: &Path, to: &Path, flags: usize) -> SysResult {
@@ -117,7 +81,7 @@ impl Task {
         } else {
             flags
         };
-        self.check_same_disk(from, to, flags)?;
+        let crossing = self.check_crossing(from, to, flags)?;
         self.modify(to, || {
             native!(
                 linkat,
@@ -128,13 +92,16 @@ impl Task {
                 flags
             )
         })?;
+        if crossing.contains(&Storage::Temporary) && crossing.contains(&Storage::Disk) {
+            self.track_on_disk(&self.resolved_path(&to.visible));
+        }
         self.entry_added(&self.entry(to)?.0);
         Ok(0)
     }
 
     pub fn unlink(self, path: &Path, flags: usize) -> SysResult {
         let (entry, links) = self.entry(path)?;
-        let kept = self.preserving(path, &entry, || {
+        let kept = self.remove_preserving(path, &entry, || {
             self.modify(path, || {
                 native!(unlinkat, path.directory, path.pointer(), flags)
             })
@@ -142,7 +109,7 @@ impl Task {
         self.notify_unlinked(&entry, links);
         self.directory_changed(&entry, IN_DELETE, 0);
         if entry.file_type != S_IFDIR && self.is_on_disk(&entry) {
-            self.output(Output::Removed {
+            self.queue_output(Output::Removed {
                 path: self.resolved_path(&entry.path),
                 kept,
             });
@@ -155,10 +122,7 @@ impl Task {
             return self.unsupported("renameat2 with RENAME_EXCHANGE or RENAME_WHITEOUT", EINVAL);
         }
         let (old, _) = self.entry(from)?;
-        // A program may move its results out of the simulation.
-        if !matches!(to.area, Area::Shared | Area::Machine) {
-            self.check_same_disk(from, to, 0)?;
-        }
+        let crossing = self.check_crossing(from, to, 0)?;
         let new = Identity {
             path: to.visible.clone(),
             area: to.area,
@@ -178,27 +142,32 @@ impl Task {
         let kept = match self.entry(to) {
             Ok((replaced, _)) if replaced.key == old.key => return rename(),
             Ok((replaced, links)) => self
-                .preserving(to, &replaced, rename)
+                .remove_preserving(to, &replaced, rename)
                 .inspect(|_| self.notify_unlinked(&replaced, links))?,
             Err(_) => rename().and(Ok(0))?,
         };
         self.update_open_paths(from, to);
-        let cookie = self.serial() as u32;
+        let cookie = self.next_serial() as u32;
         self.directory_changed(&old, IN_MOVED_FROM, cookie);
         self.directory_changed(&new, IN_MOVED_TO, cookie);
         self.notify_inode(new.key, IN_MOVE_SELF, 0, b"");
-        if self.is_on_disk(&old) || self.is_on_disk(&new) {
-            self.output(Output::Moved {
-                from: self.resolved_path(&old.path),
-                to: self.resolved_path(&new.path),
-                kept,
-            });
+        if self.is_on_disk(&old) || self.is_on_disk(&new) || crossing.contains(&Storage::Disk) {
+            let (from, to) = (self.resolved_path(&old.path), self.resolved_path(&new.path));
+            if crossing == [Storage::Temporary, Storage::Disk] {
+                self.track_on_disk(&to);
+            }
+            match crossing {
+                [Storage::Disk, Storage::Temporary] => self.report_moved_off_disk(&from, &to),
+                _ => self.queue_output(Output::Moved { from, to, kept }),
+            }
         }
         Ok(0)
     }
 
+    /// Updates the paths of open files and working directories after a rename.
     fn update_open_paths(mut self, from: &Path, to: &Path) {
-        let moved = |path: &[u8]| Some([&to.visible, below(path, &from.visible)?].concat());
+        let moved =
+            |path: &[u8]| Some([&to.visible, strip_directory(path, &from.visible)?].concat());
         for file in self.files.values_mut() {
             if let Kind::Native(file) = &mut file.kind
                 && let Some(path) = moved(&file.identity.path)

@@ -1,6 +1,7 @@
 //! Reads and changes the metadata of files.
 
 use super::inodes::{BLOCK_SIZE, DEVICE, INITIAL_TIME, Identity, Inode, inode_number};
+use super::links::Target;
 use super::path::{Area, Node, Path};
 use crate::preload::calls::io::terminal::TerminalEnd;
 use crate::preload::calls::process::credentials::UNCHANGED;
@@ -131,7 +132,10 @@ impl Task {
             }
             Some(Node::Link(_)) => generated(S_IFDIR | 0o555),
             None => {
-                let mut stat = path.stat(flags)?;
+                let mut stat = match self.look_up(path, flags)? {
+                    Target::Native(stat) => stat?,
+                    Target::Generated(target) => return self.stat(&target, 0),
+                };
                 if stat.is(S_IFLNK) {
                     stat.size = self.link_target(path)?.len() as u64;
                 }
@@ -317,6 +321,7 @@ impl Task {
         })
     }
 
+    /// Passes an extended-attribute call to Linux, with the native path as its first argument.
     pub fn xattr(
         self,
         call: usize,
@@ -324,7 +329,7 @@ impl Task {
         mut arguments: [usize; 6],
         modifies: bool,
     ) -> SysResult {
-        let native = fs::terminated(&path.standalone());
+        let native = fs::nul_terminated(&path.standalone());
         arguments[0] = native.as_ptr() as usize;
         match path.node {
             None | Some(Node::Link(_)) if modifies => {

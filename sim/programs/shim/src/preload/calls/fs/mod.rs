@@ -3,11 +3,13 @@
 //! File contents are native. The shim translates paths, replaces the metadata that would differ
 //! between runs, generates the files that describe the machine, and reports changes.
 
+mod crossing;
 mod directory;
 mod disk;
 mod entries;
 mod inodes;
 pub mod inotify;
+mod links;
 mod machine;
 pub mod metadata;
 pub mod open;
@@ -29,4 +31,6 @@ pub struct FileSystem {
     pub inotify: Vec<FileId>,
     inodes: BTreeMap<InodeKey, inodes::Inode>,
     files_created: u64,
+    /// Whether the temporary directories have been created.
+    has_temporary_directories: std::cell::Cell<bool>,
 }
