@@ -78,6 +78,7 @@ use totals::Totals;
 use worker_process::WorkerConfig;
 use zabsim_format::corpus::{self, Corpus};
 use zabsim_format::format::{Scenario, duration_text};
+use zabsim_runner::run::warnings::ReportedWarnings;
 use zabsim_simulator::Stream;
 use zabsim_support::clock;
 use zabsim_support::streams;
@@ -197,6 +198,7 @@ pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
     // Write the summary even after an error, so that the results so far are not lost.
     let mut ended = campaign.conclude(&dir, &config, &stop, cut_short);
     ended.broken = broken.or(ended.broken);
+    ended.remarks.append(&mut campaign.warnings);
     ended.remarks.extend(finished_remark);
     if ended.summary.cut_short.is_none() && ended.broken.is_none() {
         ended.remarks.extend(campaign.add_to_corpus(&dir).err());
@@ -224,6 +226,8 @@ struct Campaign {
     /// The campaign time that elapsed before this process resumed it.
     before_ms: u64,
     started: Instant,
+    /// The distinct warnings of the runs that this process executed. They are not journaled.
+    warnings: Vec<String>,
 }
 
 impl Campaign {
@@ -298,6 +302,7 @@ impl Campaign {
             spec,
             journal,
             before_ms: 0,
+            warnings: Vec::new(),
             started: clock::now(),
         })
     }
@@ -400,8 +405,14 @@ impl Campaign {
                 fail_fast_stop.set();
             }
         };
-        let result = pool::run_all(config, stop, next, seen, |line| {
-            if let Some(line) = line {
+        let mut reported = ReportedWarnings::default();
+        let result = pool::run_all(config, stop, next, seen, |run| {
+            if let Some((line, warnings)) = run {
+                let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
+                for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
+                    self.warnings
+                        .push(format!("{name}, seed {seed}: {}", warning.message));
+                }
                 self.record_run(line)?;
             }
             let now_ms = self.elapsed_ms();

@@ -15,6 +15,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
+use zabsim_runner::run::warnings::Warning;
 use zabsim_support::clock;
 
 /// The verdict of a run that exceeded its wall-clock limit.
@@ -32,7 +33,7 @@ pub(super) struct Job {
 
 /// A message from a supervisor thread to [`run_all`].
 enum SupervisorEvent {
-    Run(Box<RunLine>),
+    Run(Box<RunLine>, Vec<Warning>),
     /// No worker could be started, or a worker violated the protocol.
     Fatal(String),
 }
@@ -46,7 +47,7 @@ pub(super) fn run_all(
     stop: &Stop,
     next: impl FnMut() -> Option<Job> + Send,
     observe: impl Fn(&RunLine) + Sync,
-    mut consume: impl FnMut(Option<RunLine>) -> Result<(), String>,
+    mut consume: impl FnMut(Option<(RunLine, Vec<Warning>)>) -> Result<(), String>,
 ) -> Result<(), String> {
     let next = Mutex::new(next);
     let failed = Stop::default();
@@ -55,9 +56,11 @@ pub(super) fn run_all(
         for _ in 0..config.jobs {
             let (next, failed, report, observe) = (&next, &failed, report.clone(), &observe);
             scope.spawn(move || {
-                let report_run = |line: RunLine| {
+                let report_run = |line: RunLine, warnings| {
                     observe(&line);
-                    report.send(SupervisorEvent::Run(Box::new(line))).is_ok()
+                    report
+                        .send(SupervisorEvent::Run(Box::new(line), warnings))
+                        .is_ok()
                 };
                 let next = || match stop.is_set() || failed.is_set() {
                     true => None,
@@ -72,7 +75,7 @@ pub(super) fn run_all(
         let mut result = Ok(());
         loop {
             let taken = match receiver.recv_timeout(POLL_INTERVAL) {
-                Ok(SupervisorEvent::Run(line)) => consume(Some(*line)),
+                Ok(SupervisorEvent::Run(line, warnings)) => consume(Some((*line, warnings))),
                 Ok(SupervisorEvent::Fatal(reason)) => Err(reason),
                 Err(RecvTimeoutError::Timeout) => consume(None),
                 Err(RecvTimeoutError::Disconnected) => return result,
@@ -91,7 +94,7 @@ fn supervise(
     config: &WorkerConfig,
     stop: &Stop,
     mut next: impl FnMut() -> Option<Job>,
-    report: impl Fn(RunLine) -> bool,
+    report: impl Fn(RunLine, Vec<Warning>) -> bool,
 ) -> Result<(), String> {
     let mut worker: Option<Worker> = None;
     while let Some(job) = next() {
@@ -109,24 +112,25 @@ fn supervise(
             recheck: job.recheck,
         };
         let limit = config.watchdog * if job.recheck { 2 } else { 1 };
-        let line = match active.call(&request, limit, Some(stop)) {
-            Outcome::Response(Response::Run(line)) => {
+        let (line, warnings) = match active.call(&request, limit, Some(stop)) {
+            Outcome::Response(Response::Run(line, warnings)) => {
                 worker = Some(active);
-                *line
+                (*line, warnings)
             }
             Outcome::Response(other) => {
                 return Err(format!("unexpected response from a worker: {other:?}"));
             }
             Outcome::TimedOut => {
                 active.kill();
-                line_without_report(job, started, HUNG, hung(config.watchdog))
+                let line = line_without_report(job, started, HUNG, hung(config.watchdog));
+                (line, Vec::new())
             }
             Outcome::Exited => {
                 let exit = active.diagnose_exit();
                 if active.exited_on_shutdown(stop) {
                     return Ok(());
                 }
-                line_without_report(job, started, CRASHED, exit)
+                (line_without_report(job, started, CRASHED, exit), Vec::new())
             }
             // The run is not journaled, so a resumed campaign executes it again.
             Outcome::Stopped => {
@@ -134,7 +138,7 @@ fn supervise(
                 return Ok(());
             }
         };
-        if !report(line) {
+        if !report(line, warnings) {
             return Ok(());
         }
     }

@@ -85,6 +85,7 @@ impl Campaign {
             .for_each(|corpus| totals.exclude_known(corpus));
         let damaged = extent.damaged.clone();
         let resumed = Campaign {
+            warnings: Vec::new(),
             corpus,
             journal: Journal::resume(path, extent)?,
             spec,

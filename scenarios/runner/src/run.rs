@@ -11,6 +11,7 @@ pub mod inputs;
 pub(crate) mod queue_duplicates;
 pub mod subjects;
 pub(crate) mod unmet_expectations;
+pub mod warnings;
 pub mod znodes;
 
 /// Re-exports fingerprints, which identify a failure independently of the seed that found it.

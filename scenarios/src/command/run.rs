@@ -2,7 +2,7 @@
 
 use super::scenario_setup::{inject_bugs, remarks, select_servers};
 use super::{Output, options};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -12,9 +12,9 @@ use zabsim_format::library;
 use zabsim_reports::{Detail, obstacle, reason, render};
 use zabsim_runner::divergence;
 use zabsim_runner::run::subjects::Subject;
+use zabsim_runner::run::warnings::{ReportedWarnings, Warning};
 use zabsim_runner::run::{Finished, How, run_as, shell_word};
-use zabsim_simulator::plan::Hint;
-use zabsim_simulator::{ExternalInput, HostEvent, parse_seeds, seed_text, unjudged_lock};
+use zabsim_simulator::{parse_seeds, seed_text, unjudged_lock};
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -161,25 +161,6 @@ pub(super) fn saved_in(dir: &Path) -> String {
     )
 }
 
-/// Prints the warnings of a run's hosts, unless `printed` already contains them or is full.
-fn print_host_warnings(
-    finished: &Finished,
-    printed: &mut BTreeSet<String>,
-    output: &mut Output<'_>,
-) {
-    const PRINTED_MAX: usize = 20;
-    for (_, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
-        if let ExternalInput::Program(_, event) = input
-            && let Some(HostEvent::Warning(warning)) = HostEvent::of(event)
-            && printed.len() < PRINTED_MAX
-            && printed.insert(warning.clone())
-        {
-            let seed = zabsim_reports::seed(&finished.report.seed);
-            output.warning(&format!("seed {seed}: {warning}"));
-        }
-    }
-}
-
 /// Returns 0 if the run met the scenario's expectations, even an expected failure. Otherwise
 /// returns the verdict's exit code, and at least 1.
 pub(super) fn exit_code(finished: &Finished) -> u8 {
@@ -214,8 +195,7 @@ fn run_several(
     let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
     // The command that reproduces the first unexpected result.
     let mut first: Option<String> = None;
-    let mut hinted = BTreeSet::new();
-    let mut warned = BTreeSet::new();
+    let mut reported = ReportedWarnings::default();
     for seed in seeds {
         let finished = run(seed);
         let report = &finished.report;
@@ -228,12 +208,11 @@ fn run_several(
             missed.retain(|index| in_this_run.binary_search(index).is_ok());
         }
         unexpected += u64::from(!report.as_expected);
-        print_host_warnings(&finished, &mut warned, output);
-        for (_, warning) in Hint::warnings(report).filter(|(hint, _)| hinted.insert(*hint)) {
-            output.warning(&format!(
-                "seed {}: {warning}",
-                zabsim_reports::seed(&report.seed)
-            ));
+        for warning in Warning::all(report, finished.inputs.as_ref()) {
+            if reported.insert(&warning) {
+                let seed = zabsim_reports::seed(&report.seed);
+                output.warning(&format!("seed {seed}: {}", warning.message));
+            }
         }
         let mut is_stdout_open = true;
         if arguments.json {

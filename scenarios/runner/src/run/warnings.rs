@@ -1,0 +1,62 @@
+//! Collects the warnings of hosts and hints over many runs, so that each is reported only once.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use zabsim_simulator::plan::Hint;
+use zabsim_simulator::{ExternalInput, HostEvent, RecordedInputs};
+use zabsim_types::run::RunReport;
+
+/// Maximum number of distinct host warnings to report. They can contain generated paths, so every
+/// run could otherwise add more.
+const HOST_WARNINGS_MAX: usize = 20;
+
+/// A warning about one run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Warning {
+    /// The hint that raised the warning, or `None` if a host raised it.
+    hint: Option<Hint>,
+    /// The text for the user.
+    pub message: String,
+}
+
+impl Warning {
+    /// Returns the warnings of a run. `inputs` is `None` if the run had no external clients.
+    pub fn all(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for (_, input) in inputs.iter().flat_map(|recorded| &recorded.inputs) {
+            if let ExternalInput::Program(_, event) = input
+                && let Some(HostEvent::Warning(message)) = HostEvent::of(event)
+            {
+                warnings.push(Warning {
+                    hint: None,
+                    message,
+                });
+            }
+        }
+        warnings.extend(Hint::warnings(report).map(|(hint, message)| Warning {
+            hint: Some(hint),
+            message: message.to_string(),
+        }));
+        warnings
+    }
+}
+
+/// The warnings that were already reported.
+#[derive(Debug, Default)]
+pub struct ReportedWarnings {
+    hints: BTreeSet<Hint>,
+    host_messages: BTreeSet<String>,
+}
+
+impl ReportedWarnings {
+    /// Remembers `warning`, and returns whether the caller should report it.
+    pub fn insert(&mut self, warning: &Warning) -> bool {
+        match warning.hint {
+            Some(hint) => self.hints.insert(hint),
+            None => {
+                self.host_messages.len() < HOST_WARNINGS_MAX
+                    && self.host_messages.insert(warning.message.clone())
+            }
+        }
+    }
+}
