@@ -91,7 +91,7 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            processes: 64,
+            processes: 256,
             threads: 4096,
             memory_bytes: 4 << 30,
             file_bytes: 1 << 30,

@@ -6,11 +6,16 @@ use zabsim_programs::End;
 /// The reason for ending a program that prints too much.
 pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
 
-/// Converts the end of a program. Fails with the reason if a limitation of zabsim ended it.
+/// Converts the end of a process to a [`ProgramEnd`]. Fails with the reason if a limitation of
+/// zabsim may have ended it. `reached_limit` names a fixed limit that made a system call fail.
 ///
-/// Converts the end of a process to a [`ProgramEnd`]. The messages enter fingerprints, so to reword
-/// one, also update `FINGERPRINT_TEXTS`.
-pub(super) fn program_end(end: End) -> Result<ProgramEnd, String> {
+/// The messages enter fingerprints, so to reword one, also update `FINGERPRINT_TEXTS`.
+pub(super) fn program_end(end: End, reached_limit: Option<String>) -> Result<ProgramEnd, String> {
+    if let Some(limit) = reached_limit
+        && !matches!(end, End::Exited(0) | End::Unknown(_))
+    {
+        return Err(format!("it failed after it reached {limit}"));
+    }
     Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),
         End::Killed(signal) => ProgramEnd::Killed(signal),

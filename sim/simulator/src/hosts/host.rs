@@ -79,6 +79,8 @@ struct Process {
     reopened: usize,
     /// Whether the processes have used the network or received a control message.
     is_online: bool,
+    /// The fixed limit that most recently made a system call fail, if any.
+    reached_limit: Option<String>,
 }
 
 impl Host {
@@ -117,6 +119,7 @@ impl Host {
             is_interrupted: false,
             reopened: 0,
             is_online: false,
+            reached_limit: None,
         });
         self.update_disk(self.fails_next_sync);
         if self.is_independent() {
@@ -339,12 +342,20 @@ impl Host {
                         .map(|(ns, output)| (ns, Effect::Output(output))),
                 );
                 effects.compact_sort_by_key(|(ns, _)| *ns);
+                for (_, effect) in &effects {
+                    if let Effect::Event(Event::LimitReached { limit }) = effect {
+                        process.reached_limit = Some(limit.clone());
+                    }
+                }
                 process.is_online |= effects.iter().any(|(_, effect)| uses_network(effect));
                 self.effects
                     .extend(effects.into_iter().map(|(ns, effect)| (time(ns), effect)));
                 process.wake_us = step.wake.map(|ns| ns.div_ceil(1_000));
                 match step.end {
-                    Some(end) => (time(step.now), program_end(end)),
+                    Some(end) => (
+                        time(step.now),
+                        program_end(end, process.reached_limit.take()),
+                    ),
                     None => return step.wake.filter(|ns| *ns <= step.now).map(time),
                 }
             }

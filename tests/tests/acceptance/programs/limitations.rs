@@ -1,6 +1,7 @@
 //! Tests that a limitation of zabsim is not reported as the failure of a program.
 
 use super::cluster::{Outcome, python, shell};
+use super::{text, zabsim};
 
 #[test]
 fn a_failure_of_the_shim_leaves_the_run_undecided() {
@@ -36,7 +37,9 @@ fn a_limit_that_fails_a_system_call_is_named() {
         ("while True: os.fork() or time.sleep(99)", "processes"),
         ("open('f', 'w').truncate(2 << 30)", "the size of a file"),
     ] {
-        let text = Outcome::of(&python("app", "", script)).text;
+        let Outcome { code, text, .. } = Outcome::of(&python("app", "", script));
+        // The scenario chooses the memory size, so exceeding it is the program's failure.
+        assert_eq!(code == 6, limit != "memory", "{text}");
         assert!(
             text.contains(&format!("zabsim's limit on {limit}")),
             "{text}"
@@ -45,9 +48,26 @@ fn a_limit_that_fails_a_system_call_is_named() {
 }
 
 #[test]
-fn a_range_of_seeds_prints_each_warning_once() {
+fn a_program_that_handles_a_limit_passes() {
+    let script = "try: open('f', 'w').truncate(2 << 30)\nexcept OSError: pass";
+    let Outcome { code, text, .. } = Outcome::of(&python("app", "", script));
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
+fn ranges_of_seeds_and_campaigns_print_each_warning_once() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let app = python("app", "", "socket().setsockopt(SOL_SOCKET, SO_RCVLOWAT, 9)");
     let ran = super::run(temp.path(), &app, &["--seeds", "1..2"]);
+    assert_eq!(ran.err.matches("SO_RCVLOWAT is not").count(), 1, "{ran:?}");
+    let (file, out) = (temp.path().join("programs.toml"), temp.path().join("out"));
+    let ran = zabsim([
+        "campaign",
+        text(&file),
+        "--seeds",
+        "1..2",
+        "--out",
+        text(&out),
+    ]);
     assert_eq!(ran.err.matches("SO_RCVLOWAT is not").count(), 1, "{ran:?}");
 }

@@ -348,6 +348,11 @@ pub enum Event {
         /// The restriction and its effect.
         message: String,
     },
+    /// A system call failed because of a limit that the scenario cannot raise.
+    LimitReached {
+        /// A noun phrase that names the limit.
+        limit: String,
+    },
     /// An fsync returned the error that [`Input::Disk`] requested.
     SyncFailed {
         /// The file's native inode number, or 0 for `sync` and `syncfs`.
@@ -378,5 +383,6 @@ encode_enum!(Event {
     9 SyncFailed { file }
     10 DirectorySynced { path }
     6 Warning { message }
+    11 LimitReached { limit }
     7 LocalListen { port }
 });

@@ -70,11 +70,11 @@ impl Task {
             && !matches!(call, semop | semtimedop)
         {
             if self.process().attributes.limits[RLIMIT_FSIZE][0] == self.setup.file_bytes {
-                self.warn_of_limit("zabsim's limit on the size of a file");
+                self.report_fixed_limit("zabsim's limit on the size of a file");
             }
             self.raise(SIGXFSZ);
         } else if result == Err(EMFILE) && self.descriptor_limit() == reserved::FIRST {
-            self.warn_of_limit("zabsim's limit on open files");
+            self.report_fixed_limit("zabsim's limit on open files");
         }
         result
     }

@@ -170,6 +170,15 @@ impl Task {
         self.queue_event_once(Event::Warning { message });
     }
 
+    /// Warns of a limit that the scenario cannot raise, and reports it so that the program is not
+    /// blamed if it fails afterward.
+    pub fn report_fixed_limit(self, limit: &str) {
+        self.warn_of_limit(limit);
+        self.queue_event_once(Event::LimitReached {
+            limit: limit.into(),
+        });
+    }
+
     /// Ends the program because the shim cannot continue. `reason` is a complete clause.
     pub fn fail(self, reason: &str) -> ! {
         self.finish(Output::Unknown {

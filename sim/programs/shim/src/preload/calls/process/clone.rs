@@ -69,7 +69,7 @@ impl Task {
         if self.threads.len() >= self.setup.threads as usize
             || (!is_thread && alive >= self.setup.processes as usize)
         {
-            self.warn_of_limit("zabsim's limit on processes and threads");
+            self.report_fixed_limit("zabsim's limit on processes and threads");
             return Err(EAGAIN);
         }
         if self.threads.len() as u64 >= self.process().attributes.limits[RLIMIT_NPROC][0] {
@@ -190,7 +190,7 @@ impl Task {
             self.set_running(record.parent.0);
             self.thread().wake(Woken::Event);
             if result == Err(EAGAIN) {
-                self.warn_of_limit("the machine's limit on processes and threads");
+                self.report_fixed_limit("the machine's limit on processes and threads");
             }
             self.threads.remove(&child);
             self.timers.retain(|(pid, _), _| *pid != child);
