@@ -141,8 +141,8 @@ impl ClientConnections {
     }
 
     /// Records that the leader moved `session` to another connection. An abandoned reattach can
-    /// cause this by reaching the leader late, so each one allows the server to close one
-    /// connection. A reattach that is still pending has already set `may_close`.
+    /// cause this by reaching the leader late, so each abandoned reattach allows the server to
+    /// close one connection. A reattach that is still pending has already set `may_close`.
     pub(super) fn on_session_moved(&mut self, server: ServerId, session: SessionId) {
         let current = self.connections.values_mut().find(|connection| {
             connection.server == server

@@ -39,6 +39,7 @@ impl KnownTxn {
 /// The transactions of one epoch, by counter.
 struct EpochTxns {
     epoch: Epoch,
+    /// An entry is `None` if no transaction with that counter has been observed.
     txns: Vec<Option<KnownTxn>>,
 }
 

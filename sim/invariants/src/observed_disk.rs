@@ -32,6 +32,7 @@ enum Pending {
 }
 
 impl Pending {
+    /// Whether this operation renames, truncates or deletes a file.
     fn changes_history(&self) -> bool {
         matches!(
             self,

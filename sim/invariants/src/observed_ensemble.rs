@@ -47,12 +47,14 @@ pub(super) struct Stream {
 /// What a disk held durably when it was damaged.
 pub(super) struct StateBeforeDamage {
     pub(super) history: History,
+    /// The durable currentEpoch, or `None` if there was no valid file.
     pub(super) current: Option<Epoch>,
 }
 
 /// The observed state of one server.
 pub(super) struct Server {
     pub(super) id: ServerId,
+    /// Whether the server's process is running.
     pub(super) up: bool,
     /// Whether the process is paused.
     pub(super) paused: bool,

@@ -66,6 +66,7 @@ struct Activity {
 
 /// The state of a server during one period in the broadcast phase.
 struct Term {
+    /// The server's clock when it entered the broadcast phase.
     began: Time,
     /// The server's leader, or `None` if it is the leader.
     leader: Option<ServerId>,

@@ -58,7 +58,7 @@ impl Identities {
     }
 
     /// The identities of a new connection from `address`. The address is stored as the first
-    /// proven identity, so that it is forwarded to the leader with each request.
+    /// authenticated identity, so that it is forwarded to the leader with each request.
     pub(crate) fn from_address(address: std::net::Ipv4Addr) -> Identities {
         Identities::new(vec![Id::new("ip", &address.to_string())])
     }

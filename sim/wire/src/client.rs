@@ -13,6 +13,7 @@ use zabsim_types::{ClientFrame, ServerFrame, ServerId, Xid};
 #[derive(Debug)]
 pub struct ClientConnection {
     server: ServerId,
+    /// Whether the server's first frame, the connect response, has been read.
     is_connected: bool,
     input: Frames,
     output: Vec<u8>,

@@ -49,7 +49,7 @@ pub(crate) fn write_request(request: &ConnectRequest, out: &mut Vec<u8>) {
     w.long(request.session.0);
     w.buffer(Some(&request.password));
     w.bool(request.read_only);
-    w.end().expect("45 bytes");
+    w.end().expect("a connect request fits in a frame");
 }
 
 /// Appends a connect response. It includes the `readOnly` byte only if the request did.
@@ -62,7 +62,7 @@ pub(crate) fn write_reply(reply: &ConnectReply, has_read_only: bool, out: &mut V
     if has_read_only {
         w.bool(reply.read_only);
     }
-    w.end().expect("41 bytes at most");
+    w.end().expect("a connect response fits in a frame");
 }
 
 /// Decodes a connect response from `server`. The frame does not contain the server's ID.

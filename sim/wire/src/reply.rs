@@ -32,7 +32,8 @@ impl Header {
         if has_null {
             w.text_or_null(None);
         }
-        w.end().expect("20 bytes at most");
+        w.end()
+            .expect("a reply of at most 20 bytes fits in a frame");
     }
 
     fn write_fields(self, w: &mut Writer<'_>) {

@@ -35,6 +35,7 @@ pub struct Tap {
     from_server: Frames,
     /// The number of frames that the client has sent.
     frame_count: u64,
+    /// Whether the server's first frame, the connect response, has been read.
     is_connected: bool,
     /// Whether the connection turned out to be undecodable, so that further bytes are ignored.
     is_disabled: bool,

@@ -52,6 +52,7 @@ use zabsim_types::{Data, ErrorCode, RecipeStep, ZPath};
 pub struct DistributedDoubleBarrier {
     client: Client,
     path: ZPath,
+    /// The minimum number of clients that enter together.
     size: u32,
 }
 

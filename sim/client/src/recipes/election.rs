@@ -1,5 +1,6 @@
-//! Leader election, using the same queue as a [`lock`](super::lock). The holder is the leader, and
-//! its fencing token is the term.
+//! Leader election, the counterpart of Curator's `LeaderLatch`. Candidates queue in the same way as
+//! the contenders for a [`lock`](super::lock). The first candidate is the leader, and its fencing
+//! token is the term.
 //!
 //! # Guarantees
 //!
@@ -144,8 +145,8 @@ impl Leadership {
     /// Runs `work` while the leadership is certain. If it becomes uncertain first, drops `work` and
     /// returns `None`.
     ///
-    /// Calling this and campaigning again in a loop is equivalent to Curator's `LeaderSelector`.
-    /// Keeping the leadership is equivalent to its `LeaderLatch`.
+    /// Calling this method and campaigning again in a loop is equivalent to Curator's
+    /// `LeaderSelector`. Keeping the leadership is equivalent to Curator's `LeaderLatch`.
     pub async fn during<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         match select(self.lost(), work).await {
             Either::First(()) => None,

@@ -507,7 +507,8 @@ impl Holder {
                     wait_for_read_write(&client).await
                 }
                 Err(ClientError::MultiFailed { errors }) => match errors.first() {
-                    // Another contender briefly has a node here. It will see this one and leave.
+                    // Another contender briefly has a node here. That contender will see this
+                    // holder's node and leave.
                     Some(ErrorCode::Ok) => client.sleep(RETRY_DELAY).await,
                     _ if in_doubt => break,
                     _ => return Err(self.contender.deleted_error()),

@@ -56,7 +56,8 @@ impl Session {
         let count = servers.len();
         let Some(step) = (0..count).find(|i| servers[(self.next_server + i) % count] != current)
         else {
-            // There is no other server. This one disconnects its clients when it regains a quorum.
+            // There is no other server. The read-only server disconnects its clients when it
+            // regains a quorum.
             return self.on_trial_failed(now);
         };
         let index = (self.next_server + step) % count;

@@ -79,11 +79,14 @@ impl Driver {
             match effect {
                 Effect::Connect { .. } | Effect::Disconnect => self.sent.clear(),
                 Effect::SetTimer { at } => {
-                    assert!(at >= Time(self.now_us), "a timer in the past");
+                    assert!(
+                        at >= Time(self.now_us),
+                        "a timer must not be set in the past"
+                    );
                     self.timer = Some(at);
                 }
                 Effect::Send(ClientFrame::Request { xid, op }) => {
-                    assert!(self.attached, "a request without a session");
+                    assert!(self.attached, "a request requires an attached session");
                     let last = self.sent.last().map(|(xid, _)| *xid);
                     assert!(last.is_none_or(|last| last < xid), "xids increase");
                     self.sent.push((xid, op));
@@ -112,11 +115,11 @@ impl Driver {
                 Effect::Complete { call, .. } => *self.completed.entry(call.0).or_default() += 1,
                 Effect::Changed { change, .. } => match change {
                     SessionChange::Connected { .. } => {
-                        assert!(!self.attached, "attached twice");
+                        assert!(!self.attached, "an attached session must not attach again");
                         self.attached = true;
                     }
                     SessionChange::Disconnected => {
-                        assert!(self.attached, "disconnected twice");
+                        assert!(self.attached, "only an attached session may disconnect");
                         self.attached = false;
                         self.sent.clear();
                     }

@@ -92,7 +92,7 @@ impl SnapshotWriter {
 fn write_header(w: &mut Writer, begun: Zxid, db: &Database) {
     assert!(
         begun <= db.applied() || !db.tree.bugs.names_snapshot_by_tree(),
-        "named {begun}, applied {}",
+        "the snapshot's zxid {begun} must not exceed the last applied zxid {}",
         db.applied()
     );
     w.u32(MAGIC);

@@ -108,7 +108,10 @@ impl Tree {
                 node.rehash();
             }
             let inserted = tree.insert_loaded(path.into(), node);
-            assert!(inserted.is_ok(), "parents come first in SPECIAL");
+            assert!(
+                inserted.is_ok(),
+                "SYSTEM_NODES must list parents before their children"
+            );
         }
         tree
     }
@@ -301,7 +304,7 @@ impl Tree {
     pub(crate) fn set_first_configuration(&mut self, text: &str) {
         let data = Some(text.as_bytes().into());
         self.set_data(CONFIG_NODE, data, CONFIG_VERSION, Zxid::ZERO, 0)
-            .expect("every tree has that node");
+            .expect("every tree has the configuration node");
     }
 
     /// Inserts a node from a snapshot and adds it to its parent's children.

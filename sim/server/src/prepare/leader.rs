@@ -17,7 +17,7 @@ pub(crate) struct Leader {
     pub(crate) queue: VecDeque<Request>,
     pub(crate) tracker: Tracker,
     /// Messages from learners that arrived before this leader applied its initial history.
-    pub(crate) early: Vec<(PeerId, App)>,
+    pub(crate) deferred_messages: Vec<(PeerId, App)>,
     overlay: Overlay,
     rules: Rules,
     sweep_interval_us: u64,
@@ -38,7 +38,7 @@ impl Leader {
         Leader {
             queue: VecDeque::new(),
             tracker: Tracker::new(config.zab.tick_us, config.zab.bugs),
-            early: Vec::new(),
+            deferred_messages: Vec::new(),
             overlay: Overlay::default(),
             rules: config.rules.clone(),
             sweep_interval_us: u64::from(config.sweep_interval_ms) * 1_000,

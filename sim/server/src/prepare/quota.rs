@@ -63,6 +63,7 @@ impl Amount {
         }
     }
 
+    /// Returns the sum of both amounts.
     pub(crate) fn and(self, other: Amount) -> Amount {
         Amount {
             count: self.count + other.count,

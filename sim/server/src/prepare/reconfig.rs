@@ -77,15 +77,15 @@ impl Change<'_> {
         acl_check: Result<(), ErrorCode>,
     ) -> Result<(String, QuorumConfig), ErrorCode> {
         self.parse(node, version).map_err(|refused| match refused {
-            Refused::AsByZooKeeper(code) => code,
-            Refused::HereOnly => acl_check.err().unwrap_or(ErrorCode::BadArguments),
+            Refused::ZooKeeperError(code) => code,
+            Refused::Unsupported => acl_check.err().unwrap_or(ErrorCode::BadArguments),
         })
     }
 
     fn parse(&self, node: &str, version: Zxid) -> Parsed<(String, QuorumConfig)> {
         let (mut members, current_version) = Members::read(node);
         if self.from_config != -1 && self.from_config != current_version {
-            return Err(Refused::AsByZooKeeper(ErrorCode::BadVersion));
+            return Err(Refused::ZooKeeperError(ErrorCode::BadVersion));
         }
         match self.new_members {
             Some(all) => members = Members::parse_full(all)?,
@@ -187,7 +187,7 @@ impl Members {
                     .filter(|(id, _)| voters.contains(id))
                     .compact_collect();
                 if weights.values().all(|weight| *weight == 0) {
-                    return Err(Refused::AsByZooKeeper(ErrorCode::NewConfigNoQuorum));
+                    return Err(Refused::ZooKeeperError(ErrorCode::NewConfigNoQuorum));
                 }
                 let group = |ids: &BTreeSet<u8>| ids.iter().copied().map(PeerId).compact_collect();
                 let groups = self.groups.values().map(group).collect();
@@ -410,9 +410,9 @@ mod tests {
     /// The errors returned for an invalid full configuration.
     #[test]
     fn invalid_configurations_have_three_kinds_of_errors() {
-        let invalid = Refused::AsByZooKeeper(ErrorCode::BadArguments);
-        let malformed = Refused::AsByZooKeeper(ErrorCode::MarshallingError);
-        let not_supported = Refused::HereOnly;
+        let invalid = Refused::ZooKeeperError(ErrorCode::BadArguments);
+        let malformed = Refused::ZooKeeperError(ErrorCode::MarshallingError);
+        let not_supported = Refused::Unsupported;
         for (line, error) in [
             ("server.1=a", invalid),
             ("server.1=a:1", invalid),
@@ -470,7 +470,7 @@ mod tests {
         }
         let weightless =
             parse_members("server.1=a:1:2,server.2=b:1:2,group.1=1:2,weight.1=0,weight.2=0");
-        let no_quorum = Refused::AsByZooKeeper(ErrorCode::NewConfigNoQuorum);
+        let no_quorum = Refused::ZooKeeperError(ErrorCode::NewConfigNoQuorum);
         assert_eq!(weightless.quorum(), Err(no_quorum));
     }
 

@@ -302,7 +302,7 @@ fn versions_wrap() {
                 Ok(version)
             }
             (TxnBody::Error(one), TxnBody::Error(other)) if one == other => Err(one),
-            (one, other) => panic!("{one}, but {other}"),
+            (one, other) => panic!("expected matching outcomes, found {one} and {other}"),
         }
     };
     assert_eq!(update_from_version(3, 3), Ok(4));

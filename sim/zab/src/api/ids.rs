@@ -67,7 +67,7 @@ impl Zxid {
     pub const fn next(self) -> Zxid {
         assert!(
             self.counter() < u32::MAX,
-            "the counter would run into the epoch"
+            "the zxid counter must not overflow into the epoch"
         );
         Zxid(self.0 + 1)
     }

@@ -123,7 +123,7 @@ impl Disk {
                 return None;
             }
             DiskOp::Sync { file, ticket } => {
-                let content = self.files.get_mut(&file).expect("a file to sync");
+                let content = self.files.get_mut(&file).expect("the file to sync exists");
                 content.durable = content.bytes.len();
                 (ticket, None)
             }
@@ -136,11 +136,11 @@ impl Disk {
                 (ticket, None)
             }
             DiskOp::Rename { from, to, ticket } => {
-                let content = self.files.remove(&from).expect("a file to rename");
+                let content = self.files.remove(&from).expect("the file to rename exists");
                 assert_eq!(
                     content.durable,
                     content.bytes.len(),
-                    "{from} is renamed unsynced"
+                    "{from} must be synced before it is renamed"
                 );
                 self.files.insert(to, content);
                 (ticket, None)

@@ -35,8 +35,11 @@ impl Bus {
                 let zxid = txn.zxid;
                 let index = node.app.state.partition_point(|own| own.zxid < zxid);
                 match node.app.state.get(index) {
-                    // A fuzzy snapshot already contained it.
-                    Some(own) => assert_eq!(own.record, txn.record, "{id} at {zxid}"),
+                    // A fuzzy snapshot already contained the transaction.
+                    Some(own) => assert_eq!(
+                        own.record, txn.record,
+                        "{id} must replay the record that its snapshot has at {zxid}"
+                    ),
                     None => {
                         let last = node.app.state.last().map_or(Zxid::ZERO, |own| own.zxid);
                         assert_eq!(txn.prev, last, "{id} applies {zxid} after a gap");

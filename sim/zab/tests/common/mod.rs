@@ -295,7 +295,7 @@ impl Bus {
 
     pub fn wipe(&mut self, id: PeerId) {
         let node = self.nodes.get_mut(&id).expect("the server exists");
-        assert!(node.peer.is_none(), "stop it first");
+        assert!(node.peer.is_none(), "the server must be stopped first");
         node.disk = MemoryDisk::blank();
         node.wiped = true;
     }

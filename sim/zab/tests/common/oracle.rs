@@ -185,8 +185,15 @@ impl Oracle {
         let compared = self.compared.entry(id).or_default();
         let pairs = state.iter().zip(&self.committed).enumerate();
         for (index, (own, committed)) in pairs.skip(*compared) {
-            assert_eq!(own.zxid, committed.zxid, "{id} at position {index}");
-            assert_eq!(own.record, committed.record, "{id} at {}", own.zxid);
+            assert_eq!(
+                own.zxid, committed.zxid,
+                "{id} must apply the committed zxid at position {index}"
+            );
+            assert_eq!(
+                own.record, committed.record,
+                "{id} must apply the committed record at {}",
+                own.zxid
+            );
         }
         *compared = state.len();
     }

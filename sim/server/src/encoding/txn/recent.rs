@@ -41,7 +41,8 @@ fn slot_index(bytes: &[u8]) -> usize {
     const HASHED_PREFIX_LEN: usize = 32;
     const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
     let words = bytes[..bytes.len().min(HASHED_PREFIX_LEN)].chunks_exact(8);
-    let words = words.map(|word| u64::from_le_bytes(word.try_into().expect("eight bytes")));
+    let words =
+        words.map(|word| u64::from_le_bytes(word.try_into().expect("the slice has eight bytes")));
     let mixed = words.fold(0_u64, |mixed, word| {
         (mixed.rotate_left(23) ^ word).wrapping_mul(MIX)
     });

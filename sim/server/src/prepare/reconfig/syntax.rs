@@ -8,24 +8,24 @@ use zabsim_types::ErrorCode;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Refused {
     /// ZooKeeper also rejects the request, with this code.
-    AsByZooKeeper(ErrorCode),
-    /// ZooKeeper would accept the request.
-    HereOnly,
+    ZooKeeperError(ErrorCode),
+    /// ZooKeeper would accept the request, but this server does not support it.
+    Unsupported,
 }
 
 pub(super) type Parsed<T> = Result<T, Refused>;
 
 pub(super) fn bad_arguments<T>() -> Parsed<T> {
-    Err(Refused::AsByZooKeeper(ErrorCode::BadArguments))
+    Err(Refused::ZooKeeperError(ErrorCode::BadArguments))
 }
 
 pub(super) fn marshalling_error<T>() -> Parsed<T> {
-    Err(Refused::AsByZooKeeper(ErrorCode::MarshallingError))
+    Err(Refused::ZooKeeperError(ErrorCode::MarshallingError))
 }
 
 /// Rejects input that ZooKeeper accepts but this server does not support.
 pub(super) fn unsupported<T>() -> Parsed<T> {
-    Err(Refused::HereOnly)
+    Err(Refused::Unsupported)
 }
 
 pub(super) fn parse_long(text: &str) -> Parsed<i64> {

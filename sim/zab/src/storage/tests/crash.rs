@@ -135,7 +135,11 @@ impl CrashTest {
 
     /// Returns the only legal state. Must not be called during a SNAP.
     fn expected(&mut self) -> &mut Allowed {
-        assert_eq!(self.allowed.len(), 1, "between two histories");
+        assert_eq!(
+            self.allowed.len(),
+            1,
+            "expected one legal history, because no SNAP is in progress"
+        );
         &mut self.allowed[0]
     }
 

@@ -101,7 +101,7 @@ fn corruption_in_the_middle_of_the_log_is_rejected() {
 fn a_missing_segment_is_refused() {
     let mut machine = populated_machine();
     machine.disk.remove(segment(0, 1, 4));
-    // The newest snapshot does not need it.
+    // The newest snapshot does not need the missing segment.
     assert_eq!(recovered_zxid(&machine.recover()), zxid(2, 1));
     let reason = recover_after_damage(populated_machine().disk, |disk| {
         disk.remove(segment(0, 1, 4));
@@ -373,7 +373,10 @@ fn no_damage_to_one_file_panics_a_boot_or_invents_history() {
             }
         }
     }
-    assert!(refused > 100 && accepted > 100, "{refused}, {accepted}");
+    assert!(
+        refused > 100 && accepted > 100,
+        "expected over 100 of each outcome, found {refused} refused and {accepted} accepted"
+    );
 }
 
 /// A pending reconfiguration may exist only in a leader's snapshot, and in no local log.

@@ -409,7 +409,7 @@ fn disk_error_is_fatal() {
 }
 
 #[test]
-#[should_panic(expected = "a hole would be logged before ⟨1,3⟩")]
+#[should_panic(expected = "the predecessor of ⟨1,3⟩ must be the last appended transaction")]
 fn a_hole_is_never_logged() {
     let mut machine = Machine::new();
     let txn = Arc::new(Txn::new(zxid(1, 3), zxid(1, 2), b""));
