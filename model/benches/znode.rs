@@ -51,7 +51,7 @@ fn print_recorded() {
         let bytes = std::fs::read(Path::new(data).join(format!("{name}.jsonl.gz")));
         let bytes = bytes.expect("the test data is readable");
         let (reading, recording) =
-            fastest_of_three(|| read(&bytes[..], &mut |_| {}).expect("a valid history"));
+            fastest_of_three(|| read(&bytes[..], &mut |_| {}).expect("the history is valid"));
         let (checking, operations) = fastest_of_three(|| check_and_count_operations(&recording));
         println!(
             "{name:<28} {operations:>10} {:>9.1} {:>10.1} {:>16}",
@@ -89,7 +89,7 @@ fn print_generated() {
         let mut lines = Vec::new();
         write(&mut lines, &options, &events, None).expect("writing to memory succeeds");
         drop((events, log));
-        let recording = read(&lines[..], &mut |_| {}).expect("a valid history");
+        let recording = read(&lines[..], &mut |_| {}).expect("the history is valid");
         drop(lines);
         let (without, bytes_without) = measure_time_and_memory(|| {
             let judged =

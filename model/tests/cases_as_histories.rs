@@ -272,7 +272,7 @@ fn check_history(history: &str) -> Result<Judged, String> {
 
 fn cases() -> impl Iterator<Item = Value> {
     let lines = FILES.into_iter().flat_map(str::lines);
-    let cases = lines.map(|line| serde_json::from_str(line).expect("a case"));
+    let cases = lines.map(|line| serde_json::from_str(line).expect("the case is valid"));
     // A history cannot express non-default settings.
     cases.filter(|case: &Value| case["config"].is_null())
 }
@@ -315,7 +315,7 @@ fn a_read_in_flight_during_a_close_may_succeed() {
         {
             after["zxid"] = 2.into();
         }
-        for (key, value) in result.as_object().expect("a body") {
+        for (key, value) in result.as_object().expect("the result is a JSON object") {
             after[key] = value.clone();
         }
         let ops = json!({"ops": [{"op": "closeSession"}, args]});
@@ -323,7 +323,7 @@ fn a_read_in_flight_during_a_close_may_succeed() {
         recorder.write_line(json!({"type": "meta", "event": "end"}));
         let lines = recorder.lines.iter().map(Value::to_string);
         let judged = check_history(&lines.collect::<Vec<_>>().join("\n"));
-        judged.expect("a valid history").verdict()
+        judged.expect("the history is valid").verdict()
     };
     for (args, result) in [
         (json!({"op": "sync", "path": "/"}), json!({"path": "/"})),

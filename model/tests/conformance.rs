@@ -29,7 +29,7 @@ const FILES: [(&str, &str, usize); 3] = [
 fn the_model_matches_every_recorded_case() {
     let mut wrong = Vec::new();
     for (file, text, count) in FILES {
-        let cases = parse(text).expect("the recorded cases");
+        let cases = parse(text).expect("the recorded cases parse");
         assert_eq!(cases.len(), count, "{file}");
         for case in &cases {
             let outcome = run_on_model(case);
@@ -49,7 +49,7 @@ fn a_parent_may_be_nonempty_just_after_its_childs_session_closes() {
     for number in 1..=5 {
         let file = data.join(format!("close-delete-0{number}.jsonl"));
         let judged = znode::check_file(&file, &Settings::default(), &mut |_| {});
-        let judged = judged.expect("a valid history");
+        let judged = judged.expect("the history is valid");
         assert_eq!(judged.verdict(), Verdict::Pass, "{number}: {judged:?}");
     }
 }

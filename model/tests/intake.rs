@@ -375,7 +375,7 @@ fn prefix_with_end_marker(lines: &[String], count: usize) -> Vec<u8> {
 
 /// Converts a recorded history to zabsim's own format.
 fn to_native_format(bytes: &[u8]) -> Vec<u8> {
-    let recording = znode::read(bytes, &mut |_| {}).expect("a valid history");
+    let recording = znode::read(bytes, &mut |_| {}).expect("the history is valid");
     let mut file = Vec::new();
     let options = Default::default();
     znode::write(&mut file, &options, &recording.events, None).expect("writing to memory succeeds");
@@ -388,9 +388,9 @@ fn native_histories_round_trip() {
     let lines = recorded_lines();
     for count in 1..=lines.len() {
         let bytes = prefix_with_end_marker(&lines, count);
-        let first = znode::read(&bytes[..], &mut |_| {}).expect("a valid history");
+        let first = znode::read(&bytes[..], &mut |_| {}).expect("the history is valid");
         let again =
-            znode::read(&to_native_format(&bytes)[..], &mut |_| {}).expect("a valid history");
+            znode::read(&to_native_format(&bytes)[..], &mut |_| {}).expect("the history is valid");
         assert_eq!(first.events, again.events, "{count} lines");
     }
 }
@@ -505,7 +505,7 @@ fn corrupted_logs_always_yield_a_verdict() {
         .into_iter()
         .map(|count| {
             let recording = znode::read(&prefix_with_end_marker(&lines, count)[..], &mut |_| {});
-            let recording = recording.expect("a valid history");
+            let recording = recording.expect("the history is valid");
             let judged = znode::judge(&recording, &Settings::default())
                 .expect("the history matches the model");
             assert!(judged.is_legal());

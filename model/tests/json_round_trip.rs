@@ -16,7 +16,7 @@ where
 #[test]
 fn the_open_acl_is_omitted_from_json() {
     let text = r#"{"op":"create","path":"/a","data":null,"mode":"persistent","with_stat":false}"#;
-    let op: Op = serde_json::from_str(text).expect("an older history");
+    let op: Op = serde_json::from_str(text).expect("the older format still parses");
     assert!(matches!(&op, Op::Create { acl, .. } if acl.is_open()));
     assert_eq!(
         serde_json::to_string(&op).expect("serialization succeeds"),
@@ -29,7 +29,7 @@ fn acls_use_the_format_of_recorded_histories() {
     let acl = Acl::one(Perms::READ, "digest", "me:x");
     let text = serde_json::to_string(&acl).expect("serialization succeeds");
     assert_eq!(text, r#"[[1,"digest","me:x"]]"#);
-    let open: Acl = serde_json::from_str(r#"[[31,"world","anyone"]]"#).expect("a list");
+    let open: Acl = serde_json::from_str(r#"[[31,"world","anyone"]]"#).expect("the ACL parses");
     assert!(open.is_open());
 }
 

@@ -75,7 +75,7 @@ fn main() {
             None => ("-".to_owned(), "-".to_owned()),
             Some((at_most, size)) => {
                 let at = SIZES.iter().position(|other| *other == size);
-                let ns = measured[at.expect("a size that is measured")].0;
+                let ns = measured[at.expect("the budget's history size was measured")].0;
                 (
                     format!("{at_most:.0}"),
                     format!("{:.0} %", 100.0 * ns / at_most),

@@ -162,7 +162,8 @@ impl Model {
     }
 }
 
-/// Counts the successful operations. A history in which none reveals the state counts as empty.
+/// Counts the successful operations. A history counts as empty if no successful operation reveals
+/// the object's state.
 fn count_operations(calls: &Calls) -> Evaluation {
     let [ok, failed, unknown] = calls.counts();
     let reveals_state =

@@ -69,7 +69,8 @@ pub(crate) enum Blame {
     NoSimilarCall,
 }
 
-/// A transaction that no reply names, and the requests without a reply that could have caused it.
+/// A transaction whose zxid appears in no reply to an update, with the unanswered requests that
+/// could have caused it.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Unanswered {
     /// The transaction's index in the log.
@@ -90,6 +91,7 @@ pub(crate) struct Fired {
     pub path: ZPath,
     /// Whether it triggers data watches. A delete triggers both lists with a single event.
     pub data: bool,
+    /// Whether the change triggers child watches.
     pub child: bool,
     /// The node's ACL, or `None` if anyone may read it. A watcher without read permission gets no
     /// event, but its watch is still consumed.
@@ -133,7 +135,7 @@ pub(crate) struct Replay<'a> {
     pub origins: Vec<TxnOrigin>,
     /// For each call, its transaction's index in the log, if it has one.
     pub txn_of: Vec<Option<u32>>,
-    /// The transactions of clients that no reply names, in log order.
+    /// The client transactions whose zxid appears in no reply to an update, in log order.
     pub unanswered: Vec<Unanswered>,
     /// The write at which the replay stopped, or `None` if it completed.
     pub wrong_write: Option<Mismatch>,
@@ -145,8 +147,8 @@ pub(crate) struct Replay<'a> {
     pub reads: u64,
     /// All triggers at or below watched paths, in log order.
     pub fired: Vec<Fired>,
-    /// The index in `triggers` of each path with a recursive watch. If there is any, `fired`
-    /// includes all triggers.
+    /// The index in `triggers` of each path with a recursive watch. If this map is not empty,
+    /// `fired` includes the triggers of all paths.
     subtrees: Lookup<&'a str, u32>,
     /// For each call, the one-shot watch that it requests, if any.
     pub asked: Vec<Option<WatchRequest>>,

@@ -148,8 +148,8 @@ impl Comparison {
         reject_extra_fields(recorded, &["err", "name", "zxid", "kind", "xid", "op"])
     }
 
-    /// Compares the reply to a malformed request. Its zxid is compared only in exact mode, because
-    /// in an ensemble such a request may take none.
+    /// Compares the reply to a malformed request. The zxid is compared only in exact mode, because
+    /// an ensemble may reject such a request without assigning a zxid.
     pub fn unread(&mut self, recorded: &Value, zxid: Zxid) -> Result<(), Mismatch> {
         self.compare_error(recorded, &Err(ErrorCode::MarshallingError))?;
         if self.exact {

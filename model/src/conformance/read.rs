@@ -299,7 +299,7 @@ mod tests {
             {"c":"A","op":"create","args":{"path":"/a","data":"x","mode":"ephemeral"},"reply":{"err":0}},
             {"c":"A","op":"setACL","args":{"path":"/a","acl":[[1,"world","anyone"]],"version":-1},"reply":{"err":0}}]}"#
             .replace('\n', " ");
-        let cases = parse(&line).expect("a case");
+        let cases = parse(&line).expect("the case is valid");
         let sent: Vec<_> = cases[0].requests().collect();
         let Request::Op(Op::Create { mode, acl, .. }) = sent[0] else {
             panic!("{:?}", sent[0]);
@@ -314,24 +314,24 @@ mod tests {
     #[test]
     fn unsupported_input_is_named_in_the_error() {
         let line = r#"{"id":"x","title":"t","steps":[{"op":"fly","args":{}}]}"#;
-        let error = parse(line).expect_err("an unknown operation");
+        let error = parse(line).expect_err("an unknown operation is rejected");
         assert_eq!(error.what, "case x, step 1: unknown operation `fly`");
     }
 
     #[test]
     fn errors_report_the_invalid_line() {
-        let error = parse("\n{\"id\": 3}\n").expect_err("an invalid case");
+        let error = parse("\n{\"id\": 3}\n").expect_err("an invalid case is rejected");
         assert_eq!(
             error.to_string(),
             "line 2: invalid case: `id` must be a string"
         );
-        assert_eq!(parse("{").expect_err("invalid JSON").line, 1);
+        assert_eq!(parse("{").expect_err("invalid JSON is rejected").line, 1);
         let text = r#"{"id":"x","title":"t","steps":[{"op":"delete","args":{"path":"/a","version":"3"}}]}"#;
-        let error = parse(text).expect_err("a version in quotes");
+        let error = parse(text).expect_err("a quoted version is rejected");
         assert!(error.what.contains("`version` is \"3\""), "{error}");
         let error = parse(r#"{"id":"x","title":"t","steps":[{"op":"sleep","args":{}}]}"#);
         assert_eq!(
-            error.expect_err("no ms").what,
+            error.expect_err("a step without `ms` is rejected").what,
             "case x, step 1: sleep: `ms` must be a number"
         );
     }

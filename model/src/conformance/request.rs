@@ -20,7 +20,7 @@ pub enum Request {
     Unreadable(Unreadable),
 }
 
-/// A request with a null where servers reject one. [`Op`] cannot represent it.
+/// A request with a null in a field that servers require. [`Op`] cannot represent such a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unreadable {
     /// The operation's name.
@@ -29,7 +29,7 @@ pub struct Unreadable {
     pub takes_zxid: bool,
 }
 
-/// Whether a request is part of a multi, where some are parsed differently.
+/// Whether a request is part of a multi. Servers parse some operations differently inside a multi.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
     Alone,

@@ -29,7 +29,7 @@ fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
     let mut wrong = Vec::new();
     for name in NAMES {
         let recording = recording(name);
-        let mutator = Mutator::new(&recording.events).expect("a valid history");
+        let mutator = Mutator::new(&recording.events).expect("the history is valid");
         for sample in 0..samples {
             for kind in Corruption::ALL {
                 let Some(corrupted) = mutator.corrupt(kind, sample) else {

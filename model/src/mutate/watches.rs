@@ -15,8 +15,8 @@ impl<'a> Mutator<'a> {
         (from..self.events.len()).find(is_watch)
     }
 
-    /// The first later reply on the same connection that reflects the change of the event at `at`,
-    /// if any.
+    /// Finds the first reply that follows the watch event `at` on its connection and reflects the
+    /// reported change. Returns `None` if there is no such reply.
     fn first_reply_showing(&self, at: usize) -> Option<usize> {
         let HistoryKind::Watch {
             zxid: Some(zxid),

@@ -522,7 +522,7 @@ fn last_slash(path: &str) -> Option<usize> {
 
 /// Splits a valid path other than the root into parent and name.
 fn split(path: &str) -> (&str, &str) {
-    let at = last_slash(path).expect("a valid path");
+    let at = last_slash(path).expect("a valid path contains a slash");
     (if at == 0 { "/" } else { &path[..at] }, &path[at + 1..])
 }
 
@@ -548,6 +548,6 @@ fn with_sequence_number(asked: &str, number: i32) -> ZPath {
     }
     let mut name = String::with_capacity(asked.len() + digits.len());
     name.push_str(asked);
-    name.push_str(str::from_utf8(&digits).expect("digits"));
+    name.push_str(str::from_utf8(&digits).expect("digits are valid UTF-8"));
     name.into()
 }

@@ -60,7 +60,7 @@ pub struct Model {
     pub(super) sweep_candidates: BTreeMap<ZPath, Life>,
     /// The paths with a quota.
     pub(super) limited: BTreeSet<ZPath>,
-    /// Each quota's counts before the current transaction, if it changes them.
+    /// The previous usage counts of each quota that the current transaction has changed.
     pub(super) counts_before: Lookup<ZPath, Data>,
     pub(super) last_zxid: Zxid,
     /// The watch triggers of the last transaction.

@@ -248,7 +248,7 @@ fn byte_quota_is_enforced_and_a_failed_multi_restores_counts() {
             }
             other => panic!("{other:?}"),
         }
-        .expect("valid UTF-8")
+        .expect("the text is valid UTF-8")
     };
     assert_eq!(counts(&mut service), "count=1,bytes=5");
     assert_eq!(

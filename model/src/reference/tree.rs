@@ -126,7 +126,9 @@ impl Hasher for Fnv {
     fn write(&mut self, bytes: &[u8]) {
         let mut words = bytes.chunks_exact(8);
         for word in &mut words {
-            self.mix(u64::from_le_bytes(word.try_into().expect("eight bytes")));
+            self.mix(u64::from_le_bytes(
+                word.try_into().expect("the chunk has eight bytes"),
+            ));
         }
         let mut last = [0; 8];
         let rest = words.remainder();

@@ -29,8 +29,8 @@ pub(super) struct UnansweredUpdate {
     pub call: u32,
     /// The index of its session in the history.
     pub slot: u32,
-    /// An exclusive lower bound on the update's zxid. It is the highest zxid among those that
-    /// clients had seen at its invocation and those of its session's earlier updates.
+    /// An exclusive lower bound on the update's zxid. The update must follow every zxid that
+    /// clients had seen when it was invoked, and every earlier update of its session.
     pub above: Zxid,
     /// An exclusive upper bound on its zxid, from a later update of its session.
     pub below: Zxid,
@@ -73,8 +73,9 @@ pub(super) struct Constraints {
     pub unanswered: Vec<UnansweredUpdate>,
     /// The sessions, ordered by the deadline for their creation.
     pub lifetimes: Vec<SessionLifetime>,
-    /// One entry per observation of a zxid, sorted: the zxid, the position of the latest invocation
-    /// among updates up to it, and the position at which it or a later zxid was first observed.
+    /// One entry for each observation of a zxid, in zxid order. The first number after the zxid is
+    /// the history position of the latest invocation among the updates up to that zxid. The second
+    /// is the position at which a client first observed that zxid or a later zxid.
     spans: Vec<(Zxid, u32, u32)>,
     /// The intervals in which some client had no session. Servers may then have created sessions
     /// that no client learned of.
@@ -372,7 +373,7 @@ impl Constraints {
         for (slot, session) in history.sessions.iter().enumerate() {
             let mut last = Zxid::ZERO;
             let from = self.unanswered.len();
-            for at in &session.made {
+            for at in &session.invoked_calls {
                 let call = &history.calls[*at as usize];
                 if !call.is_update() {
                     continue;
@@ -431,6 +432,7 @@ impl Constraints {
         }
     }
 
+    /// Computes `spans` from the responses and notifications.
     fn fill_spans(&mut self, history: &History<'_>) {
         let calls = history
             .answered
@@ -470,16 +472,16 @@ impl Constraints {
     }
 
     /// Whether a matching change is observed at an unanswered zxid after `at` and up to `by`.
-    /// Examines only the next few.
+    /// Examines only a limited number of changes, all in the epoch of `at`.
     pub fn is_seen_later(
         &self,
         at: Zxid,
         by: Zxid,
         is_match: impl Fn(&ObservedChange) -> bool,
     ) -> bool {
-        const NEXT: usize = 64;
+        const CHANGES_EXAMINED_MAX: usize = 64;
         let from = self.gap_changes.partition_point(|change| change.zxid <= at);
-        let next = self.gap_changes[from..].iter().take(NEXT);
+        let next = self.gap_changes[from..].iter().take(CHANGES_EXAMINED_MAX);
         let mut next =
             next.take_while(|change| change.zxid <= by && change.zxid.epoch() == at.epoch());
         next.any(is_match)

@@ -32,7 +32,7 @@ fn read_lines(lines: &[String]) -> Result<Recording, Fault> {
 
 #[test]
 fn a_small_history_is_parsed_and_summarized() {
-    let recording = read_lines(&lines()).expect("a valid history");
+    let recording = read_lines(&lines()).expect("the history is valid");
     let judged = judge(&recording, &Settings::default()).expect("completions match invocations");
     assert!(judged.is_legal(), "{:?}", judged.conflict);
     let text = judged.understood.to_string();
@@ -119,7 +119,7 @@ fn uncommon_operations_are_parsed_and_checked() {
         lines
     };
     let check_history = |data: &str| {
-        let recording = read_lines(&history(data)).expect("a valid history");
+        let recording = read_lines(&history(data)).expect("the history is valid");
         judge(&recording, &Settings::default()).expect("completions match invocations")
     };
     let right = check_history("x");
@@ -128,7 +128,7 @@ fn uncommon_operations_are_parsed_and_checked() {
     let wrong = check_history("y");
     let conflict = wrong.conflict.expect("the data differs");
     assert_eq!(conflict.check, "snapshot-reads");
-    let culprit = conflict.culprit.expect("a read");
+    let culprit = conflict.culprit.expect("the conflict identifies the read");
     assert_eq!(conflict.parts[culprit].line, 9);
 }
 
@@ -266,7 +266,8 @@ fn errors_report_their_line() {
         assert_eq!(fault.line, line, "{fault}");
     }
     let cut = VALID_LINES.join("\n");
-    let fault = read(&cut.as_bytes()[..cut.len() - 9], &mut |_| {}).expect_err("truncated");
+    let fault = read(&cut.as_bytes()[..cut.len() - 9], &mut |_| {})
+        .expect_err("a truncated file is rejected");
     assert_eq!(
         (fault.line, fault.what.contains("incomplete JSON object")),
         (11, true),
@@ -386,7 +387,8 @@ fn a_gzip_that_ends_early_is_refused() {
         "/tests/data/histories/r12-restart-5c-1n.jsonl.gz"
     );
     let bytes = std::fs::read(path).expect("the test data is readable");
-    let fault = read(&bytes[..bytes.len() / 2], &mut |_| {}).expect_err("truncated");
+    let fault =
+        read(&bytes[..bytes.len() / 2], &mut |_| {}).expect_err("a truncated file is rejected");
     assert!(
         fault.line > 100 && fault.what.contains("cannot read further"),
         "{fault}"
@@ -397,17 +399,18 @@ fn a_gzip_that_ends_early_is_refused() {
 fn in_native_format(events: &[HistoryEvent]) -> Vec<String> {
     let mut file = Vec::new();
     write(&mut file, &Options::default(), events, None).expect("writing to memory succeeds");
-    let text = String::from_utf8(file).expect("valid UTF-8");
+    let text = String::from_utf8(file).expect("the text is valid UTF-8");
     text.lines().skip(1).map(str::to_owned).collect()
 }
 
 /// Any truncation either removes the end marker or contradicts its counts.
 #[test]
 fn a_truncated_native_history_is_rejected() {
-    let own = in_native_format(&read_lines(&lines()).expect("a valid history").events);
+    let own = in_native_format(&read_lines(&lines()).expect("the history is valid").events);
     let count = own.len() - 1;
     for kept in 1..own.len() {
-        let fault = read_lines(&own[..kept]).expect_err("truncated at a line break");
+        let fault =
+            read_lines(&own[..kept]).expect_err("a file truncated at a line break is rejected");
         let what =
             "the file is truncated: it has no end marker (type `end`, with the number of events)";
         assert!(fault.what.starts_with(what), "{fault}");
@@ -416,7 +419,7 @@ fn a_truncated_native_history_is_rejected() {
     for left_out in 0..count {
         let mut lines = own.clone();
         lines.remove(left_out);
-        let fault = read_lines(&lines).expect_err("a line is missing");
+        let fault = read_lines(&lines).expect_err("a file with a missing line is rejected");
         let counted = format!(
             "the end marker counts {count} events, but the file has {}",
             count - 1
@@ -429,7 +432,7 @@ fn a_truncated_native_history_is_rejected() {
     }
     let mut more = own.clone();
     more.push(own[0].clone());
-    let fault = read_lines(&more).expect_err("a line after the end marker");
+    let fault = read_lines(&more).expect_err("a line after the end marker is rejected");
     assert_eq!(
         fault.to_string(),
         format!(
@@ -443,7 +446,7 @@ fn a_truncated_native_history_is_rejected() {
 #[test]
 fn nemesis_lines_are_never_errors() {
     let recorded = lines();
-    let own = in_native_format(&read_lines(&recorded).expect("a valid history").events);
+    let own = in_native_format(&read_lines(&recorded).expect("the history is valid").events);
     let notes = [
         r#"{"type":"nemesis","op":"meteor"}"#,
         r#"{"type":"nemesis","process":-1,"op":"meteor","time_ns":7}"#,
@@ -542,9 +545,9 @@ fn an_auth_without_a_response_may_apply() {
 /// The same function reads the histories that zabsim saves.
 #[test]
 fn native_histories_are_parsed() {
-    let recording = read_lines(&lines()).expect("a valid history");
+    let recording = read_lines(&lines()).expect("the history is valid");
     let own = in_native_format(&recording.events);
-    let again = read_lines(&own).expect("a history in zabsim's format");
+    let again = read_lines(&own).expect("the native history is valid");
     assert_eq!(
         (again.format, &again.events),
         (Format::Own, &recording.events)
@@ -553,7 +556,7 @@ fn native_histories_are_parsed() {
     assert!(judged.is_legal(), "{:?}", judged.conflict);
     let mut twice = own.clone();
     twice.insert(2, own[1].clone());
-    let fault = read_lines(&twice).expect_err("invoked twice");
+    let fault = read_lines(&twice).expect_err("a second invocation is rejected");
     assert_eq!(
         fault.to_string(),
         "line 3: call 1 is invoked a second time; the first invocation is on line 2"
@@ -568,7 +571,7 @@ fn notifications_are_reordered_by_rseq() {
     lines.insert(4, watch.to_owned());
     lines[3] = lines[3].replace("\"rseq\":2", "\"rseq\":3");
     lines[7] = lines[7].replace("\"rseq\":3", "\"rseq\":4");
-    let events = read_lines(&lines).expect("a valid history").events;
+    let events = read_lines(&lines).expect("the history is valid").events;
     let place = events
         .iter()
         .position(|event| matches!(event.kind, HistoryKind::Watch { .. }));
@@ -627,31 +630,34 @@ fn server_settings_are_validated() {
     };
     let mut file = Vec::new();
     write(&mut file, &options, &[], None).expect("writing to memory succeeds");
-    let text = String::from_utf8(file).expect("valid UTF-8");
-    let (line, empty_end) = text.trim_end().split_once('\n').expect("two lines");
+    let text = String::from_utf8(file).expect("the text is valid UTF-8");
+    let (line, empty_end) = text
+        .trim_end()
+        .split_once('\n')
+        .expect("the file has two lines");
     let lines = |lines: &[&str]| {
         let lines: Vec<String> = lines.iter().map(|line| (*line).to_owned()).collect();
         read_lines(&lines)
     };
     let end = r#"{"time_us":5,"type":"end","events":1}"#;
-    let recording = lines(&[line, event, end]).expect("a valid history");
+    let recording = lines(&[line, event, end]).expect("the history is valid");
     assert_eq!(recording.events.len(), 1);
     assert_eq!(options_for(&recording), options);
     let old_format = lines(&[
         r#"{"time_us":0,"type":"settings","settings":SETTINGS}"#
             .replace(
                 "SETTINGS",
-                &serde_json::to_string(&configured).expect("JSON"),
+                &serde_json::to_string(&configured).expect("JSON conversion succeeds"),
             )
             .as_str(),
         empty_end,
     ]);
-    let old_format = options_for(&old_format.expect("a valid history"));
+    let old_format = options_for(&old_format.expect("the history is valid"));
     assert_eq!(
         (old_format.settings, old_format.quiet_end),
         (configured, false)
     );
-    let without = lines(&[event, end]).expect("a valid history");
+    let without = lines(&[event, end]).expect("the history is valid");
     assert_eq!(options_for(&without).settings, Default::default());
 
     let refused = |text: &[&str]| {
@@ -699,20 +705,22 @@ fn the_log_follows_the_events_in_zxid_order() {
     let event: HistoryEvent = serde_json::from_str(
         r#"{"time_us":5,"process":1,"session":7,"type":"session","change":{"change":"disconnected"}}"#,
     )
-    .expect("an event");
+    .expect("the event is valid");
     let written = |log| {
         let mut file = Vec::new();
         let events = std::slice::from_ref(&event);
         write(&mut file, &Options::default(), events, log).expect("writing to memory succeeds");
-        let text = String::from_utf8(file).expect("valid UTF-8");
+        let text = String::from_utf8(file).expect("the text is valid UTF-8");
         text.lines().map(str::to_owned).collect::<Vec<String>>()
     };
     let good = written(Some(&log));
-    let recording = read_lines(&good).expect("a valid history");
+    let recording = read_lines(&good).expect("the history is valid");
     assert_eq!(recording.log.as_ref(), Some(&log));
     assert_eq!(recording.events.len(), 1);
     assert_eq!(
-        read_lines(&written(None)).expect("a valid history").log,
+        read_lines(&written(None))
+            .expect("the history is valid")
+            .log,
         None
     );
 

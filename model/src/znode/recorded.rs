@@ -22,5 +22,5 @@ pub(crate) fn file(name: &str) -> File {
 
 /// Parses the history `name`.
 pub(crate) fn recording(name: &str) -> Recording {
-    read(file(&format!("{name}.jsonl.gz")), &mut |_| {}).expect("a valid history")
+    read(file(&format!("{name}.jsonl.gz")), &mut |_| {}).expect("the history is valid")
 }

@@ -259,7 +259,7 @@ mod tests {
         }
         let events = lines.len() + 2;
         text += &format!("{{\"time_us\":99,\"type\":\"end\",\"events\":{events}}}\n");
-        check(text.as_bytes(), &Settings::default(), &mut |_| {}).expect("a valid history")
+        check(text.as_bytes(), &Settings::default(), &mut |_| {}).expect("the history is valid")
     }
 
     /// Asserts that `lines` are legal, then moves one line and returns the resulting violation.
@@ -276,7 +276,7 @@ mod tests {
         let wrong = check_history(lines);
         assert_eq!(wrong.verdict(), Verdict::Fail);
         // The conflict is a pair of operations, found without a search.
-        let conflict = wrong.conflict.expect("a conflict");
+        let conflict = wrong.conflict.expect("a failure has a conflict");
         assert_eq!(conflict.parts.len(), 2, "{conflict:?}");
         conflict.sentence
     }

@@ -77,8 +77,8 @@ enum Move {
     ExtendEpoch,
 }
 
-/// The point at which a state is memoized. It is part of the key, so that one visit does not count
-/// twice.
+/// The point in a search step at which a state is memoized. It is part of the memoization key, so
+/// that a state that passes two such points does not appear to have been visited before.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Place {
     Answered,
@@ -109,6 +109,7 @@ pub(super) struct Search<'h, 'a> {
     pub ended: BTreeSet<u32>,
     /// The position of a paused search. `None` before it starts and after it ends.
     state: Option<State>,
+    /// The stack of backtracking points.
     choices: Vec<Choice>,
     /// The number of failures at each node.
     failures: Lookup<ZPath, u64>,
@@ -118,6 +119,7 @@ pub(super) struct Search<'h, 'a> {
     pub effort: u64,
     /// The maximum `effort`.
     limit: u64,
+    /// The failure furthest into the log, or `None` if no failure has been recorded.
     deepest: Option<DeepestFailure>,
     /// The choices to repeat when rebuilding the best attempt.
     best_attempt: Option<DeepestFailure>,
@@ -127,22 +129,23 @@ pub(super) struct Search<'h, 'a> {
     pub lookahead: Option<Lookahead>,
     /// The intervals in which no watch fired. `None` once lost notifications are allowed.
     pub unchanged: Option<UnchangedSpans>,
-    /// Whether `unchanged` has pruned a candidate. A `Cell`, because candidates are tested through
-    /// `&self`.
+    /// Whether `unchanged` has pruned a candidate. This is a `Cell` because candidates are tested
+    /// through `&self`.
     pub pruned_by_watches: Cell<bool>,
     /// The last change that `unchanged` pruned.
     pub unnotified: Cell<Option<ObservedChange>>,
     /// Whether the search has backtracked. Memoization starts only then.
     has_backtracked: bool,
     /// Whether any gap had more than one candidate.
-    chose: bool,
+    has_branched: bool,
     /// Whether the search for a log without lost notifications was cut short.
     cut_short: bool,
     /// Whether memoization is disabled.
     memo_disabled: bool,
-    /// Whether backjumping is enabled. `jumped` records that it has skipped a choice.
-    jumps: bool,
-    jumped: bool,
+    /// Whether backtracking may skip the choices that are unrelated to the failing node.
+    backjumping_enabled: bool,
+    /// Whether backjumping has skipped a choice, which makes the search incomplete.
+    has_backjumped: bool,
     /// Whether the run ended with a fault-free period, so that every reported expiry is in the log.
     pub quiet_end: bool,
 }
@@ -186,11 +189,11 @@ impl<'h, 'a> Search<'h, 'a> {
             pruned_by_watches: Cell::new(false),
             unnotified: Cell::new(None),
             has_backtracked: false,
-            chose: false,
+            has_branched: false,
             cut_short: false,
             memo_disabled: false,
-            jumps: true,
-            jumped: false,
+            backjumping_enabled: true,
+            has_backjumped: false,
             quiet_end: false,
         }
     }
@@ -256,7 +259,7 @@ impl<'h, 'a> Search<'h, 'a> {
             // Reserve half of the effort for logs with a lost notification.
             let pruned_by_watches = self.pruned_by_watches.get() && self.unchanged.is_some();
             let enough = out_of_effort || pruned_by_watches && self.effort > self.limit / 2;
-            if self.lookahead.is_none() && self.chose && !enough {
+            if self.lookahead.is_none() && self.has_branched && !enough {
                 let first = self.settings.first_sequence;
                 self.lookahead = Some(Lookahead::new(
                     self.history,
@@ -266,18 +269,18 @@ impl<'h, 'a> Search<'h, 'a> {
                 state = self.start_over();
                 continue;
             }
-            if self.jumps && self.effort > self.limit / 4 {
+            if self.backjumping_enabled && self.effort > self.limit / 4 {
                 // Backjumping has used its share of the effort.
-                self.jumped |= !self.choices.is_empty();
+                self.has_backjumped |= !self.choices.is_empty();
                 self.choices.clear();
             }
             if let Some(before) = self.pop_choice(about.as_ref()).filter(|_| !enough) {
                 state = self.roll_back(before);
                 continue;
             }
-            if self.jumps && self.jumped && !enough {
+            if self.backjumping_enabled && self.has_backjumped && !enough {
                 // Fall back to exhaustive chronological backtracking.
-                self.jumps = false;
+                self.backjumping_enabled = false;
                 self.seen.clear();
                 state = self.start_over();
                 continue;
@@ -294,7 +297,7 @@ impl<'h, 'a> Search<'h, 'a> {
                 .as_ref()
                 .map_or(state.at, |deepest| deepest.failure.zxid);
             self.finish_best_attempt();
-            return Some(if out_of_effort && self.chose {
+            return Some(if out_of_effort && self.has_branched {
                 SearchResult::Unknown { zxid }
             } else {
                 SearchResult::Torn { zxid }
@@ -343,7 +346,7 @@ impl<'h, 'a> Search<'h, 'a> {
         self.unchanged = None;
         self.seen.clear();
         self.deepest = None;
-        (self.jumps, self.jumped) = (true, false);
+        (self.backjumping_enabled, self.has_backjumped) = (true, false);
     }
 
     /// Rebuilds the best attempt and completes it, ignoring mismatches.
@@ -433,7 +436,7 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// Records a backtracking point.
     fn push_choice(&mut self, state: &State, rest: Vec<Move>) {
-        self.chose = true;
+        self.has_branched = true;
         if self.lookahead.is_none() || self.lenient {
             return;
         }

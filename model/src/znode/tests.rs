@@ -111,7 +111,7 @@ fn the_reconstructed_log_matches_the_servers_log() {
         let mut last = Zxid::ZERO;
         while let Some(line) = source.take_line().expect("the file is valid UTF-8") {
             let txn: Value = serde_json::from_str(&line).expect("the line is valid JSON");
-            let zxid = Zxid(txn["zxid"].as_u64().expect("a zxid"));
+            let zxid = Zxid(txn["zxid"].as_u64().expect("the transaction has a zxid"));
             if txn["discarded"].as_bool() == Some(true) {
                 continue;
             }
@@ -128,7 +128,7 @@ fn the_reconstructed_log_matches_the_servers_log() {
             };
             assert!(last < zxid);
             last = zxid;
-            let kind = txn["type"].as_str().expect("a type");
+            let kind = txn["type"].as_str().expect("the transaction has a type");
             let failed = kind == "error" || txn["failed"].as_bool() == Some(true);
             let path = txn["path"].as_str().unwrap_or_default();
             let expected = match kind {
@@ -147,9 +147,10 @@ fn the_reconstructed_log_matches_the_servers_log() {
             }
             let session = txn["session"]
                 .as_str()
-                .expect("a session")
+                .expect("a session is recorded")
                 .trim_start_matches("0x");
-            let session = u64::from_str_radix(session, 16).expect("a number") as i64;
+            let session =
+                u64::from_str_radix(session, 16).expect("the session ID is hexadecimal") as i64;
             if failed && own.session.0 != session {
                 // Lost requests that would all have failed are indistinguishable.
                 unseen += 1;
@@ -253,7 +254,10 @@ fn an_exhausted_budget_is_undecided() {
         )
     };
     let events = wrong.events.iter_mut().enumerate();
-    let (at, last) = events.rev().find(read).expect("a read");
+    let (at, last) = events
+        .rev()
+        .find(read)
+        .expect("the history has a matching read");
     let HistoryKind::Ok {
         result: Reply::Data { stat, .. },
         ..
@@ -336,7 +340,7 @@ fn the_search_avoids_logs_that_lose_a_watch_event() {
     let check_history = |events: &[String]| {
         let end = format!(r#"{{"time_us":99,"type":"end","events":{}}}"#, events.len());
         let lines = events.join("\n") + "\n" + &end;
-        check(lines.as_bytes(), &Settings::default(), &mut |_| {}).expect("a valid history")
+        check(lines.as_bytes(), &Settings::default(), &mut |_| {}).expect("the history is valid")
     };
     let guessed = check_history(&events);
     assert_eq!(guessed.conflict, None);
@@ -364,7 +368,7 @@ fn a_notified_change_precedes_later_requests() {
     let lines = r#"{"time_us":1,"process":1,"session":7,"type":"watch","zxid":6,"conn":1,"event":{"kind":"NodeDataChanged","path":"/a"}}
 {"time_us":2,"process":2,"session":8,"type":"invoke","id":1,"request":{"op":"setData","path":"/b","data":[],"version":-1}}
 {"time_us":2,"type":"end","events":2}"#;
-    let recording = read(lines.as_bytes(), &mut |_| {}).expect("a valid history");
+    let recording = read(lines.as_bytes(), &mut |_| {}).expect("the history is valid");
     let history =
         History::new(&recording.events, &[], None).expect("completions match invocations");
     let known = super::constraints::Constraints::new(&history, &Default::default(), true);

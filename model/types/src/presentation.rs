@@ -154,7 +154,7 @@ mod tests {
             ..Presentation::default()
         };
         let cause = Cause::new("stuck").with_presentation(|empty| *empty = shown.clone());
-        let stored = Cause::parse(&cause.to_string()).expect("a cause");
+        let stored = Cause::parse(&cause.to_string()).expect("the displayed cause parses");
         assert_eq!(stored.presentation(), shown);
         assert_eq!(stored.shape(), "[stuck]");
     }

@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn text_round_trips() {
         let workflow = |until_ms, over| Workflow {
-            schedule: Schedule::parse("*/2").expect("a schedule"),
+            schedule: Schedule::parse("*/2").expect("the schedule is valid"),
             until_ms,
             over,
             tasks: vec![Task::parse("a"), Task::parse("b after a")],
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn a_task_path_names_its_run_and_workflow() {
-        let path = TaskPath::parse("/airflow/etl/4/load").expect("a task");
+        let path = TaskPath::parse("/airflow/etl/4/load").expect("the task path is valid");
         assert_eq!(
             (path.workflow, path.run),
             ("/airflow/etl", "/airflow/etl/4")

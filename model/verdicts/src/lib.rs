@@ -59,7 +59,8 @@ pub struct Counterexample {
     pub prefix: Prefix,
 }
 
-/// The first attempt at a counterexample uses the effort divided by this, which usually suffices.
+/// Divides the effort for the first attempt to find a counterexample. That fraction of the effort
+/// usually suffices.
 const FIRST_ATTEMPT_DIVISOR: u64 = 20;
 /// The minimum effort per call for the first attempt, because each search visits all calls.
 const FIRST_ATTEMPT_EFFORT_PER_CALL: u64 = 64;

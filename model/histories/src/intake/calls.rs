@@ -146,7 +146,7 @@ impl Calls {
             if self.last_index.is_some_and(|last| index <= last) {
                 return fault(format!(
                     "index {index} follows index {}: an entry is duplicated or out of order",
-                    self.last_index.expect("the value is present")
+                    self.last_index.expect("an earlier entry had an index")
                 ));
             }
             self.last_index = Some(index);

@@ -132,7 +132,7 @@ mod tests {
             assert!(error.to_string().contains(named), "{error}");
         }
         for start in [&b""[..], b"BZh is a name", b"{}", b"JEPSEN log", b"PK"] {
-            Decompressed::new(start).check().expect("text");
+            Decompressed::new(start).check().expect("the input is text");
         }
     }
 }

@@ -192,7 +192,8 @@ impl Header {
         let f = named_f.map(|(_, cell)| operation(word(cell)));
         let is_single_entry = row.first(&[CALL]).is_some();
         let is_store = matches!(f.as_deref(), Some("get" | "put" | "append"));
-        // An operation's name never needs quotes, so a writer that adds them quotes all text.
+        // An operation's name never needs quotes. If it has them, the exporting program quotes all
+        // text.
         let name_cell = named_f.map(|(_, cell)| cell).or(typed.map(|typed| typed.1));
         let quotes_all = name_cell.is_some_and(|cell| cell.is_quoted);
         if matches!(f.as_deref(), Some("read" | "get" | "dequeue")) {
@@ -356,12 +357,12 @@ mod tests {
     #[test]
     fn the_header_identifies_columns() {
         let read = |header: &str, line: &str| {
-            let mut header = Header::of(header.as_bytes()).expect("a header");
-            let mut rest = Source::new(&b""[..]).expect("empty input");
+            let mut header = Header::of(header.as_bytes()).expect("the table has a valid header");
+            let mut rest = Source::new(&b""[..]).expect("empty input is readable");
             let (entry, ..) = header
                 .entry(line.as_bytes(), 2, &mut rest)
-                .expect("an entry")
-                .expect("not empty");
+                .expect("the input has a valid entry")
+                .expect("the row is not empty");
             (entry.process, entry.kind, entry.f, entry.value)
         };
         let write = (Value::from(3), Kind::Ok, "write".to_owned(), Value::from(7));

@@ -153,7 +153,7 @@ fn explanation_effort(effort: Effort) -> Effort {
     Effort((effort.0 / 4).min(EXPLANATION_EFFORT_MAX))
 }
 
-/// The model that a history checked as registers came from, judging by its operation names.
+/// Infers the original model from the operation names, for a history that was checked as registers.
 fn register_model(calls: &Calls) -> Object {
     let inferred = calls.calls.iter().find_map(|call| match call.f.as_str() {
         "get" | "put" => Some(Object::Kv),

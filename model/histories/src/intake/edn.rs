@@ -489,7 +489,7 @@ mod tests {
     use serde_json::json;
 
     fn parse_all(text: &str, json: bool) -> Result<Vec<Value>, Fault> {
-        let mut source = Source::new(text.as_bytes()).expect("bytes in memory");
+        let mut source = Source::new(text.as_bytes()).expect("reading from memory succeeds");
         let mut reader = Reader::new(&mut source, json);
         let mut values = Vec::new();
         while let Some(value) = reader.value()? {
@@ -585,7 +585,7 @@ mod tests {
         let deep = "[".repeat(1_000);
         assert!(
             parse_all(&deep, false)
-                .expect_err("too deep")
+                .expect_err("excessive nesting is rejected")
                 .what
                 .contains("deep")
         );

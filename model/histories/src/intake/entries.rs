@@ -326,7 +326,10 @@ mod tests {
     /// Converts a CSV table to JSON Lines.
     fn as_json(table: &str) -> String {
         let mut lines = table.lines().map(|line| line.split(','));
-        let names: Vec<&str> = lines.next().expect("a header").collect();
+        let names: Vec<&str> = lines
+            .next()
+            .expect("the table has a valid header")
+            .collect();
         let object = |cells: std::str::Split<'_, char>| {
             let cell = |(name, cell): (&&str, &str)| match cell.parse::<f64>() {
                 Ok(_) => format!("\"{name}\": {cell}"),
@@ -363,7 +366,11 @@ mod tests {
             let table = format!("{header}\n{WRITE_THEN_READ}");
             for (text, line) in [(as_json(&table), line), (table, line + 1)] {
                 let fault = describe(&text).expect_err(header);
-                let named = header.rsplit(',').next().expect("a name").to_lowercase();
+                let named = header
+                    .rsplit(',')
+                    .next()
+                    .expect("the header has a column")
+                    .to_lowercase();
                 assert!(
                     fault.line == line
                         && fault.what.contains(lost)
@@ -376,7 +383,7 @@ mod tests {
         // The argument has a recognized name, but the result does not.
         let apart = "process,type,f,value,seen\n0,invoke,write,1,\n0,ok,write,1,\n1,invoke,read,,\n1,ok,read,,2\n";
         let apart = as_json(apart).replace("\"value\": null, ", "");
-        let fault = describe(&apart).expect_err("a lost result");
+        let fault = describe(&apart).expect_err("an unrecognized result column is rejected");
         assert!(fault.what.contains("no `read` has a result"), "{fault}");
         // A status such as "OK" is not a value.
         let done = r#"{"process":0,"type":"invoke","f":"write","value":1}{"process":0,"type":"ok","f":"write","result":"OK"}"#;

@@ -133,7 +133,7 @@ mod tests {
         let read = |line: &str| {
             let (entry, _) = entry(line.as_bytes(), 1)
                 .expect("the line parses")
-                .expect("an entry");
+                .expect("the input has a valid entry");
             entry.value
         };
         assert_eq!(read("0\t:ok\t:write\tnode a"), "node a");

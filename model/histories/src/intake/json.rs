@@ -61,8 +61,8 @@ mod tests {
 
     #[test]
     fn whole_floats_become_integers() {
-        let value =
-            parse(br#"{"version":-1.0,"all":[2.0,2.5,3e2],"id":1e300}"#).expect("valid JSON");
+        let value = parse(br#"{"version":-1.0,"all":[2.0,2.5,3e2],"id":1e300}"#)
+            .expect("the text is valid JSON");
         assert_eq!(value, json!({"version":-1,"all":[2,2.5,300],"id":1e300}));
     }
 
@@ -74,9 +74,9 @@ mod tests {
             format!("```json\n{value:#}\n```\n"),
             format!("// of Monday\n\n{value}\r\n"),
         ] {
-            assert_eq!(document(&text).expect("valid JSON"), value);
+            assert_eq!(document(&text).expect("the text is valid JSON"), value);
         }
-        let error = document("# a\n{\n\"a\": x}").expect_err("no value");
+        let error = document("# a\n{\n\"a\": x}").expect_err("an invalid value is rejected");
         assert_eq!(error.line(), 3);
     }
 }

@@ -243,7 +243,7 @@ mod tests {
     /// The non-empty output lines with their numbers.
     fn lines(text: &str) -> Vec<(usize, String)> {
         let lines = JsonLines::new(text.as_bytes()).lines();
-        let lines = (1..).zip(lines.map(|line| line.expect("text").trim().to_owned()));
+        let lines = (1..).zip(lines.map(|line| line.expect("the input is text").trim().to_owned()));
         lines.filter(|(_, line)| !line.is_empty()).collect()
     }
 
@@ -259,8 +259,9 @@ mod tests {
             serde_json::json!({"b": null}),
         ];
         let [a, b, c] = &objects;
-        let pretty = |value: &Value| serde_json::to_string_pretty(value).expect("JSON");
-        let list = serde_json::to_string_pretty(&objects).expect("JSON");
+        let pretty =
+            |value: &Value| serde_json::to_string_pretty(value).expect("JSON conversion succeeds");
+        let list = serde_json::to_string_pretty(&objects).expect("JSON conversion succeeds");
         for text in [
             format!("{a}\n{b}\n{c}\n"),
             format!("[{a},{b},{c}]"),
@@ -271,7 +272,8 @@ mod tests {
             list.replace('\n', "\r\n"),
         ] {
             let found = lines(&text).into_iter();
-            let found = found.map(|(_, line)| serde_json::from_str(&line).expect("JSON"));
+            let found = found
+                .map(|(_, line)| serde_json::from_str(&line).expect("JSON conversion succeeds"));
             assert_eq!(found.collect::<Vec<Value>>(), objects, "{text}");
         }
     }

@@ -254,7 +254,8 @@ mod tests {
         for saved in [text.as_bytes(), returns.as_bytes(), &little] {
             assert_eq!(decode(saved, 1 << 20).expect("the text decodes"), ends);
         }
-        let fault = decode(b"a\nb = \"\xe9\"\n", 1 << 20).expect_err("a legacy code page");
+        let fault =
+            decode(b"a\nb = \"\xe9\"\n", 1 << 20).expect_err("a legacy code page is rejected");
         assert_eq!((fault.line, &*fault.what), (2, NO_TEXT));
         assert!(read(b"\xff\xfe{").is_err() && read(b"\xff\xfe\x00\xd8").is_err());
     }

@@ -93,9 +93,9 @@ struct Search<'a, S: Spec, M> {
     /// The next event.
     event: Position,
     state: S::State,
-    /// The in-flight call in each slot, or [`NO_CALL`]. `placed` marks the slots whose call has
-    /// been placed.
+    /// The in-flight call in each slot, or [`NO_CALL`] if the slot is free.
     open: Vec<u32>,
+    /// The slots whose call has been placed.
     placed: M,
     /// The placed calls, in order.
     trail: Vec<u32>,
@@ -104,8 +104,9 @@ struct Search<'a, S: Spec, M> {
     candidates: Vec<u32>,
     /// For each call with unknown outcome, whether it has been placed.
     used: Vec<bool>,
-    /// The failed configurations. `path` identifies the uncertain operations placed so far.
+    /// The failed configurations.
     memory: FailureCache<S::State, M>,
+    /// Identifies the uncertain operations placed so far.
     path: Path,
     /// The number of candidates tried.
     steps: u64,
@@ -113,9 +114,11 @@ struct Search<'a, S: Spec, M> {
     scanned: u64,
     /// The furthest event that any partial order reached.
     reached: Position,
-    /// Scratch buffers for ranked candidates, wanted values and in-flight updates.
+    /// Scratch buffer of candidates, each as its priority class, tie-breaker and call index.
     ranked: Vec<(u8, Position, u32)>,
+    /// Scratch buffer of the values that in-flight calls need.
     goals: Vec<Value>,
+    /// Scratch buffer of the indexes of in-flight updates.
     changes: Vec<u32>,
 }
 
@@ -422,7 +425,8 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         }
     }
 
-    /// Whether this configuration, or a less constrained one, has already failed.
+    /// Whether this configuration has already failed with the same or fewer uncertain operations
+    /// used.
     fn is_refuted(&mut self) -> bool {
         if self.memory.is_empty() {
             return false;

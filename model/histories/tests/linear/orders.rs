@@ -4,8 +4,8 @@
 use super::*;
 use zabsim_histories::linear::order::{Misfit, replay, replay_order};
 
-/// Whether an order is a linearization (Herlihy and Wing, section 2): no call follows one that was
-/// invoked after it returned, and every result is correct at its position.
+/// Whether an order is a linearization (Herlihy and Wing, section 2). If call A returned before
+/// call B was invoked, A must precede B. Every result must also be correct at its position.
 fn is_linearization<S: Spec>(spec: &mut S, history: &History<S::Action>, order: &[u32]) -> bool {
     let calls = history.calls();
     let known = (0..calls.len() as u32).filter(|at| calls[*at as usize].known);

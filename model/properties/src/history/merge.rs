@@ -57,8 +57,9 @@ fn virtual_interval(run: &Observed<'_>, operation: &Whole, written_at: Time) -> 
     Some((convert(operation.call)?, end))
 }
 
-/// Returns the intervals of the single-entry operations, by line. The result is empty if one
-/// process wrote them all with a clock other than Unix time, because its times need no conversion.
+/// Returns the intervals of the single-entry operations, by line. The result is empty if a single
+/// process wrote all operations and did not use Unix time. Times from a single clock can be
+/// compared without conversion.
 fn virtual_intervals(
     run: &Observed<'_>,
     records: &[Record<'_>],

@@ -1,5 +1,10 @@
-//! Enumerates the *assignments* of a log: the ways to assign requests without a response to the
-//! transactions that no response names.
+//! Finds by brute force the call that caused each transaction in the committed log.
+//!
+//! A response to an update carries the zxid of its transaction. If no response carries a
+//! transaction's zxid, any of several unanswered calls may have caused that transaction. An
+//! *assignment* selects one call for each transaction that needs a client request.
+//!
+//! Calls are identified by their index in `History::calls`.
 
 use super::Input;
 use crate::checks::replay::history::{At, Call};
@@ -15,21 +20,24 @@ use zabsim_types::{
 /// One assignment of calls to transactions.
 #[derive(Clone)]
 struct Assignment {
-    /// The call for each transaction, or `None` if it needs no client request.
+    /// The index of the call that caused each transaction, in log order. An entry is `None` if the
+    /// transaction needs no client request.
     calls: Vec<Option<u32>>,
     /// Whether every read matches the state at its zxid.
-    reads: bool,
+    reads_match: bool,
     /// Whether no client saw an update before that update was invoked.
-    no_future: bool,
+    no_future_reads: bool,
 }
 
 /// The assignments in which all updates match the model, real-time order and session order.
 pub(super) struct Assignments(Vec<Assignment>);
 
 /// Maximum number of transactions to try before abandoning the search.
-const TRIED_MAX: usize = 100_000;
+const TXNS_TRIED_MAX: usize = 100_000;
 
 impl Assignments {
+    /// Searches for valid assignments. Stops early if an assignment also satisfies both read
+    /// properties, or if the search reaches its limit.
     pub fn enumerate_all(input: &Input<'_>) -> Assignments {
         let mut reads: Vec<(Zxid, u32)> = input
             .history
@@ -39,40 +47,42 @@ impl Assignments {
             .filter(|(_, at)| input.call(*at).is_read())
             .collect();
         reads.sort_unstable();
-        let mut enumerate_all = Enumerator {
+        let mut enumerator = Enumerator {
             input,
             reads,
             conns: connections(input),
-            shown: observed_zxids(input),
-            tried: 0,
+            observations: observed_zxids(input),
+            txns_tried: 0,
             done: false,
             found: Vec::new(),
         };
-        let begin = Assignment {
+        let empty = Assignment {
             calls: Vec::new(),
-            reads: true,
-            no_future: true,
+            reads_match: true,
+            no_future_reads: true,
         };
-        enumerate_all.extend_assignment(Model::with(input.options.settings.clone()), begin, 0);
-        Assignments(enumerate_all.found)
+        enumerator.extend_assignment(Model::with(input.options.settings.clone()), empty, 0);
+        Assignments(enumerator.found)
     }
 
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn explain_reads(&self) -> bool {
-        self.0.iter().any(|assignment| assignment.reads)
+    /// Whether some assignment makes every read match the state at its zxid.
+    pub fn any_matches_reads(&self) -> bool {
+        self.0.iter().any(|assignment| assignment.reads_match)
     }
 
-    pub fn show_no_future(&self) -> bool {
-        self.0.iter().any(|assignment| assignment.no_future)
+    /// Whether, in some assignment, no client saw an update before that update was invoked.
+    pub fn any_avoids_future_reads(&self) -> bool {
+        self.0.iter().any(|assignment| assignment.no_future_reads)
     }
 }
 
-/// The zxid and position of each read response, watch event and `SetWatches` reply.
+/// The zxid and history position of each read response, watch event and `SetWatches` reply.
 fn observed_zxids(input: &Input<'_>) -> Vec<(Zxid, At)> {
-    let mut shown: Vec<(Zxid, At)> = input
+    let mut observations: Vec<(Zxid, At)> = input
         .answers()
         .filter(|call| !call.is_update())
         .map(|call| (call.zxid, call.done))
@@ -84,25 +94,26 @@ fn observed_zxids(input: &Input<'_>) -> Vec<(Zxid, At)> {
             }
             | HistoryKind::Session {
                 change: SessionChange::WatchesSet { zxid, .. },
-            } => shown.push((*zxid, at as At)),
+            } => observations.push((*zxid, at as At)),
             _ => {}
         }
     }
-    shown
+    observations
 }
 
-/// For each call without a response, the connection on which it was sent and lost.
+/// The number of the connection on which each unanswered call was sent, by call index. An entry is
+/// `None` if the call got a response, was never sent, or has no known connection.
 fn connections(input: &Input<'_>) -> Vec<Option<u32>> {
-    let mut now: BTreeMap<ProcessId, u32> = BTreeMap::new();
+    let mut current_conns: BTreeMap<ProcessId, u32> = BTreeMap::new();
     let mut conns = vec![None; input.history.calls.len()];
     for event in input.history.events {
         match &event.kind {
             HistoryKind::Session {
                 change: SessionChange::Connected { conn, .. },
-            } => drop(now.insert(event.process, *conn)),
+            } => drop(current_conns.insert(event.process, *conn)),
             HistoryKind::Info { id, sent: true, .. } => {
                 let at = input.history.index(*id).expect("the call was invoked");
-                conns[at] = now.get(&event.process).copied();
+                conns[at] = current_conns.get(&event.process).copied();
             }
             _ => {}
         }
@@ -113,49 +124,60 @@ fn connections(input: &Input<'_>) -> Vec<Option<u32>> {
 /// The state of the depth-first search for assignments.
 struct Enumerator<'t, 'a> {
     input: &'t Input<'a>,
+    /// The zxid and call index of each answered read, in zxid order.
     reads: Vec<(Zxid, u32)>,
+    /// The connection of each unanswered call. See [`connections`].
     conns: Vec<Option<u32>>,
-    shown: Vec<(Zxid, At)>,
-    /// The number of transactions tried, which `TRIED_MAX` limits.
-    tried: usize,
-    /// Whether an assignment satisfies every property, which ends the search.
+    /// The zxids that clients observed, with their history positions. See [`observed_zxids`].
+    observations: Vec<(Zxid, At)>,
+    /// The number of transactions tried so far, over all branches of the search.
+    txns_tried: usize,
+    /// Whether the search can stop because it has found an assignment that satisfies every
+    /// property.
     done: bool,
+    /// The complete, valid assignments found so far.
     found: Vec<Assignment>,
 }
 
 impl Enumerator<'_, '_> {
-    /// Extends `assignment` from its next transaction. `read` indexes the first unchecked read.
-    fn extend_assignment(&mut self, mut model: Model, mut assignment: Assignment, mut read: usize) {
+    /// Finds the valid ways to complete `assignment` and adds them to `found`. `model` is the state
+    /// after the transactions assigned so far. `next_read` indexes the first unchecked read.
+    fn extend_assignment(
+        &mut self,
+        mut model: Model,
+        mut assignment: Assignment,
+        mut next_read: usize,
+    ) {
         loop {
             let txn = self.input.log.get(assignment.calls.len());
-            while let Some((zxid, at)) = self.reads.get(read)
+            while let Some((zxid, at)) = self.reads.get(next_read)
                 && txn.is_none_or(|txn| *zxid < txn.zxid)
             {
-                assignment.reads &= self.read_matches_model(&model, *at);
-                read += 1;
+                assignment.reads_match &= self.read_matches_model(&model, *at);
+                next_read += 1;
             }
             let Some(txn) = txn else {
-                if self.respects_real_time(&assignment) && self.is_gapless(&assignment) {
-                    assignment.no_future = self.has_no_future_reads(&assignment);
-                    self.done = assignment.reads && assignment.no_future;
+                if self.respects_real_time(&assignment) && self.skips_no_update(&assignment) {
+                    assignment.no_future_reads = self.has_no_future_reads(&assignment);
+                    self.done = assignment.reads_match && assignment.no_future_reads;
                     self.found.push(assignment);
                 }
                 return;
             };
-            self.tried += 1;
-            if self.tried > TRIED_MAX {
+            self.txns_tried += 1;
+            if self.txns_tried > TXNS_TRIED_MAX {
                 return;
             }
-            let mut named = (0..self.input.history.calls.len() as u32).filter(|at| {
+            let mut answered_updates = (0..self.input.history.calls.len() as u32).filter(|at| {
                 let call = self.input.call(*at);
                 call.is_update() && call.has_state_zxid() && call.zxid == txn.zxid
             });
-            let call = match (named.next(), named.next()) {
+            let call = match (answered_updates.next(), answered_updates.next()) {
                 (Some(at), None) => self.apply_answered(&mut model, at, txn).then_some(Some(at)),
                 (Some(_), Some(_)) => None,
                 _ => match self.apply_server_txn(&mut model, txn) {
-                    Some(fits) => fits.then_some(None),
-                    None => return self.try_unanswered_calls(&model, &assignment, read, txn),
+                    Some(is_match) => is_match.then_some(None),
+                    None => return self.try_unanswered_calls(&model, &assignment, next_read, txn),
                 },
             };
             let Some(call) = call else { return };
@@ -163,6 +185,7 @@ impl Enumerator<'_, '_> {
         }
     }
 
+    /// Whether a server in the state `model` could have returned the response to call `at`.
     fn read_matches_model(&self, model: &Model, at: u32) -> bool {
         let call = self.input.call(at);
         let observed = call.observed().expect("the call has a response");
@@ -173,9 +196,9 @@ impl Enumerator<'_, '_> {
     fn apply_answered(&self, model: &mut Model, at: u32, txn: &CommittedTxn) -> bool {
         let call = self.input.call(at);
         let observed = call.observed().expect("the call has a response");
-        let fits = |result: &OpResult| observed == result.as_ref().map_err(|code| *code);
-        let result = write_with_permissions(model, self.input.history, call, stamp(txn), fits);
-        fits(&result)
+        let is_match = |result: &OpResult| observed == result.as_ref().map_err(|code| *code);
+        let result = write_with_permissions(model, self.input.history, call, stamp(txn), is_match);
+        is_match(&result)
             && same_effect(&effect_of(call.op(), Some(&result)), &txn.what)
             && (call.session, call.xid) == (txn.session, txn.cxid)
     }
@@ -201,38 +224,45 @@ impl Enumerator<'_, '_> {
         Some(true)
     }
 
+    /// Continues the search once for each unanswered call that could have caused `txn`.
     fn try_unanswered_calls(
         &mut self,
         model: &Model,
         assignment: &Assignment,
-        read: usize,
+        next_read: usize,
         txn: &CommittedTxn,
     ) {
         for at in 0..self.input.history.calls.len() as u32 {
             let call = self.input.call(at);
-            let open = call.is_unknown()
+            let is_candidate = call.is_unknown()
                 && call.is_update()
                 && call.session == txn.session
                 && (call.xid == Xid(0) || call.xid == txn.cxid)
                 && txn.what.is_effect_of(call.op());
-            if self.done || !open || !self.is_in_order(at, txn.zxid, assignment) {
+            if self.done || !is_candidate || !self.respects_session_order(at, txn.zxid, assignment)
+            {
                 continue;
             }
             let mut model = model.clone();
-            let like =
+            let matches_txn =
                 |result: &OpResult| same_effect(&effect_of(call.op(), Some(result)), &txn.what);
-            let result =
-                write_with_permissions(&mut model, self.input.history, call, stamp(txn), like);
-            if like(&result) {
+            let result = write_with_permissions(
+                &mut model,
+                self.input.history,
+                call,
+                stamp(txn),
+                matches_txn,
+            );
+            if matches_txn(&result) {
                 let mut assignment = assignment.clone();
                 assignment.calls.push(Some(at));
-                self.extend_assignment(model, assignment, read);
+                self.extend_assignment(model, assignment, next_read);
             }
         }
     }
 
-    /// Whether session order allows the call to take effect at `zxid`.
-    fn is_in_order(&self, at: u32, zxid: Zxid, assignment: &Assignment) -> bool {
+    /// Whether session order allows the unanswered call `at` to take effect at `zxid`.
+    fn respects_session_order(&self, at: u32, zxid: Zxid, assignment: &Assignment) -> bool {
         let session = self.input.call(at).session;
         let others = &self.input.history.calls;
         let answered = others.iter().enumerate().all(|(other, call)| {
@@ -246,50 +276,57 @@ impl Enumerator<'_, '_> {
             }
         });
         let before = assignment.calls.iter().flatten();
-        let mut own = before.filter(|other| {
+        let mut same_session = before.filter(|other| {
             let call = self.input.call(**other);
             call.session == session && call.is_unknown()
         });
-        answered && own.all(|other| *other < at)
+        answered && same_session.all(|other| *other < at)
     }
 
-    /// Whether no update completed before the invocation of one that precedes it in the log.
+    /// Whether the log respects real-time order: if update A completed before update B was invoked,
+    /// A precedes B in the log.
     fn respects_real_time(&self, assignment: &Assignment) -> bool {
-        let asked: Vec<&Call<'_>> = assignment
+        let updates: Vec<&Call<'_>> = assignment
             .calls
             .iter()
             .flatten()
             .map(|at| self.input.call(*at))
             .collect();
-        asked.iter().enumerate().all(|(at, first)| {
-            let after = &asked[at + 1..];
+        updates.iter().enumerate().all(|(at, first)| {
+            let after = &updates[at + 1..];
             after
                 .iter()
                 .all(|second| second.answered() >= first.invoked)
         })
     }
 
+    /// Whether each update was invoked before any client observed its zxid or a later zxid.
     fn has_no_future_reads(&self, assignment: &Assignment) -> bool {
         let calls = assignment.calls.iter().zip(self.input.log);
-        let mut asked = calls.filter_map(|(call, txn)| Some((self.input.call((*call)?), txn.zxid)));
-        asked.all(|(call, zxid)| {
+        let mut updates =
+            calls.filter_map(|(call, txn)| Some((self.input.call((*call)?), txn.zxid)));
+        updates.all(|(call, zxid)| {
             let before = |(header, at): &(Zxid, At)| *header >= zxid && *at < call.invoked;
-            !self.shown.iter().any(before)
+            !self.observations.iter().any(before)
         })
     }
 
-    /// Whether the executed requests form a prefix of the lost requests on each connection, between
-    /// two updates that got responses.
-    fn is_gapless(&self, assignment: &Assignment) -> bool {
+    /// Whether the assignment skips no unanswered update. A server executes a connection's requests
+    /// in order, so if an unanswered update executed, the earlier unanswered updates on its
+    /// connection must have executed too. Two updates are compared only if their session has no
+    /// answered update between them.
+    fn skips_no_update(&self, assignment: &Assignment) -> bool {
         let calls = &self.input.history.calls;
-        let open = |at: &u32| {
+        let is_unanswered_update = |at: &u32| {
             let call = &calls[*at as usize];
             call.is_unknown() && call.is_update()
         };
-        let happened = |at: u32| assignment.calls.contains(&Some(at));
-        let all: Vec<u32> = (0..calls.len() as u32).filter(open).collect();
-        all.iter().enumerate().all(|(place, second)| {
-            let same = |first: &&u32| {
+        let was_executed = |at: u32| assignment.calls.contains(&Some(at));
+        let all: Vec<u32> = (0..calls.len() as u32)
+            .filter(is_unanswered_update)
+            .collect();
+        all.iter().enumerate().all(|(index, second)| {
+            let must_precede = |first: &&u32| {
                 let (one, other) = (**first as usize, *second as usize);
                 calls[one].session == calls[other].session
                     && self.conns[one].is_some()
@@ -298,12 +335,13 @@ impl Enumerator<'_, '_> {
                         call.session == calls[one].session && call.is_definite() && call.is_update()
                     })
             };
-            let mut before = all[..place].iter().filter(same);
-            !happened(*second) || before.all(|first| happened(*first))
+            let mut before = all[..index].iter().filter(must_precede);
+            !was_executed(*second) || before.all(|first| was_executed(*first))
         })
     }
 }
 
+/// The header with which the model executes `txn`.
 fn stamp(txn: &CommittedTxn) -> Stamp {
     Stamp {
         session: txn.session,
@@ -312,7 +350,8 @@ fn stamp(txn: &CommittedTxn) -> Stamp {
     }
 }
 
-/// Whether two transactions make the same kind of change to the same paths, or fail alike.
+/// Whether two transactions make the same kind of change to the same paths, or fail with the same
+/// error.
 fn same_effect(one: &TxnKind, other: &TxnKind) -> bool {
     match (one, other) {
         (TxnKind::Multi { parts: one }, TxnKind::Multi { parts: other }) => {

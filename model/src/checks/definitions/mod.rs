@@ -89,8 +89,8 @@ fn service(input: &Input<'_>) -> Verdicts {
     ];
     // Without an order of the updates there is no state to compare with.
     if !candidates.is_empty() {
-        verdicts.push((&["snapshot-reads"], candidates.explain_reads()));
-        verdicts.push((&["no-future-reads"], candidates.show_no_future()));
+        verdicts.push((&["snapshot-reads"], candidates.any_matches_reads()));
+        verdicts.push((&["no-future-reads"], candidates.any_avoids_future_reads()));
         verdicts.push((&["sessions"], responses::sessions(input)));
         verdicts.push((&["watches"], watches::watches(input)));
     }

@@ -112,7 +112,8 @@ fn claims<'a>(
     steps(input).filter_map(claim).collect()
 }
 
-/// Whether the claimant's node existed, and no older one did, in the state that it had seen.
+/// Whether the claimant's node was the oldest existing contender in the newest state that the
+/// claimant had seen.
 fn is_first_in_line(input: &Input<'_>, claim: &Claim<'_>) -> bool {
     let there = |node: &Contender| node.deleted.is_none_or(|deleted| deleted > claim.known);
     let all = contenders(input, claim.object);

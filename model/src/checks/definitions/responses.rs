@@ -35,7 +35,7 @@ pub(super) fn durability(input: &Input<'_>) -> bool {
         })
 }
 
-/// Any two responses of a session follow the order of their requests and take effect in it.
+/// A session's responses arrive in request order, and its requests take effect in that order.
 pub(super) fn fifo_client_order(input: &Input<'_>) -> bool {
     let answers: Vec<&Call<'_>> = input.answers().collect();
     // An update is a transaction, so its zxid is nonzero.

@@ -132,8 +132,8 @@ impl Watch {
             }
     }
 
-    /// The indexes of the triggers still to report: the first for a one-shot watch, all for a
-    /// persistent one.
+    /// The indexes of the triggers that the watch must still report. A one-shot watch reports only
+    /// the first matching trigger, and a persistent watch reports all of them.
     fn due(&self, fired: &[Fired]) -> Vec<usize> {
         let after = fired.partition_point(|fired| fired.zxid <= self.since);
         let due = (after..fired.len())
@@ -186,9 +186,9 @@ struct Client {
     detached: bool,
     watches: Vec<Watch>,
     /// The catch-up events received on this connection, with the watches that they consumed.
-    caught_up: Vec<(Watch, WatchKind)>,
+    catch_up_events: Vec<(Watch, WatchKind)>,
     /// A path whose deletion may be reported a second time.
-    may_repeat: Option<ZPath>,
+    repeatable_delete: Option<ZPath>,
 }
 
 /// Whether every ACL in the history lets anyone read. Otherwise events may be withheld.
@@ -246,7 +246,7 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
                 SessionChange::WatchesNamed(_) => true,
                 _ => {
                     client.watches.clear();
-                    client.caught_up.clear();
+                    client.catch_up_events.clear();
                     true
                 }
             },
@@ -265,8 +265,8 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
 impl Client {
     fn detach(&mut self) {
         self.detached = true;
-        self.caught_up.clear();
-        self.may_repeat = None;
+        self.catch_up_events.clear();
+        self.repeatable_delete = None;
     }
 
     fn on_connected(&mut self, session: SessionId, survive: bool) {
@@ -394,35 +394,35 @@ impl Client {
                     _ => watch.kind == Kind::Data,
                 }
         };
-        let (input, left): (Vec<Watch>, Vec<Watch>) = std::mem::take(&mut self.watches)
+        let (consumed, left): (Vec<Watch>, Vec<Watch>) = std::mem::take(&mut self.watches)
             .into_iter()
             .partition(concerns);
         self.watches = left;
         // A server may report a delete once for each watch list.
-        if input.is_empty() {
+        if consumed.is_empty() {
             return self
-                .may_repeat
+                .repeatable_delete
                 .take_if(|path| *path == event.path)
                 .is_some();
         }
-        if event.kind == WatchKind::NodeDeleted && input.len() == 2 {
-            self.may_repeat = Some(event.path.clone());
+        if event.kind == WatchKind::NodeDeleted && consumed.len() == 2 {
+            self.repeatable_delete = Some(event.path.clone());
         }
-        let input = input.into_iter().map(|watch| (watch, event.kind));
-        self.caught_up.extend(input);
+        let consumed = consumed.into_iter().map(|watch| (watch, event.kind));
+        self.catch_up_events.extend(consumed);
         self.detached
     }
 
     /// Re-registers the watches at zxid `now` for a client that last saw `seen`. Returns whether
     /// the client received exactly the expected catch-up events.
     fn check_restored_watches(&mut self, fired: &[Fired], seen: Zxid, now: Zxid) -> bool {
-        for (watch, kind) in std::mem::take(&mut self.caught_up) {
+        for (watch, kind) in std::mem::take(&mut self.catch_up_events) {
             if watch.expected_catch_up(fired, seen, now) != Some(kind) {
                 return false;
             }
         }
         self.detached = false;
-        self.may_repeat = None;
+        self.repeatable_delete = None;
         for watch in &mut self.watches {
             // Events up to the client's last seen zxid must already have been delivered.
             let lost = watch.due(fired).iter().any(|at| fired[*at].zxid <= seen);

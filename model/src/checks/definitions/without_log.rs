@@ -23,7 +23,7 @@ type Tally = RefCell<[u64; 3]>;
 fn verify(run: &Run, original: &Run, tally: &Tally) -> Result<(), TestCaseError> {
     let mut file = Vec::new();
     znode::write(&mut file, &run.options, &run.history, None).expect("writing to memory succeeds");
-    let lines = String::from_utf8(file).expect("valid UTF-8");
+    let lines = String::from_utf8(file).expect("the text is valid UTF-8");
     let settings = Settings {
         options: Some(run.options.clone()),
         ..Settings::default()

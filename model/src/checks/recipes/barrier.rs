@@ -116,8 +116,9 @@ fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a
     }
 }
 
-/// The highest number of nodes, including the entrant's, that existed together between its arrival
-/// and its last seen zxid. The count grows only at arrivals, so only those are examined.
+/// The highest number of barrier nodes that existed at the same time, including the entering
+/// client's node. Considers the states from that client's arrival to the last zxid that it saw. The
+/// count grows only when a client arrives, so only arrivals are examined.
 fn max_concurrent_nodes(
     entry: &Entry<'_>,
     nodes: &[&Contender],

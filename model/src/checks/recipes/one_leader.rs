@@ -122,7 +122,7 @@ mod tests {
         ensemble.execute(2, list("/vote"));
         ensemble.step(2, "/vote", elected(second));
         let mut run = ensemble.finish();
-        let mut late = run.history.last().expect("a step").clone();
+        let mut late = run.history.last().expect("the history has a step").clone();
         late.process = zabsim_types::ProcessId(1);
         late.session = run.session_of(1);
         late.kind = zabsim_types::HistoryKind::Recipe(zabsim_types::RecipeEvent {

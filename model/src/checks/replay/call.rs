@@ -62,8 +62,8 @@ pub(crate) struct Call<'a> {
     invoke_event: &'a HistoryEvent,
     /// The reply, if the outcome is `Ok`.
     reply: Option<&'a Reply>,
-    /// The session in which the request completed. Without a response, the session in which it was
-    /// sent, or in which it was invoked if it was never sent.
+    /// The session in which the request completed. For an unanswered request, this is the session
+    /// in which it was sent. For an unsent request, this is the session in which it was invoked.
     pub session: SessionId,
     /// The zxid in the reply's header, or zero if there is none.
     pub zxid: Zxid,

@@ -20,7 +20,8 @@ pub(crate) fn is_failure(result: &OpResult) -> bool {
     matches!(result, Err(_) | Ok(Reply::MultiFailed { .. }))
 }
 
-/// Whether the model and the log have the same error code. True unless both failed.
+/// Whether the model and the log have the same error code. Also returns true if either of them
+/// reports no error.
 pub(crate) fn same_error(result: &OpResult, what: &TxnKind) -> bool {
     match (result, what) {
         (Err(expected), TxnKind::Error { code }) => expected == code,

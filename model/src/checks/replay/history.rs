@@ -39,7 +39,7 @@ pub(crate) struct RecipeRecord {
 pub(crate) struct SessionCalls {
     pub session: SessionId,
     /// The indexes of the calls, in invocation order.
-    pub made: Vec<u32>,
+    pub invoked_calls: Vec<u32>,
     /// The indexes of the definite calls, in response order.
     pub answered: Vec<u32>,
 }
@@ -48,7 +48,7 @@ pub(crate) struct SessionCalls {
 #[derive(Debug)]
 pub(crate) struct History<'a> {
     pub events: &'a [HistoryEvent],
-    /// In order of invocation.
+    /// All calls, in invocation order.
     pub calls: Vec<Call<'a>>,
     /// The position and kind of everything that clients received.
     marks: Vec<(At, Mark)>,
@@ -65,22 +65,23 @@ pub(crate) struct History<'a> {
     object_places: Lookup<&'a str, u32>,
     /// The indexes of the definite calls that carry a state's zxid, in response order.
     pub answered: Vec<u32>,
-    /// The `Stat` summaries of those responses that have one, in the same order.
-    pub shown: Vec<StatSummary>,
+    /// A summary of each `Stat` in the responses of `answered`, in response order.
+    pub stat_summaries: Vec<StatSummary>,
     /// Indices of the syncs, in order of invocation.
     pub syncs: Vec<u32>,
-    /// In order of first appearance.
+    /// The calls of each session. Sessions are in order of first appearance.
     pub sessions: Vec<SessionCalls>,
     /// The identities that every connection has.
     common: Vec<Id>,
     /// `common` as the caller passed it, including the addresses of individual clients.
     given: Vec<Id>,
-    /// The replacement for `common` of each client that has its own address, by client index.
-    addressed: Lookup<u32, Vec<Id>>,
+    /// The initial identities of each client that has its own IP address, by client index. They
+    /// replace `common` for that client.
+    common_overrides: Lookup<u32, Vec<Id>>,
     /// The changes in each client's identities over time, by client index.
     identities: Vec<Vec<IdentitySet>>,
-    /// For each client, `common` and all identities that it ever tried to add. Empty if it tried
-    /// none.
+    /// For each client, `common` and all identities that the client ever tried to add. The list is
+    /// empty if the client never called `addAuth`.
     ever_attempted: Vec<Vec<Id>>,
     /// The index in `sessions` of each session ID.
     slots: Lookup<i64, u32>,
@@ -103,7 +104,7 @@ impl Mark {
 #[derive(Clone, Debug)]
 struct IdentitySet {
     /// The position at which this set took effect.
-    begun: At,
+    valid_from: At,
     /// The identities that a server confirmed.
     answered: Vec<Id>,
     /// The confirmed identities, and those whose `addAuth` got no reply.
@@ -129,12 +130,12 @@ impl<'a> History<'a> {
             objects: Vec::new(),
             object_places: Lookup::default(),
             answered: Vec::with_capacity(events.len() / 2),
-            shown: Vec::with_capacity(events.len() / 4),
+            stat_summaries: Vec::with_capacity(events.len() / 4),
             syncs: Vec::new(),
             sessions: Vec::new(),
             common: Vec::new(),
             given: common.to_vec(),
-            addressed: Lookup::default(),
+            common_overrides: Lookup::default(),
             identities: Vec::new(),
             ever_attempted: Vec::new(),
             slots: Lookup::default(),
@@ -369,7 +370,7 @@ impl<'a> History<'a> {
         if call.has_state_zxid() {
             self.answered.push(index);
             if let Some(stat) = call.stat() {
-                self.shown.push(StatSummary {
+                self.stat_summaries.push(StatSummary {
                     call: index,
                     newest: stat.czxid.max(stat.mzxid).max(stat.pzxid),
                     owner: stat.ephemeral_owner,
@@ -411,7 +412,7 @@ impl<'a> History<'a> {
     /// The identities of the call's client at position `at`, or `None` if it has added none.
     fn identities_at(&self, call: &Call<'_>, at: At) -> Option<&IdentitySet> {
         let auth_state = &self.identities[call.client as usize];
-        let count = auth_state.partition_point(|auth_state| auth_state.begun < at);
+        let count = auth_state.partition_point(|auth_state| auth_state.valid_from < at);
         auth_state[..count].last()
     }
 
@@ -431,7 +432,7 @@ impl<'a> History<'a> {
     }
 
     fn base_identities(&self, client: u32) -> &[Id] {
-        self.addressed.get(&client).unwrap_or(&self.common)
+        self.common_overrides.get(&client).unwrap_or(&self.common)
     }
 
     fn fill_addresses(&mut self) {
@@ -447,7 +448,7 @@ impl<'a> History<'a> {
                 let others = self.common.iter().filter(|id| &*id.scheme != "ip");
                 let mut ids = vec![Id::new("ip", &address.to_string())];
                 ids.extend(others.cloned());
-                self.addressed.insert(client, ids);
+                self.common_overrides.insert(client, ids);
             }
         }
     }
@@ -489,13 +490,17 @@ impl<'a> History<'a> {
         self.ever_attempted
             .resize_with(self.clients().len(), Vec::new);
         let mut external_connects = self.external_connects().into_iter().peekable();
-        let base_identities =
-            |client: u32| self.addressed.get(&client).unwrap_or(&self.common).clone();
-        let forget = |all: &mut [Vec<IdentitySet>], client: u32, begun| {
+        let base_identities = |client: u32| {
+            self.common_overrides
+                .get(&client)
+                .unwrap_or(&self.common)
+                .clone()
+        };
+        let forget = |all: &mut [Vec<IdentitySet>], client: u32, valid_from| {
             let identities = &mut all[client as usize];
             if !identities.is_empty() {
                 identities.push(IdentitySet {
-                    begun,
+                    valid_from,
                     answered: base_identities(client),
                     attempted: base_identities(client),
                 });
@@ -509,21 +514,21 @@ impl<'a> History<'a> {
             if &**scheme != "digest" || !is_answered && !call.is_unknown() {
                 continue;
             }
-            while let Some((client, begun)) =
+            while let Some((client, valid_from)) =
                 external_connects.next_if(|(_, at)| *at < call.invoked)
             {
-                forget(&mut self.identities, client, begun);
+                forget(&mut self.identities, client, valid_from);
             }
             let auth_state = &mut self.identities[call.client as usize];
             let mut next = match auth_state.last() {
                 Some(last) => last.clone(),
                 None => IdentitySet {
-                    begun: 0,
+                    valid_from: 0,
                     answered: base_identities(call.client),
                     attempted: base_identities(call.client),
                 },
             };
-            next.begun = call.invoked;
+            next.valid_from = call.invoked;
             let id = Id::new("digest", &digest(auth));
             let add = |ids: &mut Vec<Id>| {
                 if !ids.contains(&id) {
@@ -545,8 +550,8 @@ impl<'a> History<'a> {
             }
             auth_state.push(next);
         }
-        for (client, begun) in external_connects {
-            forget(&mut self.identities, client, begun);
+        for (client, valid_from) in external_connects {
+            forget(&mut self.identities, client, valid_from);
         }
     }
 
@@ -561,7 +566,7 @@ impl<'a> History<'a> {
             };
             last[client] = (session, Some(slot));
             self.calls[at].slot = slot as u32;
-            self.sessions[slot].made.push(at as u32);
+            self.sessions[slot].invoked_calls.push(at as u32);
         }
         for at in &self.answered {
             let slot = self.calls[*at as usize].slot;
@@ -585,7 +590,7 @@ impl<'a> History<'a> {
         if slot == next {
             self.sessions.push(SessionCalls {
                 session,
-                made: Vec::new(),
+                invoked_calls: Vec::new(),
                 answered: Vec::new(),
             });
         }

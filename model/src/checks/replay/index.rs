@@ -11,6 +11,7 @@ pub(crate) struct Clients {
     /// For each process ID below `DENSE_ID_LIMIT`, the client's index plus one, or 0 if it is
     /// absent.
     dense: Vec<u32>,
+    /// The index of each client whose process ID is too large for `dense`.
     others: Lookup<u32, u32>,
 }
 
@@ -50,11 +51,13 @@ impl Clients {
 /// back to a map.
 #[derive(Debug)]
 pub(crate) struct ById {
-    /// Index plus one, or 0 if absent, by client and counter.
+    /// `dense[client][counter]` is the call's index plus one, or 0 if there is no such call.
     dense: Vec<Vec<u32>>,
+    /// The index of each call whose ID does not fit in `dense`.
     others: Lookup<u64, u32>,
-    /// The maximum total size of the dense lists. `entries` is their current size.
+    /// The maximum total size of the dense lists.
     max_entries: usize,
+    /// The current total size of the dense lists.
     entries: usize,
 }
 

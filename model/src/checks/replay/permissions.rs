@@ -147,8 +147,8 @@ pub(crate) fn choose_rights<'h>(
     if let Some(rights) = all.iter().find_map(|ids| fitting(ids, None)) {
         return rights;
     }
-    // A response that shows the new ACL does not rule out the old one, because a follower may apply
-    // it before the leader does.
+    // The leader may still use the old ACL after a response has shown the new ACL, because a
+    // follower may apply the change before the leader does.
     let then = all
         .iter()
         .find_map(|ids| former.iter().find_map(|state| fitting(ids, Some(*state))));

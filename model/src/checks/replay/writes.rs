@@ -101,8 +101,8 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// Applies a transaction that no reply names, and attributes it to the first matching call in
-    /// its session's gap.
+    /// Applies a transaction whose request got no reply. Attributes it to the first matching call
+    /// in the range that `gap_around` finds.
     fn write_unanswered(
         &mut self,
         history: &History<'a>,
@@ -121,7 +121,7 @@ impl<'a> Replay<'a> {
             let mut fits = Vec::new();
             let mut first = None;
             for place in gap {
-                let at = history.sessions[slot].made[place];
+                let at = history.sessions[slot].invoked_calls[place];
                 let call = &history.calls[at as usize];
                 if !could_cause(call, txn) {
                     continue;
@@ -189,9 +189,9 @@ impl<'a> Replay<'a> {
 /// completed at or after `zxid`. Moves `base` to their start and returns their end. The gap may
 /// contain reads at older zxids, from a lagging server to which the session moved.
 fn gap_around(history: &History<'_>, slot: usize, base: &mut usize, zxid: Zxid) -> usize {
-    let made = &history.sessions[slot].made;
+    let invoked_calls = &history.sessions[slot].invoked_calls;
     let mut end = *base;
-    while let Some(at) = made.get(end) {
+    while let Some(at) = invoked_calls.get(end) {
         let call = &history.calls[*at as usize];
         if call.is_definite() {
             if call.zxid >= zxid {
@@ -264,8 +264,8 @@ pub(super) fn force_apply(
     }
 }
 
-/// Whether `txn` could result from `call`, which got no reply. If the xid is known it must match,
-/// because it is all that distinguishes a retry from the original request.
+/// Whether `txn` could result from `call`, which got no reply. A known xid must match, because only
+/// the xid distinguishes a retry from the original request.
 fn could_cause(call: &Call<'_>, txn: &CommittedTxn) -> bool {
     call.is_unknown()
         && (call.xid == Xid(0) || call.xid == txn.cxid)
@@ -280,9 +280,10 @@ fn explain_unmatched_txn(history: &History<'_>, txn: &CommittedTxn) -> Blame {
     if let TxnKind::Error { .. } = txn.what {
         return Blame::NoSimilarCall;
     }
-    let made = &history.sessions[slot].made;
+    let invoked_calls = &history.sessions[slot].invoked_calls;
     let find = |fits: &dyn Fn(&Call<'_>) -> bool| {
-        made.iter()
+        invoked_calls
+            .iter()
             .copied()
             .find(|at| fits(&history.calls[*at as usize]))
     };

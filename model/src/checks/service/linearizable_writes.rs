@@ -156,7 +156,8 @@ fn describe_stale_write(call: &Call<'_>, wrong: &Mismatch) -> Option<String> {
     })
 }
 
-/// Checks that no update completed before the invocation of one with a lower zxid.
+/// Checks real-time order: if update A completed before update B was invoked, A must have the lower
+/// zxid.
 fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
     let history = &evidence.history;
     let replay = evidence.replay.as_ref().expect("checked by the caller");
@@ -229,7 +230,10 @@ mod tests {
 
     fn violation(run: &Run) -> String {
         let report = report(run, NAME);
-        report.violation.expect("a violation").message
+        report
+            .violation
+            .expect("the check reports a violation")
+            .message
     }
 
     #[test]

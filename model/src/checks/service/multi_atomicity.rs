@@ -60,7 +60,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             touched.entry(path).or_default().push(zxid);
         }
     }
-    for shown in &history.shown {
+    for shown in &history.stat_summaries {
         check_visibility(evidence, shown, &touched, &mut finding);
     }
     finding.with_detail(format!(

@@ -141,7 +141,10 @@ mod tests {
                 HistoryKind::Ok { zxid, .. } => Some(zxid),
                 _ => None,
             });
-        *reads.into_iter().nth(1).expect("the read") = written;
+        *reads
+            .into_iter()
+            .nth(1)
+            .expect("the history has a second read") = written;
         assert!(report(&run, NAME).detail.contains("not invoked until"));
         let without_log = check_all(&run.history, None, &Options::default());
         let without_log = without_log.iter().find(|report| report.name == NAME);
@@ -163,7 +166,8 @@ mod tests {
         let last = run.history.len() - 1;
         // Move the event, which is last, before the update's invocation.
         let event = run.history.remove(last);
-        run.history.insert(called.expect("a set"), event);
+        run.history
+            .insert(called.expect("the history has a setData"), event);
         assert!(report(&run, NAME).detail.contains("received a watch event"));
     }
 }

@@ -47,7 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut lost: Vec<(At, Zxid, u32)> = Vec::new();
     for session in &history.sessions {
         lost.clear();
-        for at in &session.made {
+        for at in &session.invoked_calls {
             let call = &history.calls[*at as usize];
             // Without an xid, the write could be confused with an identical request.
             let is_certain = call.is_unknown() && call.done != NEVER && call.xid != Xid(0);

@@ -261,7 +261,7 @@ fn check_responses(
             }
         }
     }
-    let owned = history.shown.iter();
+    let owned = history.stat_summaries.iter();
     for StatSummary { call, owner, .. } in owned.filter(|shown| shown.owner != SessionId::NONE) {
         let call = &history.calls[*call as usize];
         finding.examined += 1;

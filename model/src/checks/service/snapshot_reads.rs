@@ -65,7 +65,7 @@ mod tests {
             } => Some(data),
             _ => None,
         });
-        *data.last().expect("a read") = Some(b"stale".as_slice().into());
+        *data.last().expect("the history has a matching read") = Some(b"stale".as_slice().into());
         assert!(report(&run, NAME).detail.contains("; expected "));
     }
 
@@ -82,7 +82,7 @@ mod tests {
                 } if !names.is_empty() => Some(names),
                 _ => None,
             });
-        names.expect("a list of children").pop();
+        names.expect("a reply lists children").pop();
         assert!(!report(&run, NAME).ok());
     }
 }

@@ -205,7 +205,10 @@ mod tests {
         let mut run = run(SyncMode::Quorum);
         rewrite_last_zxids(&mut run, 2, |zxid| Zxid(zxid.0 - 1));
         let report = report(&run, NAME);
-        let (stale, earlier) = report.detail.split_once(", but ").expect("two calls");
+        let (stale, earlier) = report
+            .detail
+            .split_once(", but ")
+            .expect("the message cites two calls");
         assert!(
             stale.contains("sync") && earlier.contains("set"),
             "{}",

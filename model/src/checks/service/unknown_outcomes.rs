@@ -74,7 +74,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
-/// Checks that each connection's executed requests form a prefix of its lost requests.
+/// Checks that no connection skipped a request: if an unanswered request executed, the earlier
+/// unanswered requests on its connection must have executed too.
 fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding) {
     let history = &evidence.history;
     let mut gaps: Lookup<(u32, u32), Vec<&Unanswered>> = Lookup::new();
@@ -149,19 +150,21 @@ fn connections(history: &History<'_>) -> Lookup<u32, u32> {
 
 /// The session's updates without a reply, from index `base` to its next completed update.
 fn unanswered_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
-    let made = &history.sessions[slot as usize].made[base as usize..];
+    let invoked_calls = &history.sessions[slot as usize].invoked_calls[base as usize..];
     let call = |at: &u32| &history.calls[*at as usize];
-    let until = made
+    let until = invoked_calls
         .iter()
         .position(|at| call(at).is_definite() && call(at).is_update());
     let open = |at: &&u32| call(at).is_unknown() && call(at).is_update();
-    let gap = &made[..until.unwrap_or(made.len())];
+    let gap = &invoked_calls[..until.unwrap_or(invoked_calls.len())];
     gap.iter().filter(open).copied().collect()
 }
 
-/// Whether `txns` can be a prefix of the first connection's calls, followed by a prefix of the
-/// second's, and so on. A call with an unknown connection forms its own group. A rejection needs no
-/// match, because its request may have received that error and is then not in `calls`.
+/// Whether `txns` can result from executing a prefix of each connection's `calls`, one connection
+/// after another. A call whose connection is unknown counts as a separate connection.
+///
+/// A transaction that records a rejection needs no matching call. Its client may have received the
+/// error, and `calls` contains only unanswered requests.
 fn prefixes_explain_txns(
     calls: &[u32],
     conns: &Lookup<u32, u32>,
@@ -182,9 +185,9 @@ fn prefixes_explain_txns(
         let conn = conns.get(one);
         conn.is_some() && conn == conns.get(other)
     };
-    for of_one in calls.chunk_by(same_connection) {
+    for connection_calls in calls.chunk_by(same_connection) {
         let mut here = reached.clone();
-        for call in of_one {
+        for call in connection_calls {
             let mut next = vec![false; txns.len() + 1];
             for (at, txn) in txns.iter().enumerate() {
                 next[at + 1] = here[at] && txn.fits.contains(call);

@@ -74,7 +74,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut scan = Scan {
         history: &evidence.history,
         replay,
-        survive: evidence.options.watches_survive_reconnect,
+        watches_survive_reconnect: evidence.options.watches_survive_reconnect,
         events_have_zxids: evidence.options.events_name_changes,
         finding: evidence.finding(),
         now: 0,
@@ -131,12 +131,13 @@ struct Scan<'r, 'a> {
     history: &'r History<'a>,
     replay: &'r Replay<'a>,
     /// Whether clients re-register their watches on a new connection.
-    survive: bool,
+    watches_survive_reconnect: bool,
     /// Whether events carry the triggering zxid.
     events_have_zxids: bool,
     finding: Finding,
     /// The position of the current event.
     now: At,
+    /// The number of watches that clients set.
     watch_count: u64,
     /// The number of watch events that clients received.
     events: u64,
@@ -147,6 +148,7 @@ struct Scan<'r, 'a> {
 }
 
 impl<'a> Scan<'_, 'a> {
+    /// Handles a watch event or a change of the client's session.
     fn on_notification(&mut self, client: &mut Client<'a>, event: &'a HistoryEvent) {
         match &event.kind {
             HistoryKind::Watch { zxid, event: e, .. } => {
@@ -156,15 +158,17 @@ impl<'a> Scan<'_, 'a> {
                 // watches or no event has a zxid, it may be a regular event from a server before
                 // 3.9.
                 let zxid = match zxid {
-                    None if !(self.survive && self.events_have_zxids) => self.due_for(client, e),
+                    None if !(self.watches_survive_reconnect && self.events_have_zxids) => {
+                        self.due_for(client, e)
+                    }
                     zxid => *zxid,
                 };
                 match zxid {
                     Some(zxid) => self.check_event(client, zxid, e, event),
                     None => {
-                        let client = match client.named.is_empty() {
+                        let client = match client.pending_set_watches.is_empty() {
                             true => client,
-                            false => &mut client.named[0],
+                            false => &mut client.pending_set_watches[0],
                         };
                         self.on_catch_up_event(client, e, event);
                     }
@@ -181,13 +185,13 @@ impl<'a> Scan<'_, 'a> {
                 }
                 SessionChange::WatchesNamed(watches) => self.on_watches_named(client, watches),
                 SessionChange::WatchesSet { relative, zxid, .. } => {
-                    match client.named.pop_front() {
+                    match client.pending_set_watches.pop_front() {
                         None => self.check_restored_watches(client, *relative, *zxid, event),
-                        Some(mut named) => {
-                            self.check_restored_watches(&mut named, *relative, *zxid, event);
+                        Some(mut request) => {
+                            self.check_restored_watches(&mut request, *relative, *zxid, event);
                             client.detached = false;
-                            for (key, watch) in named.set {
-                                if !client.set.contains_key(&key) {
+                            for (key, watch) in request.active {
+                                if !client.active.contains_key(&key) {
                                     client.arm(key, watch);
                                 }
                             }
@@ -207,7 +211,7 @@ impl<'a> Scan<'_, 'a> {
         client.detach();
         // Watches from a provisional session carry over to the next session.
         let keeps_watches = session == client.session || client.provisional;
-        if !keeps_watches || !self.survive {
+        if !keeps_watches || !self.watches_survive_reconnect {
             client.clear_watches();
         }
         client.provisional = provisional;
@@ -215,18 +219,21 @@ impl<'a> Scan<'_, 'a> {
         client.is_new_connection = true;
     }
 
-    /// Records the watches that an external client re-registers. The first such event on a
-    /// connection only clears its old watches.
+    /// Records the watches that an external client re-registers. The first `WatchesNamed` event on
+    /// a connection only clears the client's old watches.
     fn on_watches_named(&mut self, client: &mut Client<'a>, watches: &NamedWatches) {
         if std::mem::take(&mut client.is_new_connection) {
             return client.clear_watches();
         }
-        let mut named = Client {
+        let mut request = Client {
             detached: true,
-            is_named: true,
+            is_set_watches_request: true,
             ..Client::new(client.process)
         };
-        let (data, child) = (Kind::Once(WatchList::Data), Kind::Once(WatchList::Child));
+        let (data, child) = (
+            Kind::OneShot(WatchList::Data),
+            Kind::OneShot(WatchList::Child),
+        );
         for (paths, kind, present) in [
             (&watches.data, data, true),
             (&watches.exists, data, false),
@@ -235,34 +242,39 @@ impl<'a> Scan<'_, 'a> {
             (&watches.recursive, Kind::Recursive, true),
         ] {
             for path in paths {
-                let place = self.replay.place(path);
-                let key = (kind, place.expect("the replay tracks every watched path"));
-                if !present && named.set.contains_key(&key) {
-                    named.named_twice.insert(key.1);
+                let path_index = self.replay.place(path);
+                let key = (
+                    kind,
+                    path_index.expect("the replay tracks every watched path"),
+                );
+                if !present && request.active.contains_key(&key) {
+                    request.paths_listed_twice.insert(key.1);
                 }
-                named.set.entry(key).or_insert(Watch {
+                request.active.entry(key).or_insert(Watch {
                     since: watches.relative,
                     present,
                     set_at: self.now,
-                    near: [0; 2],
+                    search_hints: [0; 2],
                     due: Vec::new(),
                 });
             }
         }
-        client.named.push_back(named);
+        client.pending_set_watches.push_back(request);
     }
 
+    /// Checks that all due events preceded the reply to `call`, and then applies the call's effect
+    /// on the client's watches. `index` is the call's index in the history.
     fn on_reply(&mut self, client: &mut Client<'a>, call: &Call<'a>, index: usize) {
         let at = self.history.time(self.now);
-        if client.detached && !client.set.is_empty() {
+        if client.detached && !client.active.is_empty() {
             let (key, watch) = client
-                .set
+                .active
                 .first_key_value()
-                .expect("the collection is not empty");
+                .expect("the client has an active watch");
             self.finding
                 .fail_with_events(at, &[watch.set_at, self.now], || {
                     let (process, path) = (client.process.0, self.replay.path(key.1));
-                    let others = match client.set.len() - 1 {
+                    let others = match client.active.len() - 1 {
                         0 => String::new(),
                         others => format!(" (and {others} more)"),
                     };
@@ -277,9 +289,9 @@ impl<'a> Scan<'_, 'a> {
         client.detached = false;
         self.report_late_events(client, call.zxid, true, at);
         if let Some(asked) = self.replay.asked[index] {
-            let key = (Kind::Once(asked.list), asked.place);
+            let key = (Kind::OneShot(asked.list), asked.place);
             if at < self.since && self.wrong.contains(&(index as u32)) {
-                client.in_doubt.insert(key);
+                client.uncertain.insert(key);
                 return;
             }
             match call.observed() {
@@ -317,23 +329,26 @@ impl<'a> Scan<'_, 'a> {
                 AddWatchMode::PersistentRecursive => (Kind::Recursive, path),
             },
             (Op::RemoveWatches { path, kind }, _) if present => {
-                if let Some(place) = self.replay.place(path) {
-                    client.remove(place, *kind);
+                if let Some(path_index) = self.replay.place(path) {
+                    client.remove(path_index, *kind);
                 }
                 return;
             }
             _ => match watch_of(op, present) {
-                Some((list, path)) => (Kind::Once(list), path),
+                Some((list, path)) => (Kind::OneShot(list), path),
                 None => return,
             },
         };
-        let place = self.replay.place(path);
-        let key = (kind, place.expect("the replay tracks every watched path"));
+        let path_index = self.replay.place(path);
+        let key = (
+            kind,
+            path_index.expect("the replay tracks every watched path"),
+        );
         self.add_watch(client, key, present, zxid);
     }
 
     fn add_watch(&mut self, client: &mut Client<'a>, key: Key, present: bool, zxid: Zxid) {
-        if client.set.contains_key(&key) {
+        if client.active.contains_key(&key) {
             return;
         }
         self.watch_count += 1;
@@ -342,37 +357,43 @@ impl<'a> Scan<'_, 'a> {
             since: zxid,
             present,
             set_at: self.now,
-            near: [0; 2],
+            search_hints: [0; 2],
             due: Vec::new(),
         };
         self.update_due_changes(key, zxid, client.process, &mut watch);
         client.arm(key, watch);
     }
 
-    /// Reports and removes the watches that were due before `zxid`, or also at it if `or_at` is
-    /// set.
-    fn report_late_events(&mut self, client: &mut Client<'a>, zxid: Zxid, or_at: bool, at: Time) {
+    /// Reports and removes the watches that were due before `zxid`. If `zxid` comes from a reply
+    /// (`is_reply`), the watches that were due at `zxid` are late too.
+    fn report_late_events(
+        &mut self,
+        client: &mut Client<'a>,
+        zxid: Zxid,
+        is_reply: bool,
+        at: Time,
+    ) {
         let process = client.process;
-        while let Some((at_place, key)) = client.due.first().copied() {
-            let due = at_place.zxid;
-            if due > zxid || (due == zxid && !or_at) {
+        while let Some((change, key)) = client.due.first().copied() {
+            let due = change.zxid;
+            if due > zxid || (due == zxid && !is_reply) {
                 return;
             }
-            if self.visibility(at_place, process) != Visibility::Yes {
+            if self.visibility(change, process) != Visibility::Yes {
                 match key.0 {
-                    Kind::Once(_) => {
+                    Kind::OneShot(_) => {
                         client.disarm(key);
-                        client.unnotified.insert(key, false);
+                        client.silently_consumed.insert(key, false);
                     }
-                    Kind::Persistent | Kind::Recursive => self.rearm(client, key, at_place),
+                    Kind::Persistent | Kind::Recursive => self.rearm(client, key, change),
                 }
                 continue;
             }
             let watch = client.disarm(key).expect("a due watch is registered");
             if at < self.since {
-                client.in_doubt.insert(key);
+                client.uncertain.insert(key);
             }
-            let what = if or_at { "a reply" } else { "an event" };
+            let what = if is_reply { "a reply" } else { "an event" };
             let about = self.evidence_positions(watch.set_at, Some(due));
             self.finding.fail_with_events(at, &about, || {
                 diagnosis!(
@@ -383,7 +404,7 @@ impl<'a> Scan<'_, 'a> {
                     self.replay.path(key.1),
                     watch.since
                 )
-                .with("after", if or_at { "reply" } else { "event" })
+                .with("after", if is_reply { "reply" } else { "event" })
             });
         }
     }
@@ -408,7 +429,10 @@ impl<'a> Scan<'_, 'a> {
             if self.visibility(*due, process) != Visibility::Yes {
                 continue;
             }
-            let set_at = client.set.get(key).map_or(self.now, |watch| watch.set_at);
+            let set_at = client
+                .active
+                .get(key)
+                .map_or(self.now, |watch| watch.set_at);
             let about = self.evidence_positions(set_at, Some(due.zxid));
             self.finding.fail_with_events(end, &about, || {
                 diagnosis!(
@@ -422,6 +446,8 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
+    /// Checks that a watch was due to report the event `e` at `zxid`, and then consumes or advances
+    /// every such watch.
     fn check_event(
         &mut self,
         client: &mut Client<'a>,
@@ -431,15 +457,20 @@ impl<'a> Scan<'_, 'a> {
     ) {
         self.report_late_events(client, zxid, false, at.time);
         let fired = &self.replay.fired;
-        let from = Due { zxid, place: 0 };
+        let from = Due {
+            zxid,
+            trigger_index: 0,
+        };
         let to = Due {
             zxid,
-            place: u32::MAX,
+            trigger_index: u32::MAX,
         };
-        let here = client.due.range((from, (Kind::Once(WatchList::Data), 0))..);
+        let here = client
+            .due
+            .range((from, (Kind::OneShot(WatchList::Data), 0))..);
         let here = here.take_while(|(due, _)| *due <= to);
         let fits = |due: &Due| {
-            let fired = &fired[due.place as usize];
+            let fired = &fired[due.trigger_index as usize];
             fired.kind == e.kind
                 && fired.path == e.path
                 && self.visibility(*due, at.process) != Visibility::No
@@ -447,8 +478,8 @@ impl<'a> Scan<'_, 'a> {
         let first = here.clone().map(|(due, _)| *due).find(fits);
         let Some(due) = first.filter(|_| !client.detached) else {
             let mut keys = keys_of(self.replay, e);
-            if keys.any(|key| client.unnotified.get(&key) == Some(&true)) {
-                self.clear_unnotified(client, e);
+            if keys.any(|key| client.silently_consumed.get(&key) == Some(&true)) {
+                self.clear_silently_consumed(client, e);
                 return;
             }
             if client.consume_uncertain_watches(self.replay, e) {
@@ -465,10 +496,10 @@ impl<'a> Scan<'_, 'a> {
             .filter(|(other, _)| *other == due)
             .map(|(_, key)| *key)
             .collect();
-        self.clear_unnotified(client, e);
+        self.clear_silently_consumed(client, e);
         for key in keys {
             match key.0 {
-                Kind::Once(_) => drop(client.disarm(key)),
+                Kind::OneShot(_) => drop(client.disarm(key)),
                 Kind::Persistent | Kind::Recursive => self.rearm(client, key, due),
             }
         }
@@ -476,28 +507,32 @@ impl<'a> Scan<'_, 'a> {
 
     /// The earliest due zxid that matches an event without a zxid, if any.
     fn due_for(&self, client: &Client<'a>, event: &WatchEvent) -> Option<Zxid> {
-        let is_of = |due: &Due| {
-            let fired = &self.replay.fired[due.place as usize];
+        let matches_event = |due: &Due| {
+            let fired = &self.replay.fired[due.trigger_index as usize];
             fired.kind == event.kind && fired.path == event.path
         };
         let mut due = client.due.iter().filter(|_| !client.detached);
-        due.find(|(due, _)| is_of(due)).map(|(due, _)| due.zxid)
+        due.find(|(due, _)| matches_event(due))
+            .map(|(due, _)| due.zxid)
     }
 
     /// Clears the silently consumed watches that `event` matches.
-    fn clear_unnotified(&self, client: &mut Client<'a>, event: &WatchEvent) {
-        if client.unnotified.is_empty() {
+    fn clear_silently_consumed(&self, client: &mut Client<'a>, event: &WatchEvent) {
+        if client.silently_consumed.is_empty() {
             return;
         }
         for key in keys_of(self.replay, event) {
-            client.unnotified.remove(&key);
+            client.silently_consumed.remove(&key);
         }
     }
 
     /// Advances a persistent watch to its next change.
     fn rearm(&self, client: &mut Client<'a>, key: Key, due: Due) {
         client.due.remove(&(due, key));
-        let watch = client.set.get_mut(&key).expect("a due watch is registered");
+        let watch = client
+            .active
+            .get_mut(&key)
+            .expect("a due watch is registered");
         watch.due.retain(|other| *other != due);
         if watch.due.is_empty() {
             self.update_due_changes(key, due.zxid, client.process, watch);
@@ -506,8 +541,9 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
+    /// Whether the node's ACL lets `process` receive the event for the change `due`.
     fn visibility(&self, due: Due, process: ProcessId) -> Visibility {
-        match &self.replay.fired[due.place as usize].guard {
+        match &self.replay.fired[due.trigger_index as usize].guard {
             None => Visibility::Yes,
             Some(acl) if !grants(acl, Perms::READ, self.history.all_identities(process)) => {
                 Visibility::No
@@ -532,10 +568,10 @@ impl<'a> Scan<'_, 'a> {
         e: &WatchEvent,
         at: &HistoryEvent,
     ) {
-        let watch = keys_of(self.replay, e).find_map(|key| client.set.get(&key));
+        let watch = keys_of(self.replay, e).find_map(|key| client.active.get(&key));
         let about = self.evidence_positions(watch.map_or(self.now, |watch| watch.set_at), zxid);
         self.finding.fail_with_events(at.time, &about, || {
-            let waits = keys_of(self.replay, e).find_map(|key| client.set.get(&key));
+            let waits = keys_of(self.replay, e).find_map(|key| client.active.get(&key));
             let (watch, why) = match (waits, client.detached) {
                 (None, _) => (
                     "none".to_owned(),
@@ -547,7 +583,7 @@ impl<'a> Scan<'_, 'a> {
                 ),
                 (Some(watch), _) => match watch.due.first() {
                     Some(due) => {
-                        let kind = self.replay.fired[due.place as usize].kind;
+                        let kind = self.replay.fired[due.trigger_index as usize].kind;
                         (
                             kind.to_string(),
                             format!("its watch should have fired at {} with {kind}", due.zxid),
@@ -574,16 +610,18 @@ impl<'a> Scan<'_, 'a> {
 
     /// Sets the watch's due changes to the first ones after `zxid`.
     fn update_due_changes(&self, key: Key, zxid: Zxid, process: ProcessId, watch: &mut Watch) {
-        let Watch { due, near, .. } = watch;
+        let Watch {
+            due, search_hints, ..
+        } = watch;
         due.clear();
-        due.extend(self.first_trigger_after(key, Due::after_txn(zxid), process, near));
-        let is_persistent = !matches!(key.0, Kind::Once(_));
+        due.extend(self.first_trigger_after(key, Due::after_txn(zxid), process, search_hints));
+        let is_persistent = !matches!(key.0, Kind::OneShot(_));
         while let Some(last) = due.last().copied().filter(|last| {
-            let next = self.replay.fired.get(last.place as usize + 1);
+            let next = self.replay.fired.get(last.trigger_index as usize + 1);
             is_persistent && next.is_some_and(|next| next.zxid == last.zxid)
         }) {
             match self
-                .first_trigger_after(key, last, process, near)
+                .first_trigger_after(key, last, process, search_hints)
                 .filter(|next| next.zxid == last.zxid)
             {
                 Some(next) => due.push(next),
@@ -593,38 +631,48 @@ impl<'a> Scan<'_, 'a> {
     }
 
     /// The first change after `after` that triggers the watch, if any. A persistent watch skips
-    /// changes that the client may not read. `near` caches the last search position.
+    /// changes that the client may not read. `search_hints` caches the last search position.
     fn first_trigger_after(
         &self,
-        (kind, place): Key,
+        (kind, path_index): Key,
         after: Due,
         process: ProcessId,
-        near: &mut [usize; 2],
+        search_hints: &mut [usize; 2],
     ) -> Option<Due> {
-        let (_, triggers) = &self.replay.triggers[place as usize];
-        let is_after = |zxid: Zxid, place: u32| Due { zxid, place } > after;
-        let first = |triggers: &[(Zxid, WatchKind, u32)], near: &mut usize| {
-            let is_before = |(zxid, _, place): &(Zxid, WatchKind, u32)| !is_after(*zxid, *place);
-            let at = partition_near(triggers, *near, is_before);
-            *near = at;
-            let shown = |(zxid, _, place): &&(Zxid, WatchKind, u32)| {
+        let (_, triggers) = &self.replay.triggers[path_index as usize];
+        let is_after = |zxid: Zxid, trigger_index: u32| {
+            Due {
+                zxid,
+                trigger_index,
+            } > after
+        };
+        let first = |triggers: &[(Zxid, WatchKind, u32)], hint: &mut usize| {
+            let is_before = |(zxid, _, trigger_index): &(Zxid, WatchKind, u32)| {
+                !is_after(*zxid, *trigger_index)
+            };
+            let at = partition_near(triggers, *hint, is_before);
+            *hint = at;
+            let shown = |(zxid, _, trigger_index): &&(Zxid, WatchKind, u32)| {
                 let due = Due {
                     zxid: *zxid,
-                    place: *place,
+                    trigger_index: *trigger_index,
                 };
-                matches!(kind, Kind::Once(_)) || self.visibility(due, process) != Visibility::No
+                matches!(kind, Kind::OneShot(_)) || self.visibility(due, process) != Visibility::No
             };
-            let (zxid, _, place) = *triggers[at..].iter().find(shown)?;
-            Some(Due { zxid, place })
+            let (zxid, _, trigger_index) = *triggers[at..].iter().find(shown)?;
+            Some(Due {
+                zxid,
+                trigger_index,
+            })
         };
         match kind {
-            Kind::Once(list) => first(triggers.of(list), &mut near[0]),
+            Kind::OneShot(list) => first(triggers.of(list), &mut search_hints[0]),
             Kind::Persistent => {
-                let data = first(&triggers.data, &mut near[0]);
-                let child = first(&triggers.child, &mut near[1]);
+                let data = first(&triggers.data, &mut search_hints[0]);
+                let child = first(&triggers.child, &mut search_hints[1]);
                 data.into_iter().chain(child).min()
             }
-            Kind::Recursive => first(&triggers.within, &mut near[0]),
+            Kind::Recursive => first(&triggers.within, &mut search_hints[0]),
         }
     }
 }

@@ -112,7 +112,8 @@ mod tests {
         let mut run = TestEnsemble::sample_run();
         let invoke = |kind: &HistoryKind| matches!(kind, HistoryKind::Invoke { .. });
         let at = run.history.iter().position(|event| invoke(&event.kind));
-        run.history.remove(at.expect("an invocation"));
+        run.history
+            .remove(at.expect("the history has an invocation"));
         assert!(!report(&run, "well-formed").ok());
         assert_eq!(run.reports().len(), 1);
     }
@@ -128,12 +129,12 @@ mod tests {
                 }
             )
         });
-        let lost = lost.expect("a connection loss");
+        let lost = lost.expect("the history has a connection loss");
         let again = run.history[lost..].iter().position(|event| {
             event.process == run.history[lost].process
                 && matches!(event.kind, HistoryKind::Ok { .. })
         });
-        let again = lost + again.expect("a reply on the next connection");
+        let again = lost + again.expect("the next connection has a reply");
         let HistoryKind::Ok { conn, .. } = &mut run.history[again].kind else {
             panic!("a reply");
         };

@@ -122,10 +122,13 @@ mod tests {
         };
         let mut file = Vec::new();
         write(&mut file, &options, &[], None).expect("writing to memory succeeds");
-        let file = String::from_utf8(file).expect("valid UTF-8");
-        let first = file.lines().next().expect("the server settings");
+        let file = String::from_utf8(file).expect("the text is valid UTF-8");
+        let first = file
+            .lines()
+            .next()
+            .expect("the file starts with the settings");
         let text = first.to_owned() + EVENTS;
-        check(text.as_bytes(), &Settings::default(), &mut |_| {}).expect("a valid history")
+        check(text.as_bytes(), &Settings::default(), &mut |_| {}).expect("the history is valid")
     }
 
     #[test]

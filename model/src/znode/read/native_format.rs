@@ -188,7 +188,8 @@ fn parse_json<'t, T: Deserialize<'t>>(text: &'t str, otherwise: &str) -> Result<
 /// let options = Options { settings: settings.clone(), ..Options::default() };
 /// let mut file = Vec::new();
 /// write(&mut file, &options, &[], Some(&CommittedLog::default())).expect("writing succeeds");
-/// let recording = read(&file[..], &mut |_| {}).expect("a history");
+/// let recording = read(&file[..], &mut |_| {})
+///     .expect("the history is valid");
 /// assert_eq!(recording.settings, Some(settings));
 /// assert_eq!(recording.log, Some(CommittedLog::default()));
 /// ```
@@ -303,7 +304,7 @@ mod tests {
             };
             let mut file = Vec::new();
             write(&mut file, &options, &[], None).expect("writing to memory succeeds");
-            let recording = read(&file[..], &mut |_| {}).expect("a valid history");
+            let recording = read(&file[..], &mut |_| {}).expect("the history is valid");
             assert_eq!(options_for(&recording).leader_may_lag, leader_may_lag);
         }
     }

@@ -54,7 +54,7 @@ pub(super) const SWEEP_RACE: u64 = 64;
 
 impl<'h, 'a> Search<'h, 'a> {
     /// The candidates for the current zxid, most likely first. If the transaction is optional
-    /// (`is_optional`), returns only those that change the tree or unblock one that does.
+    /// (`is_optional`), a candidate must either change the tree or unblock a later update.
     pub(super) fn candidates(&mut self, state: &State, is_optional: bool) -> Vec<Candidate> {
         let (constraints, at) = (self.constraints, state.at);
         let mut all = Vec::new();
@@ -178,8 +178,8 @@ impl<'h, 'a> Search<'h, 'a> {
         spans.any(|(start, end)| from <= *end && *start <= to)
     }
 
-    /// Whether update `at` is next on its connection: its predecessor is in the log, and neither it
-    /// nor a later one is.
+    /// Whether update `at` is the next to execute on its connection. The log must contain the
+    /// previous update, and must not contain update `at` or any later update.
     fn is_next(&self, at: u32) -> bool {
         let unanswered = &self.constraints.unanswered[at as usize];
         let is_used = |other| self.used.contains(&other);
@@ -364,7 +364,7 @@ impl<'h, 'a> Search<'h, 'a> {
                 if let Candidate::UnansweredUpdate(at) = candidate {
                     self.used.insert(*at);
                 }
-                let op = op.expect("a request");
+                let op = op.expect("the candidate has a request");
                 let rights = self.rights(candidate);
                 let result = self.model.write_as(&op, stamp, rights);
                 effect(&op, result.as_ref().map_err(|code| *code))

@@ -50,7 +50,7 @@ impl Search<'_, '_> {
     /// Pops the choice to resume from. With backjumping, skips choices unrelated to the failing
     /// node, which makes the search incomplete.
     pub(super) fn pop_choice(&mut self, about: Option<&ZPath>) -> Option<Choice> {
-        let Some(path) = about.filter(|_| self.jumps) else {
+        let Some(path) = about.filter(|_| self.backjumping_enabled) else {
             return self.choices.pop();
         };
         while let Some(choice) = self.choices.pop() {
@@ -64,7 +64,7 @@ impl Search<'_, '_> {
             if now || choice.rest.iter().any(other) {
                 return Some(choice);
             }
-            self.jumped = true;
+            self.has_backjumped = true;
         }
         None
     }
@@ -152,7 +152,7 @@ impl Search<'_, '_> {
 
     /// Whether any gap had more than one candidate.
     pub fn has_chosen(&self) -> bool {
-        self.chose
+        self.has_branched
     }
 
     /// Whether every possible log is proven to lose a notification.

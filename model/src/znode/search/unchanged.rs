@@ -37,7 +37,7 @@ struct Watch {
 struct Client<'a> {
     set: BTreeMap<(Kind, &'a str), Watch>,
     /// The highest zxid seen on the current connection.
-    shown: Zxid,
+    highest_seen: Zxid,
     /// Whether no server has the watches, because the connection is new or closed.
     detached: bool,
     /// Whether a persistent watch fired without a zxid, which the next response will bound.
@@ -184,12 +184,12 @@ impl UnchangedSpans {
             client.set.clear();
             client.detached = false;
         }
-        client.shown = client.shown.max(call.zxid);
+        client.highest_seen = client.highest_seen.max(call.zxid);
         if std::mem::take(&mut client.awaits_zxid_bound) {
             let pending = client.set.values_mut();
             pending
                 .filter(|watch| watch.since == Zxid::NO_STATE)
-                .for_each(|watch| watch.since = client.shown);
+                .for_each(|watch| watch.since = client.highest_seen);
         }
         if let Some(observed) = call.observed() {
             self.apply_watch_request(client, call.op(), observed, call.zxid);
@@ -215,7 +215,7 @@ impl UnchangedSpans {
             },
             (Op::RemoveWatches { path, kind }, Ok(_)) => {
                 for kind in removed_kinds(*kind) {
-                    self.remove_watch(client, (*kind, path), client.shown);
+                    self.remove_watch(client, (*kind, path), client.highest_seen);
                 }
                 return;
             }
@@ -245,7 +245,7 @@ impl UnchangedSpans {
         let path: &'a str = &event.path;
         // An event that is replayed after a reconnect has no zxid.
         let before = zxid.map_or(Zxid::ZERO, |zxid| Zxid(zxid.0.saturating_sub(1)));
-        client.shown = client.shown.max(before);
+        client.highest_seen = client.highest_seen.max(before);
         if event.kind != WatchKind::NodeChildrenChanged {
             self.remove_watch(client, (Kind::Data, path), before);
         }
@@ -259,7 +259,7 @@ impl UnchangedSpans {
         // client has seen.
         let (before, zxid) = match zxid {
             Some(zxid) => (before, zxid),
-            None => (client.shown, Zxid::NO_STATE),
+            None => (client.highest_seen, Zxid::NO_STATE),
         };
         client.awaits_zxid_bound |= zxid == Zxid::NO_STATE;
         let mut above = Some(path);
@@ -293,11 +293,11 @@ impl UnchangedSpans {
     fn detach(&mut self, client: &mut Client<'_>) {
         if !client.detached {
             for (key, watch) in &mut client.set {
-                self.record_span(*key, watch.since, client.shown);
-                watch.since = client.shown.max(watch.since);
+                self.record_span(*key, watch.since, client.highest_seen);
+                watch.since = client.highest_seen.max(watch.since);
             }
         }
-        (client.detached, client.shown) = (true, Zxid::ZERO);
+        (client.detached, client.highest_seen) = (true, Zxid::ZERO);
     }
 
     /// Handles a `setWatches` reply: a node without an event is unchanged up to `zxid`.
@@ -315,7 +315,7 @@ impl UnchangedSpans {
             }
             watch.since = zxid;
         }
-        (client.detached, client.shown) = (false, zxid);
+        (client.detached, client.highest_seen) = (false, zxid);
     }
 }
 

@@ -365,7 +365,7 @@ mod tests {
                 (entry.event(), entry.text()),
                 (TimelineEvent::Other, text.clone())
             );
-            let json = serde_json::to_string(&entry).expect("JSON");
+            let json = serde_json::to_string(&entry).expect("JSON conversion succeeds");
             assert_eq!(
                 serde_json::from_str::<TimelineEntry>(&json).ok(),
                 Some(entry)

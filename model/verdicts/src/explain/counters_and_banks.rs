@@ -299,8 +299,8 @@ impl<'a> Violation<'a> {
         reads.compact_sort_by_key(|read| read.ret);
         let mut found = None;
         for read in &reads {
-            // Try the latest read first, because it leaves the fewest transfers. An earlier one may
-            // reveal a transfer that both later reads omit.
+            // Try the latest read first, because it leaves the fewest transfers to consider. Try
+            // earlier reads too, because a transfer may be missing from both of the later reads.
             let before = reads.iter().rev().filter(|other| is_before(other, read));
             for before in before.take(READS_BEFORE) {
                 match self.explain_unreachable_balances(before, read) {

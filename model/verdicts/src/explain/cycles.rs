@@ -24,21 +24,21 @@ const EDGES_MAX: usize = 6;
 /// The reason why one transaction precedes another.
 #[derive(Clone, Copy)]
 enum Dependency<'a> {
-    /// The first completed before the second was invoked.
+    /// The first transaction completed before the second was invoked.
     RealTime,
-    /// The second read the first's write to this register.
+    /// The second transaction read a value that the first wrote to this register.
     Read(&'a Value),
-    /// The first read a value older than the second's write.
+    /// The first transaction read a value that is older than the second transaction's write.
     Overwritten {
         register: &'a Value,
         read: &'a Value,
         writer: Option<usize>,
     },
-    /// A reader that follows the first saw the second's write instead of the first's.
+    /// `reader` follows the first transaction, but saw the second transaction's write instead.
     Replaced { register: &'a Value, reader: usize },
-    /// The first read a list without an element that the second appended.
+    /// The first transaction read a list that lacks an element appended by the second.
     Without(&'a Value, &'a Value),
-    /// A reader saw the first's element before the second's in a list.
+    /// `reader` saw the first transaction's element before the second transaction's in a list.
     ListOrder { register: &'a Value, reader: usize },
 }
 

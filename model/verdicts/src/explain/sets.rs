@@ -65,7 +65,8 @@ impl<'a> Violation<'a> {
                 ["had added", "to add it"],
             ));
         }
-        // An earlier call established the opposite, and no update can have reversed it in between.
+        // Look for an earlier call that shows the opposite membership, where no update can have
+        // changed the membership between the two calls.
         let shows_opposite = |other: &CallInput<'a>| {
             let is_over =
                 |writer: CallInput<'a>| is_before(&writer, other) || writer.call > call.ret;
@@ -103,7 +104,7 @@ impl<'a> Violation<'a> {
         Some(self.explanation_for(reason, &[other, *call]))
     }
 
-    /// Finds a read that contains an element but not one that was added earlier.
+    /// Finds a read that contains element B but lacks element A, although A was added before B.
     fn missing_earlier_add(&self) -> Option<Explanation<'a>> {
         self.observers().find_map(|call| {
             let seen = call.result.as_array().filter(|_| call.f == "read")?;

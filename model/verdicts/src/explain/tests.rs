@@ -12,7 +12,7 @@ fn parse_calls(text: &str) -> Calls {
     let mut source = Source::new(text.as_bytes()).expect("the input is text");
     let mut entries = Entries::new(&mut source).expect("the format is recognized");
     let mut calls = Calls::default();
-    while let Some(entry) = entries.read_next().expect("an entry") {
+    while let Some(entry) = entries.read_next().expect("the input has a valid entry") {
         calls.push(entry).expect("completions match invocations");
     }
     calls
@@ -73,7 +73,9 @@ fn a_lost_append_is_explained() {
 fn expand_shorthand(text: &str) -> String {
     let each = text.split(';').map(|entry| {
         let words: Vec<&str> = entry.split_whitespace().collect();
-        let (process, rest) = words.split_first().expect("a process");
+        let (process, rest) = words
+            .split_first()
+            .expect("the operation starts with a process");
         let value = rest[1..].join(" ");
         let (argument, returned) = value.split_once("-> ").unwrap_or((&value, &value));
         let [argument, returned] =

@@ -148,8 +148,8 @@ impl<'a> Violation<'a> {
                         writer.place()
                     ));
                 }
-                // Accept it as the initial value only if the user specified that or another call
-                // also read it.
+                // Accept the value as the initial value only if the user specified it or another
+                // call also read it.
                 let read_it = |(call, step): &(CallInput<'_>, Step<'_>)| step.value == value && call.call != seen.by.call;
                 let is_known = self.initial.is_object() || steps.iter().any(read_it);
                 if !is_list && is_known && *value == self.initial_value_of(seen.register) {

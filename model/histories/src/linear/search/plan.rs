@@ -71,8 +71,8 @@ impl Plan {
             }
         }
         plan.visible_until = plan.need_until.clone();
-        // Chains run forward in time, so one backward pass finds nearly all. A missed one only
-        // weakens a heuristic.
+        // Chains of compare-and-sets run forward in time, so one backward pass finds nearly all of
+        // them. Missing a chain only weakens a heuristic.
         for call in calls.iter().rev().filter(|call| call.known) {
             let (from, to) = (spec.needs(&call.action), spec.makes(&call.action));
             if from != NONE && to != NONE {

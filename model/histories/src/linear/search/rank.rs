@@ -102,8 +102,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         if after == NONE || before == after {
             return false;
         }
-        // Unless it can be written again, the new value must stay until its last reader is invoked.
-        // An update that completes before then would overwrite it.
+        // If no other call can write the new value, it must stay visible until its last reader is
+        // invoked. An update that completes before then would overwrite the value.
         let until = plan.need_until[after as usize];
         let writers = plan.writers_left[after as usize];
         let own = u32::from(self.spec.makes(&call.action) == after);
@@ -114,8 +114,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         (changes.iter().find(first)).is_some_and(|other| self.calls[*other as usize].ret < until)
     }
 
-    /// Whether a required predecessor is unplaced, or an uncertain call would make a successful one
-    /// impossible.
+    /// Whether the specification forbids placing `call` now. Either a required predecessor is
+    /// unplaced, or `call` is uncertain and would make a successful call impossible.
     fn violates_spec_order(&self, call: &Call<S::Action>) -> bool {
         if self.event < self.spec.opens(&call.action) {
             return true;

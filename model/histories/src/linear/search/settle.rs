@@ -60,8 +60,8 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
             let own = [(call.call, ORIGINAL), (call.ret, ORIGINAL)];
             let (by, ends) = match became[at as usize] {
                 Some(Became::Nothing) => continue,
-                // Delay the invocation only if there is no deadline, which could precede the new
-                // position.
+                // Delay the invocation only if the call has no deadline, because a deadline could
+                // precede the delayed invocation.
                 Some(Became::Seen { by, from }) if call.ret == NEVER => {
                     let call = match from > call.call {
                         true => (from, at),

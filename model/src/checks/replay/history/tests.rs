@@ -20,8 +20,8 @@ fn a_completion_needs_its_invocation() {
         sent: true,
         xid: None,
     });
-    let (at, what) =
-        History::new(std::slice::from_ref(&info), &[], None).expect_err("never invoked");
+    let (at, what) = History::new(std::slice::from_ref(&info), &[], None)
+        .expect_err("a completion without an invocation is rejected");
     assert_eq!(at, Time(7_000));
     assert_eq!(what.message, "event 1: call 3 ends but was never invoked");
     let invoke = event(HistoryKind::Invoke {
@@ -29,6 +29,6 @@ fn a_completion_needs_its_invocation() {
         request: Op::CloseSession,
     });
     let twice = [invoke, info.clone(), info];
-    let (_, what) = History::new(&twice, &[], None).expect_err("ends twice");
+    let (_, what) = History::new(&twice, &[], None).expect_err("a second completion is rejected");
     assert_eq!(what.message, "event 3: call 3 ends a second time");
 }

@@ -289,6 +289,6 @@ fn a_session_is_made_with_the_timeout_that_was_granted() {
         TxnKind::CreateSession { timeout_ms } => Some(timeout_ms),
         _ => None,
     });
-    *timeout.expect("a session") += 1;
+    *timeout.expect("a session is recorded") += 1;
     assert!(detail(&run).contains("was granted"), "{}", detail(&run));
 }

@@ -16,34 +16,35 @@ impl<'a> Scan<'_, 'a> {
         at: &HistoryEvent,
     ) {
         let keys: Vec<Key> = keys_of(self.replay, e)
-            .filter(|key| client.set.contains_key(key))
+            .filter(|key| client.active.contains_key(key))
             .collect();
         // The event may belong to a silently consumed watch or to its replacement.
-        let mut unnotified = keys_of(self.replay, e);
-        if let Some(key) = unnotified.find(|key| client.unnotified.contains_key(key))
+        let mut silently_consumed = keys_of(self.replay, e);
+        if let Some(key) = silently_consumed.find(|key| client.silently_consumed.contains_key(key))
             && client.detached
         {
             if client.disarm(key).is_none() {
-                client.unnotified.remove(&key);
+                client.silently_consumed.remove(&key);
             }
             return;
         }
         if e.kind == WatchKind::NodeCreated
-            && keys_of(self.replay, e).any(|(_, place)| client.named_twice.remove(&place))
+            && keys_of(self.replay, e)
+                .any(|(_, path_index)| client.paths_listed_twice.remove(&path_index))
         {
             return;
         }
         // A server may report a delete once for each watch list.
         if keys.is_empty()
             && client
-                .may_repeat
+                .repeatable_delete
                 .take_if(|path| *path == &*e.path)
                 .is_some()
         {
             return;
         }
         if e.kind == WatchKind::NodeDeleted && keys.len() == 2 {
-            client.may_repeat = Some(&e.path);
+            client.repeatable_delete = Some(&e.path);
         }
         if keys.is_empty() && client.consume_uncertain_watches(self.replay, e) {
             return;
@@ -53,7 +54,7 @@ impl<'a> Scan<'_, 'a> {
         }
         for key in keys {
             if let Some(watch) = client.disarm(key) {
-                client.caught_up.push((key, watch, e.kind));
+                client.catch_up_events.push((key, watch, e.kind));
             }
         }
     }
@@ -67,15 +68,15 @@ impl<'a> Scan<'_, 'a> {
         server_zxid: Zxid,
         at: &HistoryEvent,
     ) {
-        for (key, watch, kind) in std::mem::take(&mut client.caught_up) {
+        for (key, watch, kind) in std::mem::take(&mut client.catch_up_events) {
             let expected = self.expected_catch_up(key, &watch, relative_zxid, server_zxid);
             // Re-registering a watch on a node that never existed yields a delete event.
-            let never_was = || {
+            let never_existed = || {
                 let (_, triggers) = &self.replay.triggers[key.1 as usize];
                 let first = triggers.of(WatchList::Data).first();
                 kind == WatchKind::NodeDeleted && first.is_none_or(|(zxid, ..)| *zxid > server_zxid)
             };
-            if expected != Some(kind) && !(client.is_named && never_was()) {
+            if expected != Some(kind) && !(client.is_set_watches_request && never_existed()) {
                 let about = self.evidence_positions(watch.set_at, None);
                 self.finding.fail_with_events(at.time, &about, || {
                     diagnosis!(
@@ -90,18 +91,26 @@ impl<'a> Scan<'_, 'a> {
                 });
             }
         }
-        let set = std::mem::take(&mut client.set);
-        client.unnotified.values_mut().for_each(|set| *set = true);
+        let set = std::mem::take(&mut client.active);
+        client
+            .silently_consumed
+            .values_mut()
+            .for_each(|restored| *restored = true);
         client.due.clear();
-        client.may_repeat = None;
+        client.repeatable_delete = None;
         client.detached = false;
         for (key, mut watch) in set {
             self.finding.examined += 1;
             // If the client had already seen the due zxid, the event was lost before the disconnect
             // (ZOOKEEPER-1412).
-            let next = if matches!(key.0, Kind::Once(_)) {
-                let near = &mut watch.near;
-                self.first_trigger_after(key, Due::after_txn(watch.since), client.process, near)
+            let next = if matches!(key.0, Kind::OneShot(_)) {
+                let search_hints = &mut watch.search_hints;
+                self.first_trigger_after(
+                    key,
+                    Due::after_txn(watch.since),
+                    client.process,
+                    search_hints,
+                )
             } else {
                 watch.due.first().copied()
             };
@@ -154,7 +163,9 @@ impl<'a> Scan<'_, 'a> {
     ) -> Option<WatchKind> {
         let relative_zxid = relative_zxid.max(watch.since);
         // Persistent watches get no catch-up events.
-        let Kind::Once(list) = key.0 else { return None };
+        let Kind::OneShot(list) = key.0 else {
+            return None;
+        };
         let (_, triggers) = &self.replay.triggers[key.1 as usize];
         let upto = |list| {
             let triggers = triggers.of(list);

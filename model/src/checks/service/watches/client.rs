@@ -1,5 +1,7 @@
-//! The expected watch state of one client: which watches are set, and which change each is waiting
-//! for.
+//! The expected watch state of one client: its active watches, and the changes that they must
+//! report.
+//!
+//! The parent module defines *due* changes and *catch-up* events.
 
 use crate::checks::replay::Replay;
 use crate::checks::replay::history::At;
@@ -8,78 +10,98 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use zabsim_collections::LookupSet;
 use zabsim_types::{ProcessId, SessionId, WatchEvent, WatchKind, WatcherType, Zxid};
 
-/// Identifies a watch by its kind and the index of its path.
+/// Identifies a watch by its kind and by its path's index in `Replay::triggers`.
 pub(super) type Key = (Kind, u32);
 
+/// The kind of a watch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Kind {
-    Once(WatchList),
+    /// A data or child watch, which its first event consumes.
+    OneShot(WatchList),
+    /// An `addWatch` watch on one node, which stays active after an event.
     Persistent,
+    /// An `addWatch` watch on a whole subtree, which stays active after an event.
     Recursive,
 }
 
-/// A change that a watch is waiting for. `place` is its index in `Replay::fired`.
+/// A change that a watch must report next. Changes sort in log order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Due {
+    /// The transaction that made the change.
     pub(super) zxid: Zxid,
-    pub(super) place: u32,
+    /// The change's index in `Replay::fired`.
+    pub(super) trigger_index: u32,
 }
 
 /// The watches that a client should have on its server.
+///
+/// An external client may split its watches over several `SetWatches` requests. Each request is
+/// checked separately, using a temporary `Client` that has only the watches in that request.
 #[derive(Default)]
 pub(super) struct Client<'a> {
     pub(super) process: ProcessId,
     pub(super) session: SessionId,
-    /// Whether the session is provisional, so that its watches carry over to the next one.
+    /// Whether a read-only server created the session. The watches of such a session carry over to
+    /// the client's next session.
     pub(super) provisional: bool,
     /// Whether the watches are not registered on any server, because the connection is broken or
     /// new.
     pub(super) detached: bool,
-    /// Whether the connection is new and has had no `WatchesNamed` event.
+    /// Whether the current connection has had no `WatchesNamed` event yet. The first such event
+    /// only clears the watches of the previous connection.
     pub(super) is_new_connection: bool,
     /// The watches that are currently set.
-    pub(super) set: BTreeMap<Key, Watch>,
-    /// The due changes with their watches, in zxid order.
+    pub(super) active: BTreeMap<Key, Watch>,
+    /// The due changes of all active watches, in zxid order. Each is paired with its watch's key.
     pub(super) due: BTreeSet<(Due, Key)>,
-    /// An external client's pending `SetWatches` requests, each as a client with only those
-    /// watches.
-    pub(super) named: VecDeque<Client<'a>>,
-    /// The catch-up events on this connection, with the watches that they consumed.
-    pub(super) caught_up: Vec<(Key, Watch, WatchKind)>,
-    /// The watches consumed without an event, and whether the client has re-registered each since.
-    pub(super) unnotified: BTreeMap<Key, bool>,
-    /// The last deleted path that had both kinds of watch. Its catch-up event may come twice.
-    pub(super) may_repeat: Option<&'a str>,
-    /// The watches that may or may not be set, because of a violation before the checked period.
-    pub(super) in_doubt: BTreeSet<Key>,
-    /// Whether this is one `SetWatches` request of an external client.
-    pub(super) is_named: bool,
-    /// The paths listed as both present and absent. Each may get an extra Created event.
-    pub(super) named_twice: LookupSet<u32>,
+    /// The temporary `Client` of each `SetWatches` request that awaits its reply, oldest first.
+    /// Only external clients have any.
+    pub(super) pending_set_watches: VecDeque<Client<'a>>,
+    /// The catch-up events to verify when the `SetWatches` reply arrives. Each entry holds the key
+    /// and state of the consumed watch, and the event's type.
+    pub(super) catch_up_events: Vec<(Key, Watch, WatchKind)>,
+    /// The one-shot watches that the server may have consumed without an event, because the client
+    /// lacked read permission. The value is true if the client has since re-registered the watch on
+    /// its current connection.
+    pub(super) silently_consumed: BTreeMap<Key, bool>,
+    /// The path whose catch-up `NodeDeleted` event may arrive a second time, or `None` if no
+    /// duplicate is allowed. If a node had both a data and a child watch, a server may report its
+    /// deletion once for each watch.
+    pub(super) repeatable_delete: Option<&'a str>,
+    /// The watches that may or may not be set, because they were involved in an ignored violation
+    /// (see `Scan::since`).
+    pub(super) uncertain: BTreeSet<Key>,
+    /// Whether this is the temporary `Client` of a `SetWatches` request.
+    pub(super) is_set_watches_request: bool,
+    /// The indexes of the paths that the `SetWatches` request lists under both its data watches and
+    /// its exists watches. The server may send an extra `NodeCreated` event for each such path.
+    pub(super) paths_listed_twice: LookupSet<u32>,
 }
 
+/// The state of one active watch.
 #[derive(Clone)]
 pub(super) struct Watch {
     /// Only changes after this zxid trigger the watch.
     pub(super) since: Zxid,
     /// Whether the node existed when the watch was set.
     pub(super) present: bool,
-    /// The position of the response that set the watch.
+    /// The history position of the response or `SetWatches` request that set the watch.
     pub(super) set_at: At,
-    /// The changes that the watch is waiting for. A one-shot watch has at most one. A persistent
-    /// watch has all those of one transaction, because a closeSession deletes nodes in unspecified
-    /// order.
+    /// The changes that the watch must report next. A one-shot watch has at most one due change.
+    /// For a persistent watch, all matching changes of a transaction are due together, because a
+    /// closeSession deletes nodes in unspecified order.
     pub(super) due: Vec<Due>,
-    /// The last search position in each trigger list, as a hint for the next search.
-    pub(super) near: [usize; 2],
+    /// The indexes at which the last searches of the path's trigger lists ended. They speed up the
+    /// next search. Only `Kind::Persistent` uses the second index, for child triggers.
+    pub(super) search_hints: [usize; 2],
 }
 
 impl Due {
-    /// A position after all triggers of the transaction `zxid`.
+    /// A search bound that sorts after every change of the transaction `zxid`.
     pub(super) fn after_txn(zxid: Zxid) -> Due {
         Due {
             zxid,
-            place: u32::MAX,
+            trigger_index: u32::MAX,
         }
     }
 }
@@ -92,25 +114,28 @@ impl Client<'_> {
         }
     }
 
+    /// Adds an active watch and its due changes.
     pub(super) fn arm(&mut self, key: Key, watch: Watch) {
         for due in &watch.due {
             self.due.insert((*due, key));
         }
-        self.set.insert(key, watch);
+        self.active.insert(key, watch);
     }
 
+    /// Removes a watch and its due changes. Returns the watch, or `None` if it was not active.
     pub(super) fn disarm(&mut self, key: Key) -> Option<Watch> {
-        let watch = self.set.remove(&key)?;
+        let watch = self.active.remove(&key)?;
         for due in &watch.due {
             self.due.remove(&(*due, key));
         }
         Some(watch)
     }
 
-    pub(super) fn remove(&mut self, place: u32, kind: WatcherType) {
+    /// Applies a successful removeWatches request to the path with this index.
+    pub(super) fn remove(&mut self, path_index: u32, kind: WatcherType) {
         for kind in kinds_of(kind) {
-            self.disarm((*kind, place));
-            self.unnotified.remove(&(*kind, place));
+            self.disarm((*kind, path_index));
+            self.silently_consumed.remove(&(*kind, path_index));
         }
     }
 
@@ -120,34 +145,37 @@ impl Client<'_> {
         replay: &Replay<'_>,
         event: &WatchEvent,
     ) -> bool {
-        let mut is_one = false;
+        let mut consumed_any = false;
         for key in keys_of(replay, event) {
-            is_one |= self.in_doubt.remove(&key);
+            consumed_any |= self.uncertain.remove(&key);
         }
-        is_one
+        consumed_any
     }
 
     /// Handles a disconnect. The client keeps its watches, but no event is due until it
     /// re-registers them.
     pub(super) fn detach(&mut self) {
         self.detached = true;
-        self.unnotified.values_mut().for_each(|set| *set = false);
+        self.silently_consumed
+            .values_mut()
+            .for_each(|restored| *restored = false);
         self.due.clear();
-        self.caught_up.clear();
-        self.named.clear();
-        self.may_repeat = None;
+        self.catch_up_events.clear();
+        self.pending_set_watches.clear();
+        self.repeatable_delete = None;
     }
 
+    /// Discards all of the client's watches, for example because its session has ended.
     pub(super) fn clear_watches(&mut self) {
-        self.set.clear();
-        self.unnotified.clear();
+        self.active.clear();
+        self.silently_consumed.clear();
         self.due.clear();
-        self.caught_up.clear();
-        self.in_doubt.clear();
+        self.catch_up_events.clear();
+        self.uncertain.clear();
     }
 }
 
-/// The one-shot watches that `event` could belong to.
+/// The keys of the one-shot watches that could produce `event`, whether or not they are active.
 pub(super) fn keys_of(
     replay: &Replay<'_>,
     event: &WatchEvent,
@@ -157,19 +185,19 @@ pub(super) fn keys_of(
         event.kind,
         WatchKind::NodeChildrenChanged | WatchKind::NodeDeleted
     );
-    let place = replay.place(&event.path);
+    let path_index = replay.place(&event.path);
     let lists = [
-        data.then_some(Kind::Once(WatchList::Data)),
-        child.then_some(Kind::Once(WatchList::Child)),
+        data.then_some(Kind::OneShot(WatchList::Data)),
+        child.then_some(Kind::OneShot(WatchList::Child)),
     ];
     let kinds = lists.into_iter().flatten();
-    kinds.filter_map(move |kind| place.map(|place| (kind, place)))
+    kinds.filter_map(move |kind| path_index.map(|path_index| (kind, path_index)))
 }
 
 /// The watch kinds that a removeWatches or checkWatches request refers to.
 pub(super) const fn kinds_of(kind: WatcherType) -> &'static [Kind] {
-    const DATA: Kind = Kind::Once(WatchList::Data);
-    const CHILD: Kind = Kind::Once(WatchList::Child);
+    const DATA: Kind = Kind::OneShot(WatchList::Data);
+    const CHILD: Kind = Kind::OneShot(WatchList::Child);
     match kind {
         WatcherType::Children => &[CHILD],
         WatcherType::Data => &[DATA],

@@ -25,19 +25,22 @@ impl<'a> Scan<'_, 'a> {
             _ => return,
         };
         // A path without an index was never watched.
-        let place = self.replay.place(path);
+        let path_index = self.replay.place(path);
         let keys = || {
-            place
+            path_index
                 .into_iter()
-                .flat_map(|place| kinds_of(kind).iter().map(move |kind| (*kind, place)))
+                .flat_map(|path_index| kinds_of(kind).iter().map(move |kind| (*kind, path_index)))
         };
         let is_uncertain =
-            |key| client.unnotified.contains_key(&key) || client.in_doubt.contains(&key);
-        if !self.events_have_zxids || !client.named.is_empty() || keys().any(is_uncertain) {
+            |key| client.silently_consumed.contains_key(&key) || client.uncertain.contains(&key);
+        if !self.events_have_zxids
+            || !client.pending_set_watches.is_empty()
+            || keys().any(is_uncertain)
+        {
             return;
         }
         self.finding.examined += 1;
-        let set = keys().find_map(|key| client.set.get(&key));
+        let set = keys().find_map(|key| client.active.get(&key));
         if set.is_some() == reported_present {
             return;
         }

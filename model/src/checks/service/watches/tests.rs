@@ -15,7 +15,10 @@ fn detail(run: &Run) -> String {
 }
 
 fn position(run: &Run, fits: impl Fn(&HistoryEvent) -> bool) -> usize {
-    run.history.iter().position(fits).expect("a matching event")
+    run.history
+        .iter()
+        .position(fits)
+        .expect("the history has a matching event")
 }
 
 fn is_event(event: &HistoryEvent) -> bool {
@@ -395,7 +398,10 @@ fn a_wrong_result_of_remove_watches_is_found() {
         ensemble.execute(1, Op::RemoveWatches { path, kind });
         let mut run = ensemble.finish();
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
-        let answer = run.history.last_mut().expect("a response");
+        let answer = run
+            .history
+            .last_mut()
+            .expect("the history ends with a response");
         answer.kind = match answer.kind {
             HistoryKind::Ok {
                 id,

@@ -259,7 +259,8 @@ impl QueueConstraints {
         }
     }
 
-    /// Whether a successful dequeue accounts for this element, so that no uncertain one removed it.
+    /// Whether a successful dequeue returned this element. If so, no dequeue with an unknown
+    /// outcome can have removed the element.
     pub fn is_claimed(&self, element: u32) -> bool {
         (self.elements.get(element as usize)).is_some_and(Element::is_claimed)
     }
