@@ -5,8 +5,9 @@ const MILLION: i128 = 1_000_000;
 /// A linear mapping between the two times. `u64::MAX` means "never" in both.
 #[derive(Debug, Default)]
 pub struct Clock {
-    /// Both times at the last change of rate.
+    /// The simulator's time at the last change of rate, in nanoseconds.
     global_origin: u64,
+    /// The program's time at the last change of rate, in nanoseconds.
     local_origin: u64,
     drift_ppm: i32,
 }

@@ -1,38 +1,56 @@
-//! Settings that isolate a program from the machine.
+//! Settings that isolate a program from the real machine and select what the program reports.
+//!
+//! A *visible path* is a path as the program sees it. A *real path* is the location of the same
+//! file on the machine that runs zabsim.
 
 use std::path::PathBuf;
 
-/// The stream of the first of [`Options::tapped_files`], which follows stdout and stderr.
+/// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
+/// stdout and stderr.
 pub const FIRST_TAPPED_STREAM: u32 = 3;
 
-/// Isolation settings for [`Program::start_with`](crate::Program::start_with).
+/// Isolation and reporting settings for [`Program::start_with`](crate::Program::start_with).
 ///
-/// With the default, a program sees the caller's user ID and the machine's directories.
+/// By default, a program sees the caller's user ID and the real machine's directories.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// The user and group ID that the program sees. Its real permissions remain the caller's.
+    /// The number that the program sees as both its user ID and its group ID. With `None`, the
+    /// program sees the caller's IDs. File access always uses the caller's real permissions.
     pub user: Option<u32>,
     /// The absolute path at which the program sees its working directory, such as `/host`. The
-    /// parent of this path must exist. It replaces the real path in the command and environment.
+    /// parent of this path must exist. Wherever the command or the environment contains the working
+    /// directory's real path, zabsim substitutes this path. With `None`, the program sees the real
+    /// path.
     pub visible_directory: Option<PathBuf>,
-    /// The directory that stores the program's private `/tmp`, `/var/tmp` and `/dev/shm`. It is
-    /// created if necessary, and the caller removes it. An entry of the machine's `/tmp` stays
-    /// visible if the command or the environment names it.
+    /// The real directory that stores the program's private `/tmp`, `/var/tmp` and `/dev/shm`.
+    /// zabsim creates this directory if necessary, and the caller must remove it. With `None`, the
+    /// program uses the real machine's temporary directories.
+    ///
+    /// The private directories hide the real ones. As an exception, a file or subdirectory of a
+    /// real temporary directory stays visible if its path appears in the command or the
+    /// environment.
     pub scratch_directory: Option<PathBuf>,
-    /// Directories of the machine that the program may write to without an
-    /// [`Event::WroteOutside`](crate::Event::WroteOutside). They stay visible even under `/tmp`.
+    /// Directories of the real machine that the program is expected to write to. A write there does
+    /// not cause an [`Event::WroteOutside`](crate::Event::WroteOutside). The program's private
+    /// `/tmp` does not hide these directories.
     pub shared_directories: Vec<PathBuf>,
-    /// Further directories that belong to the run, as pairs of visible path and real path.
+    /// Additional directories to mount in the program's file system, as (visible path, real path).
+    /// As in the working directory, their files have virtual timestamps.
     pub volumes: Vec<(PathBuf, PathBuf)>,
-    /// Whether to report [`Event::Read`](crate::Event::Read) and
-    /// [`Event::Listed`](crate::Event::Listed).
+    /// Whether to report when the program reads a file ([`Event::Read`](crate::Event::Read)) or
+    /// lists a directory ([`Event::Listed`](crate::Event::Listed)) outside its own directories.
     pub report_reads: bool,
-    /// Whether to collect actions for [`Program::take_actions`](crate::Program::take_actions).
+    /// Whether to collect a description of each effect that the program has on its console, the
+    /// network or its disk. [`Program::take_actions`](crate::Program::take_actions) returns these
+    /// descriptions.
     pub report_actions: bool,
-    /// The absolute, visible paths of files whose lines are also reported as
-    /// [`Output::Text`](crate::Output::Text), in streams from [`FIRST_TAPPED_STREAM`] on.
+    /// The files to tap, as absolute paths that the program sees. When the program writes to a
+    /// tapped file, zabsim also reports the text as [`Output::Text`](crate::Output::Text), as it
+    /// does for stdout. The file at index `i` has the stream number [`FIRST_TAPPED_STREAM`] plus
+    /// `i`.
     pub tapped_files: Vec<PathBuf>,
-    /// Whether to report each part of a line when it is written, instead of assembling lines.
+    /// Whether to report text as soon as the program writes it. If false, zabsim buffers the text
+    /// of each stream until a line is complete.
     pub unbuffered_text: bool,
 }

@@ -97,8 +97,9 @@ impl Watchdog {
         })
     }
 
-    /// Handles the end of a native process other than the first. If the shim still considers it to
-    /// be running, no thread is left to notice, so the first process is asked to take over.
+    /// Handles the end of a native process other than the first. If that process was the scheduled
+    /// one, all remaining threads are parked and cannot notice its end. The watchdog then asks the
+    /// first process to clean up.
     pub fn process_ended(&self, process: i32, status: i32) {
         if self.read(PROCESS) == Some(process) && self.write(LOST, status + 1).is_some() {
             signal(self.first, Signal::WINCH);

@@ -359,7 +359,7 @@ mod tests {
         let second = sim.spawn(async move { create_with_retry(&two, mode).await });
         sim.sleep(std::time::Duration::from_secs(1)).await;
         drop(held);
-        one.close().await.expect("closes");
+        one.close().await.expect("the session closes");
         second.await;
     }
 

@@ -184,7 +184,7 @@ fn a_run_is_a_function_of_its_plan_and_its_seed() {
         .collect();
     let parallel: Vec<_> = parallel
         .into_iter()
-        .map(|thread| thread.join().expect("no panic"))
+        .map(|thread| thread.join().expect("the run's thread does not panic"))
         .collect();
     assert_eq!(sequential, parallel);
     let bare: Vec<_> = seeds
@@ -410,7 +410,11 @@ fn a_script_waits_for_a_protocol_event() {
     let who = &lines[fault_at - 1].who;
     assert!(lines[fault_at - 1].what.contains("NEWLEADER"));
     assert_eq!(&lines[crash_at].who, who);
-    assert_eq!(crash_at - fault_at, 2, "one effect, then the crash");
+    assert_eq!(
+        crash_at - fault_at,
+        2,
+        "exactly one effect should occur between the fault and the crash"
+    );
 }
 
 /// Servers that stay unavailable after fault injection ends must not block the others.

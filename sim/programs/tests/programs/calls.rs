@@ -31,7 +31,7 @@ fn assert_matches_linux(name: &str, linkages: &Linkages) {
         .flat_map(|(suffix, seeds)| std::iter::repeat_n(suffix, *seeds));
     for (seed, linkage) in (0..).zip(linkages) {
         let program = compiled(&format!("{name}{linkage}"));
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let launch = Launch {
             seed,
             switches: [0, 50][seed as usize % 2],
@@ -56,7 +56,7 @@ fn assert_matches_linux(name: &str, linkages: &Linkages) {
 
 /// Records the native results. The programs synchronize by sleeping, so use an idle machine.
 fn record_native(name: &str) {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let output = Command::new(compiled(name))
         .current_dir(&directory)
         .output()

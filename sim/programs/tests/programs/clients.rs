@@ -15,7 +15,8 @@ use zabsim_programs::{End, Launch};
 fn assert_election_reproduces(language: &str) {
     let command =
         std::env::var(format!("{language}_CLIENT")).expect("tests/clients/run sets the command");
-    let seeds: u64 = std::env::var("SEEDS").map_or(5, |seeds| seeds.parse().expect("a number"));
+    let seeds: u64 =
+        std::env::var("SEEDS").map_or(5, |seeds| seeds.parse().expect("SEEDS is a number"));
     let (begin, mut steps, mut different) = (Instant::now(), 0, std::collections::BTreeSet::new());
     for seed in 0..seeds {
         let launches: Vec<Launch> = ["one", "two", "three"]

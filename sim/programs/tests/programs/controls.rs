@@ -159,7 +159,7 @@ fn drift_changes_the_rest_of_a_sleep() {
 
 #[test]
 fn writes_can_be_slow_or_synchronous() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let mut launch = Launch::new(
         ["sh", "-c", "echo >a; dd if=a of=b oflag=dsync"],
         directory.path(),

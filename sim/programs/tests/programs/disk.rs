@@ -35,7 +35,7 @@ fn changes(directory: &std::path::Path, script: &str) -> Vec<Output> {
 
 #[test]
 fn creating_writing_renaming_and_removing_are_reported() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     // `rm -r` uses paths relative to a directory descriptor.
     let script = "mkdir in; cd in; printf one >a; printf two >>a; mv a b; cd ..; rm -r in";
     let reported = changes(directory.path(), script);
@@ -77,7 +77,7 @@ fn creating_writing_renaming_and_removing_are_reported() {
 
 #[test]
 fn truncation_reports_the_old_contents() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     std::fs::write(directory.path().join("a"), "before").expect("the directory is writable");
     let reported = changes(directory.path(), "printf x >a");
     let [
@@ -92,7 +92,7 @@ fn truncation_reports_the_old_contents() {
 
 #[test]
 fn a_write_only_descriptor_reports_the_old_contents() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     std::fs::write(directory.path().join("a"), "before").expect("the directory is writable");
     let reported = changes(directory.path(), "printf xy | dd of=a conv=notrunc");
     let [Output::Wrote { old, .. }] = &reported[..] else {
@@ -103,7 +103,7 @@ fn a_write_only_descriptor_reports_the_old_contents() {
 
 #[test]
 fn removed_files_are_preserved_after_a_restart() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     for run in ["first", "second"] {
         let reported = changes(directory.path(), &format!("printf {run} >a; rm a"));
         let Some(Output::Removed { kept, .. }) = reported.last() else {
@@ -116,7 +116,7 @@ fn removed_files_are_preserved_after_a_restart() {
 
 #[test]
 fn fsync_is_reported() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let reported = changes(directory.path(), "printf x >a; sync a");
     let Some(Output::Synced { name, .. }) = reported.last() else {
         panic!("{reported:?}");
@@ -127,7 +127,7 @@ fn fsync_is_reported() {
 #[test]
 fn generated_files_also_work_with_a_disk() {
     let read = || {
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         changes(
             directory.path(),
             "head -c 16 /dev/urandom >seen; tail -n 1 /etc/resolv.conf >>seen",

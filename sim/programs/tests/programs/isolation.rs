@@ -14,7 +14,7 @@ struct Host {
 
 impl Host {
     fn new() -> Self {
-        let root = tempfile::tempdir().expect("a temporary directory");
+        let root = tempfile::tempdir().expect("a temporary directory can be created");
         fs::create_dir(root.path().join("home")).expect("the directory is writable");
         let mut options = Options::default();
         options.user = Some(1234);
@@ -111,7 +111,8 @@ fn links_and_executables_do_not_reveal_the_machine() {
 
 #[test]
 fn access_through_a_link_to_the_machine_is_reported() {
-    let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a temporary directory");
+    let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))
+        .expect("a temporary directory can be created");
     let directory = outside.path().canonicalize().expect("the directory exists");
     fs::write(directory.join("f"), "x").expect("the directory is writable");
     let mut host = Host::new();
@@ -136,7 +137,8 @@ fn file_times_and_owners_survive_a_restart() {
 
 #[test]
 fn the_use_of_outside_files_is_reported_and_caches_are_not_written() {
-    let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a temporary directory");
+    let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))
+        .expect("a temporary directory can be created");
     fs::write(outside.path().join("input"), "x").expect("the directory is writable");
     let path = |name| {
         outside

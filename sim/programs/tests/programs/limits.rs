@@ -254,7 +254,7 @@ fn killing_the_simulator_kills_the_program() {
 
 #[test]
 fn files_persist_across_restarts() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let launch = Launch::new(
         [
             "sh",

@@ -54,7 +54,9 @@ impl Writer {
 }
 
 fn int(from: &mut &[u8]) -> i32 {
-    let (value, rest) = from.split_first_chunk().expect("a number");
+    let (value, rest) = from
+        .split_first_chunk()
+        .expect("the request has four more bytes");
     *from = rest;
     i32::from_be_bytes(*value)
 }
@@ -68,7 +70,7 @@ fn bytes(from: &mut &[u8]) -> Vec<u8> {
 
 /// The root is represented by an empty path.
 fn path(from: &mut &[u8]) -> String {
-    let path = String::from_utf8(bytes(from)).expect("a path");
+    let path = String::from_utf8(bytes(from)).expect("the path is UTF-8");
     if path == "/" { String::new() } else { path }
 }
 

@@ -21,7 +21,7 @@ impl RawConnection {
                 mailbox.settled().await;
                 RawConnection { channel, mailbox }
             }
-            other => unreachable!("{other:?}"),
+            other => unreachable!("expected a connection, got {other:?}"),
         }
     }
 

@@ -29,7 +29,7 @@ impl Sim {
     pub async fn client(&self) -> Client {
         match self.request(TestRequest::Client).await {
             TestResponse::Client(client) => client,
-            other => unreachable!("{other:?}"),
+            other => unreachable!("expected a client, got {other:?}"),
         }
     }
 
@@ -48,7 +48,7 @@ impl Sim {
     pub async fn leader(&self) -> ServerId {
         match self.request(TestRequest::Leader).await {
             TestResponse::Leader(leader) => leader,
-            other => unreachable!("{other:?}"),
+            other => unreachable!("expected the leader's ID, got {other:?}"),
         }
     }
 
@@ -144,7 +144,7 @@ impl Sim {
             .await
         {
             TestResponse::Injected(what) => what,
-            other => unreachable!("{other:?}"),
+            other => unreachable!("expected the result of a fault, got {other:?}"),
         }
     }
 

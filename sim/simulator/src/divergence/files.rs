@@ -68,8 +68,9 @@ pub(super) fn versions(paths: &BTreeSet<PathBuf>) -> Versions {
     versions
 }
 
-/// Lists the differences, most likely causes first. The last two kinds can also be consequences of
-/// the divergence, or harmless.
+/// Lists the files that differ between the saved run and the replay. Changed and missing files come
+/// first, because they are the most likely causes. Newly read files and changed modification times
+/// follow, because they may be harmless or a consequence of the divergence.
 pub(super) fn changes(saved: &Versions, replay: &Versions) -> String {
     let (mut changed, mut missing, mut touched) = (Vec::new(), Vec::new(), Vec::new());
     for (path, old) in saved {

@@ -11,7 +11,7 @@ use zabsim_types::{CallId, ProcessId, ProgramId, ServerId, SessionId};
 
 /// An event that is queued while a client is paused.
 #[derive(Debug)]
-pub(crate) enum Waiting {
+pub(crate) enum DeferredEvent {
     /// An input for the session, and the link on which it arrived, if any.
     Input { link: Option<u32>, input: Input },
     /// A session timer expiry. It is ignored if the timer is reset first.
@@ -42,7 +42,7 @@ pub(crate) struct ClientProcess {
     /// Number of active faults that pause the client.
     pub(crate) paused: u16,
     /// The events that arrived while the client was paused.
-    pub(crate) inbox: VecDeque<Waiting>,
+    pub(crate) inbox: VecDeque<DeferredEvent>,
     /// The client's pending or established connection, if any.
     pub(crate) link: Option<u32>,
     /// A second connection, on which the client probes another server.

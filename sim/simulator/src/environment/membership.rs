@@ -81,9 +81,9 @@ impl MembershipHistory {
     }
 
     /// Iterates over all configurations, since a lagging server may still use any of them. The flag
-    /// is true if an election may need a quorum of that configuration. It is set for the active,
-    /// the pending and the previous one. The previous one counts because its replacement may not be
-    /// on any disk yet.
+    /// is true if an election may need a quorum of that configuration. The flag is set for the
+    /// active, pending and previous configurations. The previous configuration counts because its
+    /// replacement may not be on any disk yet.
     pub(crate) fn all(&self) -> impl Iterator<Item = (&Arc<Configuration>, bool)> {
         let last = self.past.len().saturating_sub(2);
         let past = self.past.iter().enumerate();
@@ -158,7 +158,10 @@ mod tests {
         assert!(memberships.is_quorum(ids(&[4, 5])));
         assert_eq!(memberships.voters(), ids(&[3, 4, 5]));
         let old = Note::ConfigurationPending(config(2, &[1]));
-        assert!(!memberships.observe(&old), "reported by a lagging server");
+        assert!(
+            !memberships.observe(&old),
+            "a lagging server's old configuration should be ignored"
+        );
         assert_eq!(
             memberships
                 .all()

@@ -87,20 +87,20 @@ impl ScriptedOpWatch {
         self.until(|inner, _| inner.is_over.then_some(()))
     }
 
-    fn until<T>(&self, query: fn(&Inner, usize) -> Option<T>) -> Until<T> {
+    fn until<T>(&self, query: fn(&Inner, usize) -> Option<T>) -> QueryFuture<T> {
         let ScriptedOpWatch { ops, op } = self.clone();
-        Until { ops, op, query }
+        QueryFuture { ops, op, query }
     }
 }
 
 /// A future that resolves once `query` returns a value for the operation `op`.
-struct Until<T> {
+struct QueryFuture<T> {
     ops: ScriptedOps,
     op: usize,
     query: fn(&Inner, usize) -> Option<T>,
 }
 
-impl<T> Future for Until<T> {
+impl<T> Future for QueryFuture<T> {
     type Output = T;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {

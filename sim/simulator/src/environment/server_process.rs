@@ -169,7 +169,7 @@ pub(crate) struct StageSlot {
 
 /// An event that is queued while a server is paused.
 #[derive(Debug)]
-pub(crate) enum Waiting {
+pub(crate) enum DeferredEvent {
     /// An input for the state machine.
     Input(Input),
     /// A timer expiry. It is ignored if the timer is reset first.
@@ -204,7 +204,7 @@ pub(crate) struct ServerProcess {
     /// The remaining effects of the step during which the server was paused.
     pub(crate) suspended: VecDeque<Effect>,
     /// The events that arrived while the server was paused.
-    pub(crate) inbox: VecDeque<Waiting>,
+    pub(crate) inbox: VecDeque<DeferredEvent>,
     pub(crate) crash: Option<PendingCrash>,
     pub(crate) role: zab::Role,
     /// The epoch that this server has established as leader, if any.
@@ -277,7 +277,7 @@ mod tests {
     fn generation_of(event: Event) -> u32 {
         match event {
             Event::ClientTimer { generation, .. } => generation,
-            other => panic!("{other:?}"),
+            other => panic!("expected a client timer, got {other:?}"),
         }
     }
 

@@ -50,7 +50,9 @@ pub const PROFILES: &[(&str, &str)] = &[
 /// The intensity of a profile. Lengths are ranges in ticks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct FaultRates {
+    /// The minimum and maximum length of the fault-free period between two bursts.
     gap_ticks: (u64, u64),
+    /// The minimum and maximum length of a burst.
     burst_ticks: (u64, u64),
     /// Scales each kind's probability of being enabled for a seed, in percent. `burst_percent`
     /// scales its probability of firing in a burst.

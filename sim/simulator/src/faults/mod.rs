@@ -93,6 +93,7 @@ struct Entry {
     resolver: Resolver,
     /// Number of matching events so far.
     seen: u32,
+    /// The time at which the fault fired or was abandoned, or `None` while it is pending.
     fired_at: Option<Time>,
 }
 

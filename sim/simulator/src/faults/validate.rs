@@ -74,7 +74,8 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     }
     check_settings(plan).map_err(plan_error)?;
     check_environment(&plan.climate).map_err(plan_error)?;
-    // Servers never grant less, and a client that assumes less times out on every connection.
+    // Servers never grant a session timeout below two ticks. A client that assumes a shorter
+    // timeout times out on every connection.
     let min_ms = 2 * plan.ensemble.tick_ms;
     if plan.clients > 0 && plan.session_timeout_ms < min_ms {
         return Err(plan_error(format!(

@@ -1,8 +1,8 @@
 //! The disk of a host: real files with an undo log.
 //!
 //! A host's processes can run ahead of the simulator's virtual time. If they are killed, the
-//! changes that they made ahead of it are rolled back. If the machine crashes, unsynced changes may
-//! be lost too.
+//! changes that they made after the simulator's current time are rolled back. If the machine
+//! crashes, unsynced changes may be lost too.
 //!
 //! An fsync makes its file durable along with all directory changes, as the ext4 and XFS journals
 //! do. With `directory_sync`, a directory change is durable only once that directory is synced.
@@ -34,9 +34,11 @@ pub(crate) struct Disk {
     writes: Lookup<u64, Vec<(u64, Output)>>,
     /// The unsynced creations, renames and removals, with their sequence numbers.
     directory_changes: Vec<(u64, Output)>,
+    /// The sequence number of the latest change.
     last_sequence: u64,
     /// Decides which unsynced changes survive a crash.
     crash_stream: Stream,
+    /// Whether a directory change is durable only after that directory is synced.
     directory_sync: bool,
 }
 
@@ -291,12 +293,12 @@ impl Disk {
             }
             Output::Made { path } => {
                 inodes.invalidate();
-                ignore_settled(fs::remove_file(self.path(path)))
+                ignore_expected_rollback_error(fs::remove_file(self.path(path)))
             }
             Output::Moved { from, to, kept } => {
                 inodes.invalidate();
                 self.recreate_parents(from)?;
-                ignore_settled(fs::rename(self.path(to), self.path(from)))?;
+                ignore_expected_rollback_error(fs::rename(self.path(to), self.path(from)))?;
                 self.restore(*kept, to)
             }
             Output::Removed { path, kept } => {
@@ -310,7 +312,7 @@ impl Disk {
     /// Recreates the missing parent directories of `path`, because the shim does not report the
     /// removal of a directory.
     fn recreate_parents(&self, path: &[u8]) -> io::Result<()> {
-        ignore_settled(
+        ignore_expected_rollback_error(
             self.path(path)
                 .parent()
                 .map_or(Ok(()), super::directory::create_for_host),
@@ -323,7 +325,7 @@ impl Disk {
         self.recreate_parents(path)?;
         match kept {
             0 => Ok(()),
-            kept => ignore_settled(fs::hard_link(
+            kept => ignore_expected_rollback_error(fs::hard_link(
                 self.kept.join(kept.to_string()),
                 self.path(path),
             )),
@@ -392,7 +394,7 @@ fn torn_suffix(change: &Output) -> Option<Output> {
 
 /// Ignores two kinds of rollback error: the change is already undone, or an untracked `mkdir` or
 /// `rmdir` has made it permanent.
-fn ignore_settled(result: io::Result<()>) -> io::Result<()> {
+fn ignore_expected_rollback_error(result: io::Result<()>) -> io::Result<()> {
     use io::ErrorKind::{AlreadyExists, DirectoryNotEmpty, IsADirectory, NotADirectory, NotFound};
     match result.as_ref().map_err(io::Error::kind) {
         Err(NotFound | AlreadyExists | DirectoryNotEmpty | IsADirectory | NotADirectory) => Ok(()),

@@ -6,10 +6,10 @@ use zabsim_programs::End;
 /// The reason for ending a program that prints too much.
 pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
 
-/// Converts the end of a program. Fails with the reason if a limitation of zabsim ended it.
+/// Converts an [`End`] to a [`ProgramEnd`]. Fails with the reason if a limitation of zabsim ended
+/// the program.
 ///
-/// Converts the end of a process to a [`ProgramEnd`]. The messages enter fingerprints, so to reword
-/// one, also update `FINGERPRINT_TEXTS`.
+/// The messages are part of fingerprints. If you reword a message, also update `FINGERPRINT_TEXTS`.
 pub(super) fn program_end(end: End) -> Result<ProgramEnd, String> {
     Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),

@@ -1,9 +1,13 @@
-//! A host: a machine with a clock, a crash-consistent disk and a tree of real processes.
+//! A host: a simulated machine with a clock, a crash-consistent disk and a tree of real processes.
 //!
-//! The processes advance in steps. A step starts at a virtual time and may continue up to a
-//! horizon before which no input can arrive, so a host can be ahead of the simulator. Its effects
-//! are buffered until the simulator catches up, and a crash rolls them back. Starting a step
-//! and collecting it are separate, so that hosts compute in parallel.
+//! The processes advance in steps. A *step* runs them from a given virtual time up to the
+//! *horizon*, which is the earliest time at which an input could reach the host. A host can
+//! therefore be ahead of the simulator's virtual time. The host buffers each [`Effect`] until the
+//! simulator reaches the time of that effect. A crash rolls back the effects that are still
+//! buffered.
+//!
+//! Starting a step and *collecting* it (waiting for its result) are separate operations, so that
+//! several hosts can run their steps in parallel.
 
 use super::activity::record_step;
 use super::disk::{Disk, Loss};
@@ -20,65 +24,78 @@ use zabsim_collections::CompactSort;
 use zabsim_programs::{Control, Error, Event, Input, Launch, Options, Output, Program, WINDOW};
 use zabsim_types::Time;
 
-/// The length of a step before a process first uses the network, in microseconds.
-const OFFLINE_STEP_US: u64 = 100_000;
+/// The length of a step while no other host can affect this host, in microseconds. See
+/// [`Host::is_independent`].
+const INDEPENDENT_STEP_US: u64 = 100_000;
 
-/// The ratio of an fsync's extra delay to a write's extra delay on a slow disk.
+/// A slow-disk fault specifies the extra delay of an fsync. The extra delay of a write is that
+/// delay divided by this number.
 const WRITE_DELAY_DIVISOR: u64 = 10;
 
-/// Something that a host's processes did.
+/// An action of a host's processes that the simulator must handle.
 pub(crate) enum Effect {
+    /// A TCP operation, printed text or a file change.
     Output(Output),
+    /// An action that [`Output`] does not cover, such as a UDP datagram, or a diagnostic.
     Event(Event),
+    /// The program exited, was killed or hung.
     Exit(ProgramEnd),
-    /// The processes ended because zabsim cannot simulate them further, for this reason.
+    /// The processes ended because zabsim cannot simulate them further. The string is the reason.
     Limitation(String),
 }
 
 /// A simulated machine. Its disk, clock and active faults outlast its processes.
 pub(crate) struct Host {
-    /// The settings for the next start.
+    /// The command, environment and limits that the next call to [`Host::start`] uses.
     pub(crate) launch: Launch,
+    /// The isolation settings that the next call to [`Host::start`] uses.
     pub(crate) options: Options,
     pub(crate) disk: Disk,
-    /// Whether other hosts see its files. Such hosts never compute concurrently.
+    /// Whether this host shares files with other hosts. Hosts that share files run their steps one
+    /// at a time, so that their file accesses have a deterministic order.
     pub(crate) shares_files: bool,
+    /// The paths outside the host's directories that its processes have read or written.
     pub(crate) outside_files: SharedFiles,
     /// The monotonic clock.
     clock: Clock,
     /// The wall clock minus the monotonic clock, in microseconds.
     wall_offset_us: u64,
-    /// The active slow-disk faults, as (injection ID, range of the extra delay in microseconds).
-    slowdowns: Vec<(u32, (u64, u64))>,
+    /// The active slow-disk faults, as (injection ID, range of the extra fsync delay in
+    /// microseconds). An injection ID identifies one firing of a fault.
+    slow_disk_faults: Vec<(u32, (u64, u64))>,
     /// The injection IDs of the active disk-full faults.
-    full: Vec<u32>,
-    /// Whether an fsync error is pending. It outlasts the processes.
+    disk_full_faults: Vec<u32>,
+    /// Whether the next fsync must fail. The flag stays set across restarts until an fsync fails.
     pub(crate) fails_next_sync: bool,
     /// The number of active pause faults.
-    pauses: u32,
+    pause_count: u32,
     /// The number of times that a command was started.
-    starts: u64,
-    process: Option<Process>,
-    /// The effects that the simulator has not reached yet, in order.
+    start_count: u64,
+    /// The running processes, or `None` if they have not started or have ended.
+    processes: Option<ProcessTree>,
+    /// The buffered effects with their virtual times, oldest first.
     effects: VecDeque<(Time, Effect)>,
 }
 
-/// The state that ends with the host's processes.
-struct Process {
+/// The processes of one start of the host's command, and the state that is discarded when they end.
+struct ProcessTree {
     program: Program,
+    /// Selects whether the processes' file reads and actions are recorded.
     capture: Capture,
-    /// The start time of a step that has not been collected.
-    stepping: Option<Time>,
-    /// The monotonic clock reading at which a thread wakes up, in microseconds.
+    /// The start time of the current step, or `None` if every step has been collected.
+    step_started_at: Option<Time>,
+    /// The monotonic clock reading at which the next thread wakes up, in microseconds. `None` if
+    /// all threads wait for input without a timeout.
     wake_us: Option<u64>,
     /// The inputs for the next step.
     inputs: Vec<Input>,
-    /// Whether a pending input can unblock a thread.
-    is_interrupted: bool,
-    /// The send window that pending inputs reopen, in bytes.
-    reopened: usize,
+    /// Whether the next step must start without waiting for `wake_us`, because an input, a control
+    /// message or a clock jump may have unblocked a thread.
+    needs_step: bool,
+    /// The TCP send window space that the queued `inputs` free, summed over all connections.
+    freed_window_bytes: usize,
     /// Whether the processes have used the network or received a control message.
-    is_online: bool,
+    has_communicated: bool,
 }
 
 impl Host {
@@ -91,12 +108,12 @@ impl Host {
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
             wall_offset_us: WALL_CLOCK_START_US,
-            slowdowns: Vec::new(),
-            full: Vec::new(),
+            slow_disk_faults: Vec::new(),
+            disk_full_faults: Vec::new(),
             fails_next_sync: false,
-            pauses: 0,
-            starts: 0,
-            process: None,
+            pause_count: 0,
+            start_count: 0,
+            processes: None,
             effects: VecDeque::new(),
         }
     }
@@ -104,69 +121,71 @@ impl Host {
     /// Starts the command, whose first instruction runs at `at`. Each start has its own seed.
     pub(crate) fn start(&mut self, at: Time, capture: Capture) -> Result<(), Error> {
         let mut launch = self.launch.clone();
-        launch.seed = launch.seed.wrapping_add(self.starts);
-        self.starts += 1;
+        launch.seed = launch.seed.wrapping_add(self.start_count);
+        self.start_count += 1;
         self.options.report_reads = true;
         self.options.report_actions = capture.keeps_host_activity;
-        self.process = Some(Process {
+        self.processes = Some(ProcessTree {
             program: Program::start_with(&launch, &self.options)?,
             capture,
-            stepping: None,
+            step_started_at: None,
             wake_us: Some(self.clock.read(at)),
             inputs: Vec::new(),
-            is_interrupted: false,
-            reopened: 0,
-            is_online: false,
+            needs_step: false,
+            freed_window_bytes: 0,
+            has_communicated: false,
         });
-        self.update_disk(self.fails_next_sync);
+        self.send_disk_faults(self.fails_next_sync);
         if self.is_independent() {
             self.begin_step(at, at);
         }
         Ok(())
     }
 
-    /// Kills the processes and rolls back what they did ahead of the simulator. The machine
-    /// crashes too, unless unsynced writes are kept.
+    /// Kills the processes and rolls back their buffered effects. Unless `unsynced` is `Kept`, the
+    /// machine crashes too. Returns how many unsynced changes were lost, torn and kept.
     pub(crate) fn stop(&mut self, unsynced: Unsynced) -> io::Result<Loss> {
-        // Only reported changes can be rolled back.
+        // Collect the current step first, because the disk can roll back only the file changes that
+        // the processes have reported.
         self.collect_step();
-        self.process = None;
-        let ahead = self
+        self.processes = None;
+        let buffered_outputs = self
             .effects
             .drain(..)
             .filter_map(|(_, effect)| match effect {
                 Effect::Output(output) => Some(output),
                 Effect::Event(_) | Effect::Exit(_) | Effect::Limitation(_) => None,
             });
-        self.disk.roll_back(ahead.collect())?;
+        self.disk.roll_back(buffered_outputs.collect())?;
         self.disk.crash(unsynced)
     }
 
-    /// Applies a pause, a clock fault or a disk fault. These outlast the processes.
+    /// Starts or ends a pause, a clock fault or a disk fault. These faults stay active when the
+    /// processes restart. Panics on any other order, because the supervisor must handle those.
     pub(crate) fn apply(&mut self, now: Time, order: HostOrder) {
         match order {
-            HostOrder::Pause => self.pauses += 1,
-            HostOrder::Resume => self.pauses = self.pauses.saturating_sub(1),
+            HostOrder::Pause => self.pause_count += 1,
+            HostOrder::Resume => self.pause_count = self.pause_count.saturating_sub(1),
             HostOrder::MoveClock(by_us) => {
                 self.wall_offset_us = self.wall_offset_us.saturating_add_signed(by_us);
                 // A thread may be waiting for an absolute time.
-                self.interrupt();
+                self.request_step();
             }
             HostOrder::Drift { injection, ppm } => self.clock.drift(now, injection, ppm),
             HostOrder::SlowDisk {
                 injection,
                 extra_us,
-            } => self.slowdowns.push((injection, extra_us)),
-            HostOrder::FillDisk { injection } => self.full.push(injection),
+            } => self.slow_disk_faults.push((injection, extra_us)),
+            HostOrder::FillDisk { injection } => self.disk_full_faults.push(injection),
             HostOrder::Restore { injection } => {
                 self.clock.clear_drift(now, injection);
-                self.slowdowns.retain(|(by, _)| *by != injection);
-                self.full.retain(|by| *by != injection);
+                self.slow_disk_faults.retain(|(id, _)| *id != injection);
+                self.disk_full_faults.retain(|id| *id != injection);
             }
             HostOrder::FailNextSync => self.fails_next_sync = true,
-            _ => unreachable!("{order:?} is the supervisor's job"),
+            _ => unreachable!("expected a pause, clock or disk order, got {order:?}"),
         }
-        self.update_disk(order == HostOrder::FailNextSync);
+        self.send_disk_faults(order == HostOrder::FailNextSync);
     }
 
     /// Sets the wall clock, in microseconds since the Unix epoch.
@@ -174,121 +193,131 @@ impl Host {
         self.wall_offset_us = wall_us.saturating_sub(self.clock.read(now));
     }
 
-    /// Passes the active disk faults to the running processes.
-    fn update_disk(&mut self, fails_next_sync: bool) {
-        let Some(process) = &mut self.process else {
+    /// Passes the active disk faults to the running processes. If `fails_next_sync` is set, also
+    /// makes their next fsync fail.
+    fn send_disk_faults(&mut self, fails_next_sync: bool) {
+        let Some(processes) = &mut self.processes else {
             return;
         };
-        let extra = self.slowdowns.iter().map(|(_, extra_us)| extra_us);
+        let extra = self.slow_disk_faults.iter().map(|(_, extra_us)| extra_us);
         let (min_ns, max_ns) = extra.fold((0, 0), |sum, us| {
             (sum.0 + us.0 * 1_000, sum.1 + us.1 * 1_000)
         });
-        process.inputs.push(Input::Disk {
+        processes.inputs.push(Input::Disk {
             extra_least: min_ns,
             extra_most: max_ns,
             fails_next: fails_next_sync.into(),
-            is_full: (!self.full.is_empty()).into(),
+            is_full: (!self.disk_full_faults.is_empty()).into(),
         });
-        process.program.control(Control::WriteDelay {
+        processes.program.control(Control::WriteDelay {
             min_ns: min_ns / WRITE_DELAY_DIVISOR,
             max_ns: max_ns / WRITE_DELAY_DIVISOR,
         });
     }
 
-    /// Queues an input for the next step. Without a process, it is dropped.
+    /// Queues an input for the next step. Drops the input if no process is running.
     pub(crate) fn deliver(&mut self, input: Input) {
-        let Some(process) = &mut self.process else {
+        let Some(processes) = &mut self.processes else {
             return;
         };
-        process.is_interrupted |= match input {
-            // A writer blocks only on a full window, so small updates need no step of their own.
+        processes.needs_step |= match input {
+            // The peer has read data, which frees space in the send window. A writer blocks only
+            // when the window is full, so request a step only once a quarter of it has been freed.
             Input::Taken { bytes, .. } => {
-                process.reopened += bytes as usize;
-                process.reopened >= WINDOW / 4
+                processes.freed_window_bytes += bytes as usize;
+                processes.freed_window_bytes >= WINDOW / 4
             }
             Input::Names { .. } => false,
             _ => true,
         };
-        process.inputs.push(input);
+        processes.inputs.push(input);
     }
 
     /// Queues a signal, a datagram or a socket error for the next step.
     pub(crate) fn control(&mut self, control: Control) {
-        if let Some(process) = &mut self.process {
-            process.is_online = true;
-            process.program.control(control);
+        if let Some(processes) = &mut self.processes {
+            processes.has_communicated = true;
+            processes.program.control(control);
         }
-        self.interrupt();
+        self.request_step();
     }
 
     /// Makes the host runnable immediately.
-    fn interrupt(&mut self) {
-        if let Some(process) = &mut self.process {
-            process.is_interrupted = true;
+    fn request_step(&mut self) {
+        if let Some(processes) = &mut self.processes {
+            processes.needs_step = true;
         }
     }
 
-    /// Returns the time of the next effect or step, or `None` if the host waits for input.
+    /// Returns the time of the next effect or step, or `None` if the host is paused or has nothing
+    /// scheduled.
     pub(crate) fn next_at(&self, now: Time) -> Option<Time> {
         let effect = self.effects.front().map(|(at, _)| *at);
-        let stepping = self.process.as_ref().and_then(|process| process.stepping);
+        let step_started_at = self
+            .processes
+            .as_ref()
+            .and_then(|processes| processes.step_started_at);
         let next = effect
             .into_iter()
-            .chain(stepping)
+            .chain(step_started_at)
             .chain(self.runnable_at(now))
             .min();
-        next.filter(|_| self.pauses == 0)
+        next.filter(|_| self.pause_count == 0)
     }
 
     /// Returns when the next step can start. Returns `None` if there is no process, a step is in
     /// progress, or all threads wait for input.
     fn runnable_at(&self, now: Time) -> Option<Time> {
-        let process = self
-            .process
+        let processes = self
+            .processes
             .as_ref()
-            .filter(|process| process.stepping.is_none())?;
-        match process.is_interrupted {
+            .filter(|processes| processes.step_started_at.is_none())?;
+        match processes.needs_step {
             true => Some(now),
-            false => process
+            false => processes
                 .wake_us
                 .map(|us| self.clock.time_of_reading(us, now)),
         }
     }
 
+    /// Whether a step can start at `now`.
     pub(crate) fn is_runnable(&self, now: Time) -> bool {
-        self.pauses == 0 && self.runnable_at(now) == Some(now)
+        self.pause_count == 0 && self.runnable_at(now) == Some(now)
     }
 
-    /// Whether no other host can affect this one, so that it can take long steps.
+    /// Whether the host can ignore the horizon and take long steps. This is the case while its
+    /// processes have not communicated, it shares no files and it is not paused.
     fn is_independent(&self) -> bool {
-        let is_offline = self
-            .process
+        let has_not_communicated = self
+            .processes
             .as_ref()
-            .is_some_and(|process| !process.is_online);
-        is_offline && !self.shares_files && self.pauses == 0
+            .is_some_and(|processes| !processes.has_communicated);
+        has_not_communicated && !self.shares_files && self.pause_count == 0
     }
 
     /// Starts a step at `at`. The caller guarantees that no input arrives before `horizon`.
     pub(crate) fn begin_step(&mut self, at: Time, horizon: Time) {
         let horizon = if self.is_independent() {
-            at.plus(OFFLINE_STEP_US)
+            at.plus(INDEPENDENT_STEP_US)
         } else {
             horizon
         };
-        let Some(process) = &mut self.process else {
+        let Some(processes) = &mut self.processes else {
             return;
         };
         let from_us = self.clock.read(at);
         let until_us = self.clock.read(horizon).max(from_us + 1);
-        process
+        processes
             .program
             .set_calendar(self.wall_offset_us.saturating_mul(1_000));
-        // If the process has ended, collecting the step reports that.
-        let _ = process
+        // Ignore the error, because `collect_step` detects that the program has ended.
+        let _ = processes
             .program
-            .resume(from_us * 1_000, until_us * 1_000, &process.inputs);
-        process.inputs.clear();
-        (process.stepping, process.is_interrupted, process.reopened) = (Some(at), false, 0);
+            .resume(from_us * 1_000, until_us * 1_000, &processes.inputs);
+        processes.inputs.clear();
+        processes.step_started_at = Some(at);
+        processes.needs_step = false;
+        processes.freed_window_bytes = 0;
         if self.shares_files {
             self.collect_step();
         }
@@ -296,38 +325,43 @@ impl Host {
 
     /// Takes the next effect that is due at `now`, waiting for the current step if necessary.
     pub(crate) fn next_effect(&mut self, now: Time) -> Option<Effect> {
-        if self.pauses > 0 {
+        if self.pause_count > 0 {
             return None;
         }
-        let stepping = self.process.as_ref().and_then(|process| process.stepping);
-        if stepping.is_some_and(|at| at <= now)
-            && let Some(busy_at) = self.collect_step()
+        let step_started_at = self
+            .processes
+            .as_ref()
+            .and_then(|processes| processes.step_started_at);
+        if step_started_at.is_some_and(|at| at <= now)
+            && let Some(resume_at) = self.collect_step()
             && self.is_independent()
         {
-            // Keep a booting process computing while the simulator attends to other hosts.
-            self.begin_step(busy_at.max(now), now);
+            // The program is still busy starting up. Begin its next step now, so that it runs while
+            // the simulator handles other hosts.
+            self.begin_step(resume_at.max(now), now);
         }
         self.effects.front().filter(|(at, _)| *at <= now)?;
         self.effects.pop_front().map(|(_, effect)| effect)
     }
 
-    /// Waits for the current step and buffers its effects. If the step ended at its horizon while
-    /// a thread was running, returns that time.
+    /// Waits for the current step and buffers its effects. If the step ended at its horizon while a
+    /// thread was running, returns the time at which that thread continues. Otherwise returns
+    /// `None`.
     fn collect_step(&mut self) -> Option<Time> {
-        let process = self.process.as_mut()?;
-        let start = process.stepping.take()?;
+        let processes = self.processes.as_mut()?;
+        let start = processes.step_started_at.take()?;
         // Round up, so that no effect appears early.
-        let time = |ns: u64| self.clock.time_of_reading(ns.div_ceil(1_000), start);
-        let (at, end) = match process.program.wait() {
+        let to_virtual_time = |ns: u64| self.clock.time_of_reading(ns.div_ceil(1_000), start);
+        let (at, end) = match processes.program.wait() {
             Err(error) => (start, Err(error.to_string())),
             Ok(step) => {
-                let (name, program) = (&self.launch.host, &mut process.program);
+                let (name, program) = (&self.launch.host, &mut processes.program);
                 let events = record_step(
-                    &process.capture,
+                    &processes.capture,
                     name,
                     program,
                     &mut self.outside_files,
-                    time,
+                    to_virtual_time,
                 )
                 .into_iter();
                 let mut effects: Vec<_> = events
@@ -339,23 +373,28 @@ impl Host {
                         .map(|(ns, output)| (ns, Effect::Output(output))),
                 );
                 effects.compact_sort_by_key(|(ns, _)| *ns);
-                process.is_online |= effects.iter().any(|(_, effect)| uses_network(effect));
-                self.effects
-                    .extend(effects.into_iter().map(|(ns, effect)| (time(ns), effect)));
-                process.wake_us = step.wake.map(|ns| ns.div_ceil(1_000));
+                processes.has_communicated |=
+                    effects.iter().any(|(_, effect)| uses_network(effect));
+                self.effects.extend(
+                    effects
+                        .into_iter()
+                        .map(|(ns, effect)| (to_virtual_time(ns), effect)),
+                );
+                processes.wake_us = step.wake.map(|ns| ns.div_ceil(1_000));
                 match step.end {
-                    Some(end) => (time(step.now), program_end(end)),
-                    None => return step.wake.filter(|ns| *ns <= step.now).map(time),
+                    Some(end) => (to_virtual_time(step.now), program_end(end)),
+                    None => return step.wake.filter(|ns| *ns <= step.now).map(to_virtual_time),
                 }
             }
         };
         self.effects
             .push_back((at, end.map_or_else(Effect::Limitation, Effect::Exit)));
-        self.process = None;
+        self.processes = None;
         None
     }
 }
 
+/// Whether the effect opens a connection, listens on a port or sends a datagram.
 fn uses_network(effect: &Effect) -> bool {
     matches!(
         effect,

@@ -1,4 +1,4 @@
-//! Detects hosts that communicate through the machine's files.
+//! Detects hosts that communicate through files on the real machine.
 //!
 //! Hosts without a volume compute in parallel, so their accesses to such a file race in real time.
 
@@ -9,6 +9,7 @@ use zabsim_programs::Event;
 /// The paths outside a host that its processes have used.
 #[derive(Default)]
 pub(crate) struct SharedFiles {
+    /// The paths that were read or written.
     used: BTreeSet<Vec<u8>>,
     written: BTreeSet<Vec<u8>>,
 }
@@ -26,7 +27,7 @@ impl SharedFiles {
     }
 }
 
-/// Returns a warning for each of `hosts` that wrote to a path that another one used.
+/// Returns a warning for each of `hosts` that wrote to a path that another host used.
 pub(crate) fn races(hosts: &[(HostId, &SharedFiles)], names: &[String]) -> Vec<(HostId, String)> {
     let writers = hosts.iter().filter(|(_, files)| !files.written.is_empty());
     let warnings = writers.filter_map(|(writer, files)| {

@@ -32,7 +32,8 @@ pub struct HostOptions {
     pub protected: bool,
     /// Whether a directory change is durable only after that directory is synced.
     pub directory_sync: bool,
-    /// The levels of hints. The last entry for a hint applies, and a hint without one warns.
+    /// The levels of hints. The last entry for a hint applies, and a hint without an entry produces
+    /// a warning.
     pub hints: Vec<(Hint, HintLevel)>,
     /// The user and group ID that the program sees. `None` means 1000.
     pub user: Option<u32>,

@@ -28,6 +28,7 @@ pub(crate) struct Log {
     last: Zxid,
     /// The sessions that are open after the first `searched` committed transactions.
     open: BTreeSet<SessionId>,
+    /// The number of committed transactions that `open` reflects.
     searched: usize,
     /// Scratch space for walking the predecessor chain, kept to reuse its allocation.
     chain: Vec<Proposal>,

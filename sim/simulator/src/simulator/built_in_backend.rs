@@ -60,13 +60,13 @@ impl ServerBackend for BuiltInBackend {
                 Item::Zab(message) => zab::Input::Message { link, message },
                 Item::Broken => zab::Input::LinkBroken { link },
                 item @ (Item::ToServer(_) | Item::ToClient(_)) => {
-                    unreachable!("{item:?} between built-in servers")
+                    unreachable!("built-in servers should never exchange {item:?}")
                 }
             }),
             (_, Item::Syn) => Input::ClientOpened { conn },
             (_, Item::ToServer(frame)) => Input::ClientFrame { conn, frame },
             (_, Item::Broken) => Input::ClientClosed { conn },
-            (_, item) => unreachable!("{item:?} at the server's end of a client's connection"),
+            (_, item) => unreachable!("a client should never send {item:?}"),
         };
         simulator.server_input(server, input);
     }

@@ -2,7 +2,7 @@
 
 use super::Simulator;
 use super::claims::Claimant;
-use crate::environment::client_process::Waiting;
+use crate::environment::client_process::DeferredEvent;
 use crate::environment::event_queue::Event;
 use crate::environment::executor::Outcome;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
@@ -37,7 +37,9 @@ impl Simulator {
             return;
         }
         if process.paused > 0 {
-            process.inbox.push_back(Waiting::Input { link, input });
+            process
+                .inbox
+                .push_back(DeferredEvent::Input { link, input });
             return;
         }
         if link.is_some() && link == process.probe {
@@ -65,7 +67,7 @@ impl Simulator {
     pub(super) fn client_timer(&mut self, client: usize, generation: u32) {
         let process = &mut self.clients[client];
         if process.paused > 0 {
-            process.inbox.push_back(Waiting::Timer { generation });
+            process.inbox.push_back(DeferredEvent::Timer { generation });
             return;
         }
         let event = |generation| Event::ClientTimer {
@@ -298,7 +300,7 @@ impl Simulator {
             Item::Accepted => Input::Connected,
             Item::Refused | Item::Broken => Input::Disconnected,
             Item::ToClient(frame) => Input::Frame(*frame),
-            item => unreachable!("{item:?} at a client"),
+            item => unreachable!("a client should never receive {item:?}"),
         };
         match kind {
             LinkKind::Raw => self.arrive_at_raw_connection(client, link, input),
@@ -439,7 +441,7 @@ impl Simulator {
             return;
         }
         if process.paused > 0 {
-            process.inbox.push_back(Waiting::Wake { sleeper });
+            process.inbox.push_back(DeferredEvent::Wake { sleeper });
             return;
         }
         if sleeper == REOPEN {
@@ -483,7 +485,7 @@ impl Simulator {
             return;
         }
         if process.paused > 0 {
-            process.inbox.push_back(Waiting::Op { op });
+            process.inbox.push_back(DeferredEvent::Op { op });
             return;
         }
         if process.program.is_none() && !process.opened {
@@ -559,10 +561,12 @@ impl Simulator {
         );
         while self.clients[client].paused == 0 {
             match self.clients[client].inbox.pop_front() {
-                Some(Waiting::Input { link, input }) => self.client_input(client, link, input),
-                Some(Waiting::Timer { generation }) => self.client_timer(client, generation),
-                Some(Waiting::Wake { sleeper }) => self.wake_sleeper(client, sleeper),
-                Some(Waiting::Op { op }) => self.submit_scripted_op(op),
+                Some(DeferredEvent::Input { link, input }) => {
+                    self.client_input(client, link, input);
+                }
+                Some(DeferredEvent::Timer { generation }) => self.client_timer(client, generation),
+                Some(DeferredEvent::Wake { sleeper }) => self.wake_sleeper(client, sleeper),
+                Some(DeferredEvent::Op { op }) => self.submit_scripted_op(op),
                 None => break,
             }
             self.run_programs();

@@ -60,7 +60,7 @@ pub(super) struct Connection {
     /// Frames that are held until the connection can forward them.
     pub(super) held: VecDeque<ClientFrame>,
     /// Requests that await a response. Responses arrive in this order.
-    waiting: VecDeque<Waiting>,
+    pending: VecDeque<PendingFrame>,
 }
 
 /// The stage of an external connection's life cycle.
@@ -80,7 +80,7 @@ enum State {
 }
 
 /// A client frame that awaits its response.
-enum Waiting {
+enum PendingFrame {
     Request {
         /// The xid that the client chose.
         client_xid: Xid,

@@ -6,6 +6,7 @@ use zabsim_types::Time;
 /// The start and end times of all fault injections.
 #[derive(Debug, Default)]
 pub(crate) struct FaultPeriods {
+    /// The start and end of each injection. The end is `None` while the fault is active.
     spans: Vec<(Time, Option<Time>)>,
     /// The index in `spans` of each injected fault that is still active.
     open: Lookup<usize, usize>,

@@ -12,6 +12,7 @@ pub(super) struct HistorySize {
     bytes: u64,
     /// The numbers of history events and of timeline entries that `bytes` includes.
     counted: (usize, usize),
+    /// The time at which `bytes` reached the limit, or `None` if it is still below the limit.
     limit_reached_at: Option<Time>,
 }
 

@@ -171,6 +171,7 @@ pub(crate) struct Simulator {
     /// The connections that are expiring a session on a real server, each with its `Connect`
     /// request.
     session_closers: Lookup<u32, ConnectRequest>,
+    /// The state of the async test, or `None` if no test drives the run.
     test_driver: Option<TestDriver>,
     /// Whether events are recorded and checked.
     pub(crate) is_recorded: bool,

@@ -1,6 +1,6 @@
 //! Predicates that the step checks rely on. In a *quiet* ensemble, no server has a reason to leave
-//! its role or close a connection. In an *idle* one, a request without a response will never get
-//! one.
+//! its role or close a connection. In an *idle* ensemble, a request that is still pending will
+//! never get a response.
 
 use super::Simulator;
 use crate::environment::event_queue::Event;
@@ -26,7 +26,7 @@ impl Simulator {
     }
 
     /// Whether all servers serve, no fault is active, and the last disturbance is older than the
-    /// time that servers need to notice one (syncLimit plus a few ticks).
+    /// time that servers need to detect a failure (syncLimit plus a few ticks).
     pub(super) fn is_quiet(&self) -> bool {
         let ensemble = &self.plan.ensemble;
         let detection_us =

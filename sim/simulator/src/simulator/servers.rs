@@ -9,7 +9,9 @@ use super::backend::Crash;
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::environment::network::{Datagram, Item, LinkKind};
-use crate::environment::server_process::{PendingCrash, TIMERS, Waiting, stage_slot, timer_slot};
+use crate::environment::server_process::{
+    DeferredEvent, PendingCrash, TIMERS, stage_slot, timer_slot,
+};
 use crate::faults::sync_marks;
 use crate::plan::Unsynced;
 use crate::record::trace::{Entry, Place, ProcessEvent};
@@ -50,7 +52,7 @@ impl Simulator {
             return;
         }
         if process.paused > 0 {
-            process.inbox.push_back(Waiting::Input(input));
+            process.inbox.push_back(DeferredEvent::Input(input));
             return;
         }
         self.step_server(server, input);
@@ -60,7 +62,9 @@ impl Simulator {
     pub(super) fn server_timer(&mut self, server: usize, slot: u8, generation: u32) {
         let process = &mut self.servers[server];
         if process.paused > 0 {
-            process.inbox.push_back(Waiting::Timer { slot, generation });
+            process
+                .inbox
+                .push_back(DeferredEvent::Timer { slot, generation });
             return;
         }
         let event = |generation| Event::Timer {
@@ -513,8 +517,8 @@ impl Simulator {
         self.order_host(server, HostOrder::Resume);
         while self.servers[server].paused == 0 {
             match self.servers[server].inbox.pop_front() {
-                Some(Waiting::Input(input)) => self.server_input(server, input),
-                Some(Waiting::Timer { slot, generation }) => {
+                Some(DeferredEvent::Input(input)) => self.server_input(server, input),
+                Some(DeferredEvent::Timer { slot, generation }) => {
                     self.server_timer(server, slot, generation);
                 }
                 None => break,

@@ -147,19 +147,19 @@ fn explicit_operations_have_the_same_trace_bare_and_under_madsim() {
     assert_eq!(
         run_on_both_executors(&plan, 1, Vec::new).0,
         hash,
-        "the same seed again"
+        "the same seed should give the same trace hash"
     );
     assert_ne!(
         run_on_both_executors(&plan, 2, Vec::new).0,
         hash,
-        "another seed"
+        "a different seed should change the trace hash"
     );
     plan.ops.swap(3, 4);
     plan.ops[3].at = Trigger::At(Time(4 * 37_000 + 1));
     assert_ne!(
         run_on_both_executors(&plan, 1, Vec::new).0,
         hash,
-        "another script"
+        "a different script should change the trace hash"
     );
 }
 

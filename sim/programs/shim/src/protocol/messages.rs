@@ -326,7 +326,8 @@ pub enum Event {
         /// The file's path.
         path: Vec<u8>,
     },
-    /// The program changed a file in a shared directory. Reported once per path, if reads are.
+    /// The program changed a file in a shared directory. Reported once per path, and only if the
+    /// reporting of reads is enabled.
     WroteShared {
         /// The file's path.
         path: Vec<u8>,
@@ -353,7 +354,7 @@ pub enum Event {
         /// The file's native inode number, or 0 for `sync` and `syncfs`.
         file: u64,
     },
-    /// The [`Output::Synced`] with the same time is that of a directory.
+    /// The [`Output::Synced`] with the same time refers to a directory.
     DirectorySynced {
         /// The directory's native path at that time, without symbolic links.
         path: Vec<u8>,

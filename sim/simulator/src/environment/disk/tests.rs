@@ -96,7 +96,7 @@ fn read_bytes(disk: &mut Disk, file: FileName) -> Option<Payload> {
             data: DiskData::Bytes(bytes),
             ..
         } => bytes,
-        other => panic!("{other:?}"),
+        other => panic!("expected the bytes of a completed read, got {other:?}"),
     }
 }
 

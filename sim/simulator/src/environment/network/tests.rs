@@ -64,7 +64,7 @@ impl Fixture {
                         ));
                     }
                 }
-                other => panic!("{other:?}"),
+                other => panic!("expected a network event, got {other:?}"),
             }
         }
         self.now = Time(until);
@@ -132,9 +132,16 @@ fn a_partition_holds_traffic_without_breaking_connections() {
     fixture.net.block(0, 1);
     fixture.ping(link, 0, 3..5);
     fixture.ping(link, 1, 9..10);
-    assert_eq!(fixture.run(2 * SEC), ["1>0 ping 9"], "cut one way only");
+    assert_eq!(
+        fixture.run(2 * SEC),
+        ["1>0 ping 9"],
+        "the opposite direction should stay open"
+    );
     fixture.net.unblock(&mut fixture.queue, fixture.now, 0, 1);
-    assert!(fixture.run(3 * SEC).is_empty(), "cuts add up");
+    assert!(
+        fixture.run(3 * SEC).is_empty(),
+        "the path should stay blocked until every cut ends"
+    );
     fixture.net.unblock(&mut fixture.queue, fixture.now, 0, 1);
     assert_eq!(fixture.run(4 * SEC), pings(0, 1, 0..5));
 }
@@ -205,7 +212,11 @@ fn a_process_crash_notifies_peers_but_a_machine_crash_is_silent() {
     assert!(fixture.run(2 * SEC).is_empty());
     fixture.down.clear();
     fixture.ping(link, 0, 2..4);
-    assert_eq!(fixture.run(3 * SEC), ["1>0 Broken"], "one reset, no more");
+    assert_eq!(
+        fixture.run(3 * SEC),
+        ["1>0 Broken"],
+        "exactly one reset should arrive"
+    );
     let link = fixture.connect(0, 1);
     fixture.run(4 * SEC);
     fixture

@@ -29,7 +29,11 @@ fn targets_resolve_by_current_role() {
         Target::Follower(1),
         Target::Server(ServerId(3)),
     ]);
-    assert_eq!(resolve(&several, &view), [3, 1], "no duplicates");
+    assert_eq!(
+        resolve(&several, &view),
+        [3, 1],
+        "each server should appear once"
+    );
     view.leader = None;
     view.synchronizing.clear();
     assert_eq!(resolve(&Target::Leader, &view), [0_u8; 0]);
@@ -97,7 +101,10 @@ fn partition_groups_are_disjoint_and_rest_selects_the_others() {
             generated.iter().map(Vec::len).collect::<Vec<_>>(),
             [2, 1, 4]
         );
-        assert!(!generated[0].contains(&ServerId(1)), "no accidental bridge");
+        assert!(
+            !generated[0].contains(&ServerId(1)),
+            "the random group should not include s1, which another group names"
+        );
         let halves = split(&[vec![Target::Minority], vec![Target::Majority]]);
         assert!(halves[0].iter().all(|s| !halves[1].contains(s)));
         let bridge = split(&[

@@ -118,7 +118,7 @@ fn a_dependent_trigger_is_armed_when_its_predecessor_fires() {
         nemesis
             .observe(&received(9, "UPTODATE", 1, 3), &view)
             .is_empty(),
-        "too early"
+        "the fault should not fire this early"
     );
     assert_eq!(nemesis.observe(&received(11, "UPTODATE", 1, 3), &view), [1]);
     assert_eq!(

@@ -225,7 +225,7 @@ impl Network {
 
     /// Makes half-open connections respond with resets. This is needed because an application may
     /// have no timeout, and TCP's own timeout is longer than a run.
-    pub(crate) fn unmute(&mut self, now: Time) {
+    pub(crate) fn clear_blackholes(&mut self, now: Time) {
         for connection in self.connections.values_in_any_order() {
             connection
                 .ends

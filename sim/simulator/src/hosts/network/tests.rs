@@ -166,7 +166,7 @@ fn a_half_open_connection_is_silent_until_faults_end() {
     assert_eq!(pair.run(SECOND), "1:Reset");
     pair.send(b"x");
     assert_eq!(pair.run(60 * SECOND), "");
-    pair.network.unmute(pair.now);
+    pair.network.clear_blackholes(pair.now);
     assert_eq!(pair.run(SECOND), "0:Reset");
 }
 

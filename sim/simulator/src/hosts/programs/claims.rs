@@ -18,7 +18,9 @@ pub(crate) struct ClaimReader {
     rules: Vec<Rule>,
 }
 
+/// A compiled [`ClaimSpec`], with the resources that the program currently holds under it.
 struct Rule {
+    /// The rule's index in the program's claims.
     index: usize,
     what: Option<Arc<str>>,
     from: Regex,
@@ -34,8 +36,9 @@ struct Rule {
 }
 
 impl ClaimReader {
-    /// `overlapping` has the resources of all programs' counted, shared and polled claims. `None`
-    /// stands for a captured name, which can be any.
+    /// Compiles a program's claim rules. `overlapping` lists the resources of all programs'
+    /// counted, shared and polled claims. An entry is `None` if a pattern captures the resource's
+    /// name, so that entry can refer to any resource.
     pub(crate) fn new(
         specs: &[ClaimSpec],
         host: &HostOptions,

@@ -78,7 +78,7 @@ pub(crate) enum Phase {
     Exited,
 }
 
-/// One supervised copy of a program.
+/// One supervised copy of a program, like a unit in systemd.
 pub(crate) struct Unit {
     /// The program's index in `Programs::specs`.
     pub(crate) spec: usize,
@@ -90,18 +90,20 @@ pub(crate) struct Unit {
     pub(crate) is_set_up: bool,
     pub(crate) is_ready: bool,
     pub(crate) has_been_ready: bool,
-    /// Whether it is a job that other programs wait for, and so is ready once it succeeds.
+    /// Whether the copy is a job that other programs wait for. Such a job is ready once it
+    /// succeeds.
     pub(crate) is_awaited_job: bool,
-    /// The time by which it must be ready for the first time.
+    /// The time by which the copy must be ready for the first time.
     pub(crate) ready_by: Option<Time>,
     /// The delay between a start and the first instruction, in microseconds.
     pub(crate) stagger_us: u64,
-    /// The number of times that it has failed since all faults ended.
+    /// The number of times that the copy has failed since all faults ended.
     pub(crate) late_failures: u32,
     pub(crate) started_at: Time,
-    /// The time until which it must keep running to show that its last failure does not recur.
+    /// The time until which the copy must keep running to show that its last failure does not
+    /// recur.
     pub(crate) probation_until: Time,
-    /// Whether it is a service that has not been ready since the recovery period ended.
+    /// Whether the copy is a service that has not been ready since the recovery period ended.
     pub(crate) is_overdue: bool,
     /// The number of output lines so far, which is limited.
     pub(crate) lines: u32,
@@ -114,7 +116,9 @@ pub(crate) struct Unit {
     pub(crate) traffic: traffic::Traffic,
     /// The warnings that were already reported.
     pub(crate) warnings: BTreeSet<String>,
+    /// The pattern of the output line that signals readiness, or `None` if no line does.
     ready_line: Option<Regex>,
+    /// The delay before a restart, or `None` if the copy does not restart after it exits.
     restart_us: Option<u64>,
 }
 

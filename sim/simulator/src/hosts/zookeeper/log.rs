@@ -34,7 +34,7 @@ impl ObservedLog {
 
     /// Adds the transactions in a new leader's log files as proposals. Packets may never reveal
     /// them, because the leader can transfer them in a snapshot.
-    pub(crate) fn recall(&mut self, logged: Vec<CommittedTxn>) {
+    pub(crate) fn add_logged_proposals(&mut self, logged: Vec<CommittedTxn>) {
         for txn in logged.into_iter().filter(|txn| txn.zxid > self.last) {
             self.proposed.entry(txn.zxid).or_insert(txn);
         }
@@ -169,7 +169,7 @@ mod tests {
             zxid: at(1, counter),
             ..first.clone()
         });
-        log.recall(logged.collect());
+        log.add_logged_proposals(logged.collect());
         let committed = log.establish(2, at(1, 2));
         let zxids: Vec<Zxid> = committed.iter().map(|txn| txn.zxid).collect();
         assert_eq!(zxids, [at(1, 2)]);

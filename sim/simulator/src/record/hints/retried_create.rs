@@ -103,9 +103,9 @@ fn group_identical_creates<'a, 'b>(activity: &'b Activity<'a>) -> Vec<Vec<Create
     groups.into_values().collect()
 }
 
-/// Whether the ephemeral node of `first` still existed at the retry, and its session neither found
-/// it before the retry nor deleted it later. The node of an earlier session is not an orphan,
-/// because it expires.
+/// Whether the ephemeral node that `first` created is an orphan. An orphan still existed at the
+/// retry, and its session neither found the node before the retry nor deleted it later. The node of
+/// an earlier session is not an orphan, because it expires.
 fn is_orphan(
     activity: &Activity<'_>,
     first: &Create<'_, '_>,

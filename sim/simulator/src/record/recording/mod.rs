@@ -48,7 +48,7 @@ impl RecorderLinks<'_> {
     }
 }
 
-/// The lower bound of the limit on recorded network cuts, however few steps are kept.
+/// A recording has room for at least this many network cuts, even if it keeps fewer steps.
 const CUTS_KEPT_MIN: usize = 100_000;
 
 /// Returns the lane of a network node.

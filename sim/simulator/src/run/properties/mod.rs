@@ -1,5 +1,10 @@
-//! Checks the application properties of a finished run, and adds them to its report. It uses only
-//! recorded inputs, so it gives the same result for a run that is replayed without its programs.
+//! Checks the application properties of a finished run, and adds the results to the run's report.
+//!
+//! A *property* is a requirement that a scenario or a test places on its programs. Each property
+//! appears in the report as one named *check*. A *check command* is one kind of property: a program
+//! with `kind = "check"`, which runs at the end to verify the final state.
+//!
+//! This module reads only recorded data, so a replay without the programs gives the same results.
 
 mod observe;
 
@@ -14,74 +19,81 @@ use zabsim_types::timeline::TimelineEvent;
 
 /// A property that a scenario or a test declares.
 enum Property<'a> {
-    /// A program's name, and one of its expectations.
+    /// A requirement on a program's output or on ZooKeeper's tree, as (program name, requirement).
     Expectation(&'a str, &'a Expectation),
-    /// A model, and the programs whose histories are merged for it.
+    /// The operations that programs logged must satisfy a consistency model. The fields are the
+    /// model and the names of the programs. Their operations are merged into one history.
     History(&'a HistorySpec, Vec<&'a str>),
-    /// The name of a program of the kind `check`.
+    /// The check command with this program name must succeed.
     CheckCommand(&'a str),
+    /// The concurrent holders of a claimed resource must stay within the allowed number and modes.
     Holders,
+    /// The fencing tokens of a claimed resource must increase from one holder to the next.
     FencingTokens,
 }
 
-/// Lists the properties that the programs declare, each with the unique name of its check.
+/// Lists the properties that the programs declare, as (check name, property). `hosts[i]` holds the
+/// options of `programs[i]`. A repeated name gets the suffix `:2`, `:3` and so on.
 fn declared_properties<'a>(
     programs: &'a [ProgramSpec],
     hosts: &'a [HostOptions],
 ) -> Vec<(String, Property<'a>)> {
-    let mut all = Vec::new();
+    let mut properties = Vec::new();
     let mut histories: Vec<(&HistorySpec, Vec<&str>)> = Vec::new();
     for (ProgramSpec { name, .. }, host) in programs.iter().zip(hosts) {
         for expectation in &host.expectations {
-            all.push((
+            properties.push((
                 format!("{}:{name}", expectation.kind()),
                 Property::Expectation(name, expectation),
             ));
         }
         if host.kind == Some(ProgramKind::Check) {
-            all.push((format!("check:{name}"), Property::CheckCommand(name)));
+            properties.push((format!("check:{name}"), Property::CheckCommand(name)));
         }
         if let Some(spec) = &host.history {
-            match histories.iter_mut().find(|(known, _)| *known == spec) {
-                Some((_, writers)) => writers.push(name),
+            match histories.iter_mut().find(|(existing, _)| *existing == spec) {
+                Some((_, program_names)) => program_names.push(name),
                 None => histories.push((spec, vec![name])),
             }
         }
     }
-    for (spec, writers) in histories {
-        all.push((
+    for (spec, program_names) in histories {
+        properties.push((
             format!("history:{}", spec.model),
-            Property::History(spec, writers),
+            Property::History(spec, program_names),
         ));
     }
     let claims = || hosts.iter().flat_map(|host| &host.claims);
     if claims().any(|claim| claim.allows_overlap()) {
-        all.push(("holders".into(), Property::Holders));
+        properties.push(("holders".into(), Property::Holders));
     }
     if claims().any(|claim| claim.fencing) {
-        all.push(("fencing-tokens".into(), Property::FencingTokens));
+        properties.push(("fencing-tokens".into(), Property::FencingTokens));
     }
-    let mut uses: BTreeMap<String, u32> = BTreeMap::new();
-    for (name, _) in &mut all {
-        let number = uses.entry(name.clone()).or_default();
+    let mut name_counts: BTreeMap<String, u32> = BTreeMap::new();
+    for (name, _) in &mut properties {
+        let number = name_counts.entry(name.clone()).or_default();
         *number += 1;
         if *number > 1 {
             *name += &format!(":{number}");
         }
     }
-    all
+    properties
 }
 
-/// The check of a declared property. If it examines nothing in any run, the test is ineffective.
+/// Identifies a declared property's check in run reports. Callers use it to detect a property that
+/// passed every run only because there was no data to examine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PropertyCheck {
     name: String,
+    /// The likely cause or fix, which is shown if the check examined nothing.
     hint: &'static str,
 }
 
 impl PropertyCheck {
-    /// Lists the checks of the properties that `programs` declare. It omits `never_prints`, because
-    /// a silent program satisfies that.
+    /// Lists the checks of the properties that `programs` declare. The list omits `never_prints`
+    /// expectations, because a program that prints nothing correctly leaves them with no lines to
+    /// examine.
     pub fn all(programs: &[ProgramSpec]) -> Vec<PropertyCheck> {
         let hosts: Vec<_> = programs.iter().map(ProgramSpec::host).collect();
         let hint = |property| match property {
@@ -95,27 +107,30 @@ impl PropertyCheck {
             }
             _ => "compare its patterns with the program's output",
         };
-        let all = declared_properties(programs, &hosts)
-            .into_iter()
-            .filter(|(_, property)| {
-                !matches!(
-                    property,
-                    Property::Expectation(_, Expectation::NeverPrints(_))
-                )
-            });
-        all.map(|(name, property)| PropertyCheck {
-            name,
-            hint: hint(property),
-        })
-        .collect()
+        let properties =
+            declared_properties(programs, &hosts)
+                .into_iter()
+                .filter(|(_, property)| {
+                    !matches!(
+                        property,
+                        Property::Expectation(_, Expectation::NeverPrints(_))
+                    )
+                });
+        properties
+            .map(|(name, property)| PropertyCheck {
+                name,
+                hint: hint(property),
+            })
+            .collect()
     }
 
-    /// Returns the name under which it appears in a report's checks.
+    /// Returns the name of this check in [`RunReport::checks`].
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether the check examined nothing in the reported run.
+    /// Whether this check is missing from `report`, or examined no items (such as output lines or
+    /// operations) in that run.
     pub fn is_idle(&self, report: &RunReport) -> bool {
         !report
             .checks
@@ -129,7 +144,8 @@ impl PropertyCheck {
     }
 }
 
-/// Checks the assertions and the declared properties of `programs`. Call it once for each run.
+/// Checks the declared properties of `programs`, and the assertions that they reported through an
+/// Antithesis SDK. Appends the results to `outcome.report`, so call it only once for each run.
 ///
 /// # Panics
 /// Panics if [`validate_programs`](crate::validate_programs) fails for `programs`.
@@ -150,9 +166,9 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
         Property::Expectation(program, expectation) => {
             expectations::check(&run, program, expectation, regex)
         }
-        Property::History(spec, writers) => Model::new(spec)
-            .expect("the model was validated")
-            .check(&run, &writers),
+        Property::History(spec, program_names) => Model::new(spec)
+            .expect("validate_programs should have rejected an invalid model")
+            .check(&run, &program_names),
         Property::Holders => claims.check_holders(&outcome.options.unaware),
         Property::FencingTokens => claims.check_tokens(&outcome.options.unaware),
         Property::CheckCommand(program) => {
@@ -193,8 +209,9 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     mark_failed_command(&mut outcome.report);
 }
 
-/// Marks the check of a failed check command as failed. The violation itself is reported as a
-/// program failure, so that it includes the command's last output.
+/// If the run failed because a check command failed, marks that command's entry in `report.checks`
+/// as failed. The run's violation remains an ordinary program failure, because that kind of
+/// violation includes the command's last output.
 fn mark_failed_command(report: &mut RunReport) {
     if let Some(program) = report
         .cause()
@@ -208,8 +225,11 @@ fn mark_failed_command(report: &mut RunReport) {
     }
 }
 
-/// Adds each result to the report's checks. The earliest failure becomes the run's violation,
-/// unless an existing violation takes precedence.
+/// Adds `results`, given as (check name, evaluation), to the report's checks.
+///
+/// A report has only one violation. The candidate is the earliest failure with the verdict `Fail`,
+/// or else the earliest failure with any verdict. The candidate becomes the run's violation unless
+/// the report already has a violation that takes precedence.
 fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
     report.checks.extend(results.iter().map(|(name, result)| {
         CheckReport {
@@ -228,22 +248,29 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
         .clone()
         .min_by_key(|(_, failure)| (failure.verdict != Verdict::Fail, failure.at));
     let Some((name, first)) = first else { return };
-    let takes_precedence = match (&report.violation, first.verdict) {
+    let becomes_violation = match (&report.violation, first.verdict) {
         (None, _) => true,
-        // The programs were stopped before they could meet their expectations.
-        (Some(known), _) if known.check == zabsim_types::run::LIMITATION => false,
-        // A program often exits because of the violation that it has just reported.
-        (Some(known), Verdict::Fail) if known.check == "program" => first.at.as_ms() <= known.at_ms,
+        // Keep a limitation of zabsim, because it stopped the programs before they could meet their
+        // expectations.
+        (Some(existing), _) if existing.check == zabsim_types::run::LIMITATION => false,
+        // A program often exits because of the violation that it has just reported. A property
+        // failure therefore replaces a program failure, unless the program failed first.
+        (Some(existing), Verdict::Fail) if existing.check == "program" => {
+            first.at.as_ms() <= existing.at_ms
+        }
         (Some(_), verdict) => verdict == Verdict::Fail && report.verdict == Verdict::Undecided,
     };
-    if takes_precedence {
-        let mut found = first.diagnosis.clone();
-        let others = failures.map(|(other, failure)| match failure.diagnosis.cause.clone() {
-            cause if other == name => cause,
-            cause => cause.with("check", other),
-        });
-        found.cause = found.cause.together_with(others);
-        report.blame_with(name, first.at, found, first.verdict);
+    if becomes_violation {
+        let mut diagnosis = first.diagnosis.clone();
+        let all_causes =
+            failures.map(
+                |(check_name, failure)| match failure.diagnosis.cause.clone() {
+                    cause if check_name == name => cause,
+                    cause => cause.with("check", check_name),
+                },
+            );
+        diagnosis.cause = diagnosis.cause.together_with(all_causes);
+        report.blame_with(name, first.at, diagnosis, first.verdict);
         report.as_expected = false;
     }
 }

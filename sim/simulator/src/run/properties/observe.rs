@@ -14,7 +14,7 @@ use zabsim_properties::{Instance, Observed};
 use zabsim_types::run::Verdict;
 use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
 
-/// The changes of claims, each with its time and the index of its copy.
+/// The changes of claims, each with its time and the index of the program copy that reported it.
 type ClaimEvents = Vec<(Time, usize, ClaimChange)>;
 
 /// Collects the observations of a run. It copies the output lines only if `needs_output` is set.

@@ -8,7 +8,7 @@
 //! Requests get new xids that increase across connections. Client libraries restart at 1 on each
 //! connection, so the log could not otherwise distinguish the requests of a session.
 
-use super::{Connection, State, Waiting};
+use super::{Connection, PendingFrame, State};
 use crate::environment::client_process::ExternalClient;
 use crate::environment::external::{ConnectionId, ExternalOutput};
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
@@ -60,7 +60,7 @@ impl Simulator {
             client,
             state: State::Opening,
             held: VecDeque::new(),
-            waiting: VecDeque::new(),
+            pending: VecDeque::new(),
         };
         external.connections.insert(id, connection);
     }
@@ -163,7 +163,7 @@ impl Simulator {
     fn pass_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
         let connection = &self.external_mut().connections[&id];
         let (client, is_attached) = (connection.client, connection.state == State::Attached);
-        let (waiting, frame) = match frame {
+        let (pending, frame) = match frame {
             ClientFrame::Request { xid, op } if is_attached => {
                 self.submit_external(client, xid, op)
             }
@@ -171,17 +171,17 @@ impl Simulator {
             // handle it.
             ClientFrame::Request { xid, op } => {
                 let (client_xid, server_xid, closes) = (xid, xid, false);
-                let waiting = Waiting::Request {
+                let pending = PendingFrame::Request {
                     client_xid,
                     server_xid,
                     call: None,
                     closes,
                 };
-                (waiting, ClientFrame::Request { xid, op })
+                (pending, ClientFrame::Request { xid, op })
             }
-            ClientFrame::Ping => (Waiting::Ping, frame),
+            ClientFrame::Ping => (PendingFrame::Ping, frame),
             ClientFrame::SetWatches { relative, .. } if !is_attached => {
-                (Waiting::SetWatches { relative }, frame)
+                (PendingFrame::SetWatches { relative }, frame)
             }
             ClientFrame::SetWatches {
                 relative,
@@ -201,13 +201,13 @@ impl Simulator {
                 };
                 let change = SessionChange::WatchesNamed(Box::new(named));
                 self.record_history(client, HistoryKind::Session { change });
-                (Waiting::SetWatches { relative }, frame)
+                (PendingFrame::SetWatches { relative }, frame)
             }
             ClientFrame::Connect(_) => unreachable!("the handshake is handled separately"),
         };
         let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
-        connection.waiting.push_back(waiting);
+        connection.pending.push_back(pending);
         self.send_external(id, frame);
     }
 
@@ -217,7 +217,7 @@ impl Simulator {
         client: usize,
         client_xid: Xid,
         op: Op,
-    ) -> (Waiting, ClientFrame) {
+    ) -> (PendingFrame, ClientFrame) {
         let process = &mut self.clients[client];
         let external = process.external.as_mut().expect("the client is external");
         external.requests += 1;
@@ -232,14 +232,14 @@ impl Simulator {
         let Input::Submit { op, .. } = submit else {
             unreachable!("the input is a submit");
         };
-        let waiting = Waiting::Request {
+        let pending = PendingFrame::Request {
             client_xid,
             server_xid,
             call: Some(call),
             closes: matches!(op, Op::CloseSession),
         };
         (
-            waiting,
+            pending,
             ClientFrame::Request {
                 xid: server_xid,
                 op,
@@ -315,7 +315,7 @@ impl Simulator {
                     .push(ExternalOutput::Frame(id, frame));
                 self.pass_held_frames(id);
             }
-            item => unreachable!("{item:?} at a client"),
+            item => unreachable!("a client should never receive {item:?}"),
         }
     }
 
@@ -361,10 +361,10 @@ impl Simulator {
         let connection = connection.expect("the connection is open");
         let client = connection.client;
         let mut lost = Vec::new();
-        for waiting in &mut connection.waiting {
-            if let Waiting::Request {
+        for pending in &mut connection.pending {
+            if let PendingFrame::Request {
                 server_xid, call, ..
-            } = waiting
+            } = pending
             {
                 lost.extend(call.take().map(|call| (*server_xid, call)));
             }
@@ -416,7 +416,7 @@ impl Simulator {
                 ServerFrame::Event { zxid, event }
             }
             ServerFrame::WatchesSet { zxid } => {
-                if let Some(Waiting::SetWatches { relative }) = self.next_waiting(id)
+                if let Some(PendingFrame::SetWatches { relative }) = self.pop_pending_frame(id)
                     && is_attached
                 {
                     let change = SessionChange::WatchesSet {
@@ -429,16 +429,16 @@ impl Simulator {
                 frame
             }
             ServerFrame::Pong { .. } => {
-                self.next_waiting(id);
+                self.pop_pending_frame(id);
                 frame
             }
             ServerFrame::Connected(_) | ServerFrame::Event { .. } => frame,
         }
     }
 
-    fn next_waiting(&mut self, id: ConnectionId) -> Option<Waiting> {
+    fn pop_pending_frame(&mut self, id: ConnectionId) -> Option<PendingFrame> {
         let connection = self.external_mut().connections.get_mut(&id)?;
-        connection.waiting.pop_front()
+        connection.pending.pop_front()
     }
 
     /// Records a response in the history and returns it with the client's own xid. `conn` numbers
@@ -452,15 +452,15 @@ impl Simulator {
         let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         let client = connection.client;
-        // This is the first waiting request, unless a server bug reorders responses.
-        let is_match = |waiting: &Waiting| matches!(waiting, Waiting::Request { server_xid, .. } if *server_xid == xid);
-        let at = connection.waiting.iter().position(is_match);
-        let Some(Waiting::Request {
+        // This is the first pending request, unless a server bug reorders responses.
+        let is_match = |pending: &PendingFrame| matches!(pending, PendingFrame::Request { server_xid, .. } if *server_xid == xid);
+        let at = connection.pending.iter().position(is_match);
+        let Some(PendingFrame::Request {
             client_xid,
             server_xid,
             call,
             closes,
-        }) = at.and_then(|at| connection.waiting.remove(at))
+        }) = at.and_then(|at| connection.pending.remove(at))
         else {
             panic!("a server replied to unknown request {}", xid.0);
         };

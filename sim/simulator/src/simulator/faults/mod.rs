@@ -35,6 +35,7 @@ pub(crate) struct ActiveFault {
     /// The fault's index in the plan.
     fault: usize,
     undo: Vec<Undo>,
+    /// The state of the flapping links, or `None` if this injection has none.
     flap: Option<Flap>,
     /// The clients whose paths this injection affects.
     disrupted: Vec<usize>,

@@ -375,6 +375,6 @@ impl Simulator {
 
     /// Ends the effects of faults that have no duration of their own.
     pub(super) fn heal_hosts(&mut self) {
-        self.change_network(Network::unmute);
+        self.change_network(Network::clear_blackholes);
     }
 }

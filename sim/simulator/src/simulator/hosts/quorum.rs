@@ -101,7 +101,9 @@ impl Simulator {
             });
         }
         if history > committed {
-            observer.log.recall(files.rest().unwrap_or_default());
+            observer
+                .log
+                .add_logged_proposals(files.rest().unwrap_or_default());
         }
         for txn in observer.log.establish(epoch.0, history) {
             self.append_committed(server, txn);

@@ -19,7 +19,7 @@ const PROBATION_US_MIN: u64 = 1_000_000;
 const PROBATION_US_MAX: u64 = 120_000_000;
 
 impl Simulator {
-    /// Starts the programs that no longer wait for another one.
+    /// Starts the programs that no longer wait for another program.
     pub(crate) fn start_unblocked_programs(&mut self) {
         let now = self.now;
         for (number, host) in self.program_hosts().enumerate() {
@@ -51,8 +51,8 @@ impl Simulator {
         (end > self.now && self.has_live_programs()).then_some(end)
     }
 
-    /// Marks the services that are not ready as overdue. Returns the time by which those that are
-    /// restarting must be ready.
+    /// Marks the services that are not ready as overdue. Returns the time by which the restarting
+    /// services must be ready.
     pub(crate) fn await_services(&mut self) -> Time {
         let now = self.now;
         let mut deadline = now;

@@ -1,7 +1,8 @@
 //! Creates a host.
 //!
 //! The simulator runs the shim itself as the first executable. The shim discards whatever it
-//! inherited from the machine, creates the kernel, and executes the command like any later one.
+//! inherited from the machine, creates the kernel, and starts the command through the regular
+//! `execve` handler.
 
 use crate::preload::calls::process::credentials::Credentials;
 use crate::preload::kernel::link;

@@ -27,9 +27,9 @@ pub enum Wait {
     Futex(Location, u32),
     /// Any of these files, each with a mask of poll events.
     Files(Vec<(FileId, u32)>),
-    /// Only its deadline or a signal.
+    /// A sleep, which ends at the thread's deadline or when a signal arrives.
     Sleep,
-    /// Only its deadline.
+    /// Disk latency, which ends at the thread's deadline. Signals do not interrupt it.
     Disk,
     /// A state change of a child process.
     Child,
@@ -56,6 +56,7 @@ pub struct Thread {
     pub native_id: i32,
     pub name: Vec<u8>,
     pub wait: Wait,
+    /// When the current wait times out, or `None` if it has no timeout.
     pub deadline: Option<Deadline>,
     pub woken: Woken,
     /// Orders futex waiters by arrival.
@@ -119,9 +120,11 @@ pub struct Attributes {
 #[derive(Default)]
 pub struct Process {
     pub native_id: i32,
-    /// 0 for the first process and for orphans, which are reaped automatically.
+    /// The parent's process ID. It is 0 for the first process and for orphans, which are reaped
+    /// automatically.
     pub parent: Pid,
-    /// The process that owns the address space. It differs from this one after `vfork`.
+    /// The process that owns the address space. After `vfork`, a child uses its parent's address
+    /// space.
     pub address_space: Pid,
     pub attributes: Attributes,
     pub image: Image,

@@ -44,8 +44,9 @@ pub struct Scheduler {
     pub frozen: bool,
     /// How often the CPU time limit has forced a preemption.
     pub forced_preemptions: u32,
-    /// The number of calls and the virtual time since all threads were last blocked.
+    /// The number of system calls since all threads were last blocked.
     busy_calls: u32,
+    /// The virtual time since all threads were last blocked, in nanoseconds.
     busy_time: u64,
 }
 

@@ -9,13 +9,14 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::preload::sys::user::Buffers;
 
-/// The most replaced data that one truncation reports at a time.
+/// The maximum number of removed bytes in one report of a truncation.
 const CHUNK: usize = 4 << 20;
 
 #[derive(Default)]
 pub struct Disk {
-    /// Ranges of additional latency, in nanoseconds.
+    /// The minimum and maximum additional latency of an fsync, in nanoseconds.
     pub sync_delay: (u64, u64),
+    /// The minimum and maximum additional latency of a write, in nanoseconds.
     pub write_delay: (u64, u64),
     pub next_sync_fails: bool,
     pub is_full: bool,

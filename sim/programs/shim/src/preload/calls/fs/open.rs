@@ -15,7 +15,8 @@ const EMULATED_FLAGS: usize = O_SYNC | O_DIRECT | O_NOATIME | O_TRUNC | FASYNC;
 pub struct NativeFile {
     pub identity: Identity,
     pub listing: Listing,
-    /// The metadata of a generated file, which an unrelated native file backs.
+    /// The metadata to report for a generated file, because the metadata of its native backing file
+    /// is unrelated. `None` for other files.
     pub generated_stat: Option<Box<Stat>>,
 }
 

@@ -229,7 +229,7 @@ impl Task {
         }
     }
 
-    /// Returns a path to an open file, even if that has been removed.
+    /// Returns a path to an open file, even if the file has been removed.
     pub fn descriptor_path(self, fd: i32) -> SysResult<Path> {
         let id = self.file_id(fd)?;
         let (visible, area, node) = match &self.files[&id].kind {

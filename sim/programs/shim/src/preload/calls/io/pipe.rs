@@ -23,8 +23,9 @@ pub struct Pipe {
     pub edges: Edges,
     /// The file system entry of a named pipe.
     node: Option<InodeKey>,
-    /// The numbers of readers and writers that are open now, and that were ever opened.
+    /// The numbers of readers and writers that are open now.
     open: [u32; 2],
+    /// The numbers of readers and writers that were ever opened.
     opened: [u64; 2],
 }
 

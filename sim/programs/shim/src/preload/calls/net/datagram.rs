@@ -62,7 +62,8 @@ impl Task {
         let is_peer = self.socket(id)?.peer == Peer::Local(receiver);
         let receiver = self.socket(receiver).or(Err(ECONNREFUSED))?;
         if receiver.used_space() >= limit {
-            // Readiness reflects only the peer's queue, so a sender cannot wait for another one.
+            // Readiness reflects only the peer's queue, so a sender cannot wait for room in any
+            // other socket's queue.
             return Err(if is_peer { EAGAIN } else { ENOBUFS });
         }
         receiver.enqueue(Packet {

@@ -60,7 +60,8 @@ pub struct Socket {
     /// `SOCK_STREAM`, `SOCK_DGRAM` or `SOCK_SEQPACKET`.
     pub kind: usize,
     pub state: State,
-    /// Whether a `connect` has returned `EINPROGRESS`, and no later one has reported the outcome.
+    /// Whether a `connect` has returned `EINPROGRESS`, and no later `connect` has reported the
+    /// outcome.
     pub connect_pending: bool,
     pub local: Address,
     pub remote: Address,
@@ -69,8 +70,9 @@ pub struct Socket {
     pub peer: Peer,
     pub identity: Identity,
     pub peer_identity: Identity,
-    /// The connections that wait for `accept`, and the limit for those from other hosts.
+    /// The connections that wait for `accept`.
     pub unaccepted: VecDeque<FileId>,
+    /// The limit on `unaccepted`. It applies only to connections from other hosts.
     pub backlog: usize,
     pub queue: VecDeque<Packet>,
     pub queued_bytes: usize,

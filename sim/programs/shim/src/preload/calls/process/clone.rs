@@ -1,7 +1,8 @@
 //! Creates threads and processes.
 //!
-//! The native `clone` must run on the program's stack, so the shim first returns into the gate.
-//! Parent and child then trap again to finish the call.
+//! The native `clone` must run on the program's stack, so the shim first returns into the gate (the
+//! code in `sys/arch.rs` whose system calls are not intercepted). Parent and child then trap again
+//! to finish the call.
 
 use crate::preload::kernel::process::{Process, Thread};
 use crate::preload::kernel::scheduler::Parking;
