@@ -259,7 +259,7 @@ mod tests {
         let mut summary = summary();
         summary.failures.clear();
         assert!(render_campaign(&summary).ends_with("\nNo failures.\n"));
-        let junit = junit(&summary).expect("serializable");
+        let junit = junit(&summary).expect("the report serializes");
         assert!(junit.contains("failures=\"0\""), "{junit}");
     }
 }

@@ -403,7 +403,7 @@ mod tests {
 
     #[test]
     fn a_message_is_an_arrow_between_two_steps() {
-        let trace = chrome_trace(&handshake()).expect("serializable");
+        let trace = chrome_trace(&handshake()).expect("the report serializes");
         let trace: serde_json::Value =
             serde_json::from_str(&trace).expect("the trace is valid JSON");
         let events = trace["traceEvents"]

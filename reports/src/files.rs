@@ -178,10 +178,10 @@ struct StagedFiles {
 struct StagedFile {
     path: PathBuf,
     /// The temporary path that is written first.
-    part: PathBuf,
+    temporary: PathBuf,
     /// The backup path of the file that is replaced.
-    earlier: PathBuf,
-    /// Whether `part` has been renamed to `path`.
+    backup: PathBuf,
+    /// Whether `temporary` has been renamed to `path`.
     in_place: bool,
     backed_up: bool,
 }
@@ -190,8 +190,8 @@ impl StagedFile {
     fn new(dir: &Path, name: &str) -> StagedFile {
         StagedFile {
             path: dir.join(name),
-            part: dir.join(format!(".{name}.part")),
-            earlier: dir.join(format!(".{name}.earlier")),
+            temporary: dir.join(format!(".{name}.part")),
+            backup: dir.join(format!(".{name}.earlier")),
             in_place: false,
             backed_up: false,
         }
@@ -207,7 +207,7 @@ impl StagedFile {
     /// Moves an existing regular file to its backup path. Anything else there is left untouched.
     fn back_up(&mut self) -> Result<(), SaveError> {
         if self.path.is_file() {
-            fs::rename(&self.path, &self.earlier).map_err(|source| self.error(source))?;
+            fs::rename(&self.path, &self.backup).map_err(|source| self.error(source))?;
             self.backed_up = true;
         }
         Ok(())
@@ -215,7 +215,7 @@ impl StagedFile {
 
     fn put_in_place(&mut self) -> Result<(), SaveError> {
         self.back_up()?;
-        fs::rename(&self.part, &self.path).map_err(|source| self.error(source))?;
+        fs::rename(&self.temporary, &self.path).map_err(|source| self.error(source))?;
         self.in_place = true;
         Ok(())
     }
@@ -225,11 +225,11 @@ impl StagedFile {
         let written = if self.in_place {
             &self.path
         } else {
-            &self.part
+            &self.temporary
         };
         let _ = fs::remove_file(written);
         if self.backed_up {
-            let _ = fs::rename(&self.earlier, &self.path);
+            let _ = fs::rename(&self.backup, &self.path);
         }
     }
 }
@@ -242,8 +242,8 @@ impl StagedFiles {
 
     fn remove_backups(&self) {
         let all = self.files.iter().chain(&self.outdated);
-        for part in all.filter(|part| part.backed_up) {
-            let _ = fs::remove_file(&part.earlier);
+        for staged_file in all.filter(|staged_file| staged_file.backed_up) {
+            let _ = fs::remove_file(&staged_file.backup);
         }
     }
 
@@ -302,10 +302,10 @@ fn stage_file(
     staged: &mut StagedFiles,
     fill: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), SaveError> {
-    let part = StagedFile::new(dir, name);
-    let file = File::create(&part.part).map_err(|source| part.error(source))?;
-    let path = part.path.clone();
-    staged.files.push(part);
+    let staged_file = StagedFile::new(dir, name);
+    let file = File::create(&staged_file.temporary).map_err(|source| staged_file.error(source))?;
+    let path = staged_file.path.clone();
+    staged.files.push(staged_file);
     let mut out = BufWriter::new(file);
     fill(&mut out)
         .and_then(|()| out.into_inner().map_err(|e| e.into_error()))
@@ -340,11 +340,13 @@ mod tests {
 
     #[test]
     fn an_oversized_run_is_not_saved() {
-        let temp = tempfile::tempdir().expect("a directory");
+        let temp = tempfile::tempdir().expect("a temporary directory");
         let dir = temp.path().join("out");
         let report = report();
         save_bounded(&dir, &saved(&report), &[], RUN_BYTES_MAX).expect("below the limit");
-        let bytes = fs::metadata(dir.join("run.json")).expect("run.json").len();
+        let bytes = fs::metadata(dir.join("run.json"))
+            .expect("run.json was saved")
+            .len();
         fs::remove_dir_all(&dir).expect("a removable directory");
 
         let error = save_bounded(&dir, &saved(&report), &[], bytes - 1)

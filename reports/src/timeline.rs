@@ -72,11 +72,12 @@ pub(crate) struct BriefLine {
 struct Item<'a> {
     entry: &'a TimelineEntry,
     event: TimelineEvent,
-    /// Its importance, from 0 (highest) to [`RANK_MAX`]. `None` if it is never shown or counted.
+    /// The entry's importance, from 0 (highest) to [`RANK_MAX`]. `None` if the entry is never shown
+    /// or counted.
     rank: Option<u8>,
-    /// Text that replaces the event's own.
+    /// The text to display. `None` uses the event's default text.
     text: Option<String>,
-    /// Whether it is one of several new sessions that follow the same expiry.
+    /// Whether the entry reports one of several new sessions that follow the same expiry.
     is_reconnect: bool,
 }
 

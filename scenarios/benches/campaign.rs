@@ -36,7 +36,7 @@ fn main() {
 
 /// Runs a campaign with `jobs` workers. Returns its runs per second and its peak memory in KiB.
 fn measure_campaign(jobs: usize) -> (f64, u64) {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let out = temp_dir.path().join("campaign");
     let jobs = jobs.to_string();
     let mut child = Command::new(PROGRAM)

@@ -11,7 +11,7 @@ use std::process::Command;
 use std::{env, fs};
 
 fn main() {
-    let root = env::var("CARGO_MANIFEST_DIR").expect("cargo sets it");
+    let root = env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR");
     let root = Path::new(&root);
     let commit = match root.join(PACKAGE_MARKER).exists() {
         true => package_source(root),
@@ -109,7 +109,7 @@ fn collect_sources(path: &Path, files: &mut Vec<PathBuf>) {
         }
         let entries = fs::read_dir(path).expect("the source is readable");
         for entry in entries {
-            collect_sources(&entry.expect("readable").path(), files);
+            collect_sources(&entry.expect("the directory is readable").path(), files);
         }
     } else if path
         .extension()

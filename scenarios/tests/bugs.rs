@@ -32,13 +32,13 @@ fn assert_rejected(dir: &Path, arguments: &str, reason: &str) {
 }
 
 fn temp_dir() -> (tempfile::TempDir, PathBuf) {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().to_path_buf();
     (dir, path)
 }
 
 fn read_results(file: &Path) -> Vec<serde_json::Value> {
-    let text = fs::read_to_string(file).expect("results");
+    let text = fs::read_to_string(file).expect("the results file is readable");
     serde_json::from_str(&text).expect("a list")
 }
 
@@ -70,7 +70,7 @@ fn a_hunt_is_independent_of_the_number_of_workers() {
         (&one[0]["caught"], &one[0]["seeds"]),
         (&true.into(), &45.into())
     );
-    let catches = one[0]["catches"].as_array().expect("catches");
+    let catches = one[0]["catches"].as_array().expect("`catches` is an array");
     assert_eq!(catches.len(), 5);
     assert_eq!(catches[4]["after"], one[0]["seeds_median"]);
     // `--resume` skips measured bugs, and a new hunt keeps the other entries.
@@ -93,7 +93,7 @@ fn a_bug_that_is_no_longer_detected_is_an_error() {
     let (_guard, dir) = temp_dir();
     fs::write(dir.join("found.json"), "[]").expect("the file is writable");
     assert_exit(&dir, 0, "hunt fear#18 --seeds 9 --out found.json");
-    let text = fs::read_to_string(dir.join("found.json")).expect("results");
+    let text = fs::read_to_string(dir.join("found.json")).expect("the results file is readable");
     // Relabel the entry as a bug that nine seeds do not detect.
     let text = text
         .replace("fear#18", "kazoo#730")

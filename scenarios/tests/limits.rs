@@ -19,7 +19,7 @@ struct Shell {
 
 impl Shell {
     fn with(scenario: &str) -> Shell {
-        let dir = tempfile::tempdir().expect("a directory");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         fs::write(dir.path().join("s.toml"), format!("name = 'x'\n{scenario}")).expect("a file");
         Shell {
             dir,
@@ -41,7 +41,7 @@ impl Shell {
 
     fn report(&self) -> Value {
         let text = fs::read(self.dir.path().join("saved/run.json")).expect("a saved run");
-        serde_json::from_slice(&text).expect("JSON")
+        serde_json::from_slice(&text).expect("the text is valid JSON")
     }
 }
 
@@ -205,7 +205,7 @@ fn a_partial_report_is_labeled_and_includes_the_violation() {
 fn a_window_is_a_slice_of_the_full_recording() {
     let text = "name = 'x'\nduration = '8s'\nworkload = [{ kind = 'lock' }]\n\
                 fault = [{ at = '2s', do = { pause = 'leader' }, for = '4s' }]";
-    let scenario = Scenario::parse("s.toml", text).expect("valid");
+    let scenario = Scenario::parse("s.toml", text).expect("the scenario is valid");
     let run = || {
         run_as(
             &scenario,
@@ -218,7 +218,7 @@ fn a_window_is_a_slice_of_the_full_recording() {
         )
     };
     let whole = run();
-    let full = whole.picture.expect("recorded");
+    let full = whole.picture.expect("the run was recorded");
     for (max, focus_ms) in [
         (1, 3_000),
         (50, 6_001),
@@ -231,8 +231,8 @@ fn a_window_is_a_slice_of_the_full_recording() {
             .during(run);
         assert_eq!(part.report.trace_hash, whole.report.trace_hash);
         let (part, window) = (
-            part.picture.expect("recorded"),
-            captured.window.expect("partial"),
+            part.picture.expect("the run was recorded"),
+            captured.window.expect("only part of the run was recorded"),
         );
         assert_eq!((part.steps.len(), part.steps[0].at), (max, window.from));
         assert!(part.messages.len() + part.disk.len() < 3 * max + 20);

@@ -32,7 +32,7 @@ const BUG: &str = "fear#34";
 
 /// Two consecutive campaigns, the second of which fails, and a separately saved failing run.
 static CAMPAIGNS: LazyLock<Campaigns> = LazyLock::new(|| {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(temp_dir.path().join("small.toml"), SCENARIO).expect("the file is writable");
     let campaigns = Campaigns { temp_dir };
     campaigns.assert_exit(0, "campaign small.toml --seeds 1..6 --out nights/9");
@@ -78,7 +78,7 @@ fn read(path: &Path) -> String {
 }
 
 fn json(text: &str) -> Value {
-    serde_json::from_str(text).expect("JSON")
+    serde_json::from_str(text).expect("the text is valid JSON")
 }
 
 #[test]
@@ -128,7 +128,9 @@ fn every_predefined_query_works() {
             let names = found
                 .query_map([kind], |row| row.get(0))
                 .expect("the query succeeds");
-            names.collect::<Result<_, _>>().expect("names")
+            names
+                .collect::<Result<_, _>>()
+                .expect("every row has a name")
         };
         assert_eq!(names("view"), named);
         for name in names("view").union(&names("table")) {

@@ -37,7 +37,7 @@ fn render_all_views(report: &RunReport, recording: &Recording) -> [String; 6] {
 fn rewording_the_timeline_changes_no_report() {
     let mut types = BTreeSet::new();
     for name in SCENARIOS {
-        let scenario = library::find(name).expect("in the library");
+        let scenario = library::find(name).expect("the scenario is in the library");
         let finished = run_as(
             &scenario,
             name,
@@ -48,9 +48,9 @@ fn rewording_the_timeline_changes_no_report() {
             },
         );
         // The steps do not depend on the timeline, and make the page slow to compress.
-        let mut recording = finished.picture.expect("recorded");
+        let mut recording = finished.picture.expect("the run was recorded");
         (recording.steps, recording.messages) = (Vec::new(), Vec::new());
-        let mut json = serde_json::to_value(&finished.report).expect("JSON");
+        let mut json = serde_json::to_value(&finished.report).expect("the value serializes");
         for entry in json["timeline"].as_array_mut().expect("a list") {
             let kind = entry["event"]["type"]
                 .as_str()
@@ -122,10 +122,13 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
         ..How::default()
     };
     let finished = run_as(scenario, code, 1, options);
-    let (report, recording) = (finished.report, finished.picture.expect("recorded"));
+    let (report, recording) = (
+        finished.report,
+        finished.picture.expect("the run was recorded"),
+    );
     assert_eq!(report.cause().expect("a cause").code, code);
 
-    let mut json = serde_json::to_value(&report).expect("JSON");
+    let mut json = serde_json::to_value(&report).expect("the value serializes");
     let reword = |text: &mut Value| *text = reworded(text.as_str().expect("a valid string")).into();
     reword(&mut json["violation"]["message"]);
     for check in json["checks"].as_array_mut().expect("a list") {
@@ -166,14 +169,16 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
 
 #[test]
 fn a_reworded_stuck_run_is_still_reported_as_timed_out() {
-    let scenario = library::find("article-lock-holder-dies").expect("in the library");
+    let scenario =
+        library::find("article-lock-holder-dies").expect("the scenario is in the library");
     let text = assert_independent_of_wording(&scenario, "client-stuck");
     assert!(text.contains("\nTimed out "), "{text}");
 }
 
 #[test]
 fn a_reworded_exclusion_violation_keeps_its_summary() {
-    let mut scenario = library::find("article-lock-deleted-by-path").expect("in the library");
+    let mut scenario =
+        library::find("article-lock-deleted-by-path").expect("the scenario is in the library");
     scenario.expect.verdict = Verdict::Pass;
     let text = assert_independent_of_wording(&scenario, "too-many-holders");
     assert!(text.contains("c5 and c1 hold "), "{text}");
@@ -191,7 +196,7 @@ fn a_reworded_stale_write_keeps_its_summary() {
 
 #[test]
 fn a_reworded_missed_expectation_is_still_listed() {
-    let mut scenario = library::find("leader-crash").expect("in the library");
+    let mut scenario = library::find("leader-crash").expect("the scenario is in the library");
     scenario.expect.verdict = Verdict::Stuck;
     let text = assert_independent_of_wording(&scenario, "wrong-verdict");
     assert!(text.contains("\nUnmet "), "{text}");

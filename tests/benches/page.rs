@@ -8,8 +8,14 @@ fn main() {
     let Some(mut browser) = Browser::start("page") else {
         return;
     };
-    let dir = tempfile::tempdir().expect("a directory");
-    let path = |name: &str| dir.path().join(name).to_str().expect("Unicode").to_owned();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = |name: &str| {
+        dir.path()
+            .join(name)
+            .to_str()
+            .expect("a UTF-8 path")
+            .to_owned()
+    };
     let mut scenario = library::find("standard").expect("a library scenario");
     scenario.plan.safety_us = 110_000_000;
     std::fs::write(path("long.toml"), scenario.to_toml()).expect("a writable directory");

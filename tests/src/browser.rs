@@ -79,8 +79,8 @@ impl Browser {
             .stderr(Stdio::null())
             .spawn()
             .expect("a shell");
-        let commands = child.stdin.take().expect("piped");
-        let responses = BufReader::new(child.stdout.take().expect("piped"));
+        let commands = child.stdin.take().expect("the stream is piped");
+        let responses = BufReader::new(child.stdout.take().expect("the stream is piped"));
         let mut browser = Browser {
             child,
             commands,
@@ -135,7 +135,7 @@ impl Browser {
             "the browser has exited"
         );
         bytes.pop();
-        let message: Value = serde_json::from_slice(&bytes).expect("JSON");
+        let message: Value = serde_json::from_slice(&bytes).expect("the text is valid JSON");
         let parameters = &message["params"];
         match message["method"].as_str() {
             Some("Runtime.exceptionThrown") => {

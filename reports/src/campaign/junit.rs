@@ -70,7 +70,7 @@ mod tests {
         let run = &mut summary.failures[0].seeds[1];
         run.scenario = "standard".to_string();
         run.reproduce = run.reproduce.replace("swarm", "standard");
-        let xml = junit(&summary).expect("serializable");
+        let xml = junit(&summary).expect("the report serializes");
         let (standard, swarm) = xml.split_once("</testsuite>").expect("two suites");
         assert!(
             standard.contains("run standard") && !standard.contains("run swarm"),
@@ -84,6 +84,6 @@ mod tests {
 
     #[test]
     fn junit_groups_failures_by_scenario_and_escapes_xml() {
-        insta::assert_snapshot!(junit(&summary()).expect("serializable"));
+        insta::assert_snapshot!(junit(&summary()).expect("the report serializes"));
     }
 }

@@ -1,4 +1,5 @@
-//! A line of the short timeline, which can cover several subjects that did the same thing.
+//! A line of the short timeline. A line's *subjects* are the processes that it describes, and
+//! several subjects share a line if they did the same thing.
 
 use super::Item;
 use std::fmt;
@@ -14,7 +15,7 @@ pub(super) struct Line {
     pub(super) who: Vec<String>,
     /// The events, in order. Never empty.
     pub(super) events: Vec<TimelineEvent>,
-    /// Text that replaces the event's own.
+    /// The text to display. `None` uses the event's default text.
     text: Option<String>,
     /// Whether the line is about new sessions that follow a mass expiry.
     is_reconnect: bool,
@@ -205,7 +206,7 @@ fn in_parentheses(names: Option<String>) -> String {
 /// The maximum width of the subject column, which fits five short names.
 pub(super) const SUBJECT_MAX: usize = 14;
 
-/// Up to this number of subjects are always named, regardless of width.
+/// A line with at most this number of subjects names all of them, regardless of width.
 const ALWAYS_NAMED_MAX: usize = 3;
 
 /// The maximum length of the names that follow an event.

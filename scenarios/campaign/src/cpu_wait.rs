@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn a_worker_is_runnable_while_a_descendant_is() {
         for (grandchild, expected) in [("R", true), ("S", false)] {
-            let procfs = tempfile::tempdir().expect("a directory");
+            let procfs = tempfile::tempdir().expect("a temporary directory");
             for (pid, state, children) in [(1, "S", "2 "), (2, "S", "3 "), (3, grandchild, "")] {
                 let thread = procfs.path().join(format!("{pid}/task/{pid}"));
                 fs::create_dir_all(&thread).expect("the directory is created");

@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_campaign_directory_is_locked_exclusively() {
-        let dir = tempfile::tempdir().expect("a directory");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("campaign");
         let held = Directory::open(&path).expect("the directory is unlocked");
         let error = Directory::open(&path).expect_err("the directory is locked");

@@ -22,9 +22,9 @@ pub struct HeaderIndex {
     /// The hash of the corpus, if any. Only fully generated scenarios use the corpus.
     pub(super) corpus: Option<String>,
     /// Whether each scenario is fully generated.
-    pub(super) whole: Vec<bool>,
+    pub(super) is_fully_generated: Vec<bool>,
     /// The bugs that are injected in each scenario.
-    pub(super) planted: Vec<Vec<String>>,
+    pub(super) injected_bugs: Vec<Vec<String>>,
     /// The `--bug` and `--zookeeper` options of each scenario.
     run_options: Vec<String>,
     /// The commit of the build that executed the runs.
@@ -46,11 +46,11 @@ impl HeaderIndex {
             scenarios: names.collect(),
             marks: spec.probes.iter().map(|n| n.as_str().into()).collect(),
             corpus: spec.corpus.as_ref().map(|corpus| corpus.hash.clone()),
-            whole: read
+            is_fully_generated: read
                 .iter()
                 .map(|one| one.as_ref().is_some_and(|one| one.whole))
                 .collect(),
-            planted: plans()
+            injected_bugs: plans()
                 .map(|plan| plan.map(bugs).unwrap_or_default())
                 .collect(),
             run_options: plans()
@@ -80,8 +80,8 @@ impl HeaderIndex {
     /// the header lacks its scenario.
     pub fn reproduce(&self, line: &RunLine, campaign_dir: &Path) -> Option<String> {
         let scenario = self.scenarios.get(line.scenario)?;
-        let is_whole = self.whole[line.scenario];
-        let corpus = self.corpus.as_ref().filter(|_| is_whole);
+        let is_fully_generated = self.is_fully_generated[line.scenario];
+        let corpus = self.corpus.as_ref().filter(|_| is_fully_generated);
         let corpus = corpus.map(|hash| corpus_snapshot(campaign_dir, hash));
         Some(reproduce(
             scenario,

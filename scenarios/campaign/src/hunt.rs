@@ -109,7 +109,7 @@ impl Hunt {
         };
         let seen = |line: &RunLine| locked().record_run(self, line);
         let config = WorkerConfig {
-            subjects: vec![self.subject.clone()],
+            scenarios: vec![self.subject.clone()],
             corpus: None,
             jobs: self.jobs,
             watchdog: self.watchdog,

@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn a_failure_is_new_unless_an_earlier_campaign_had_it() {
         let found = Path::new("../../tests/data/released/campaign");
-        let dir = tempfile::tempdir().expect("a directory");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let merged = merge(&[found.to_path_buf()], None).expect("a campaign");
         let mut summary = merged.summary;
         assert!(!summary.failures.is_empty());
@@ -165,7 +165,7 @@ mod tests {
         std::fs::write(&file, bytes).expect("the write succeeds");
         assert!(Known::read(&[file]).is_ok_and(|known| known.is_some()));
 
-        assert!(Known::read(&[]).expect("nothing to read").is_none());
+        assert!(Known::read(&[]).expect("an empty list is valid").is_none());
         let missing = Known::read(&[dir.path().join("none")])
             .err()
             .expect("a missing summary is an error");

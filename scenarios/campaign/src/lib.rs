@@ -180,7 +180,7 @@ pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
     let stop = Stop::on_signals()?;
     let corpus = campaign.corpus.as_ref();
     let config = WorkerConfig {
-        subjects: campaign.spec.scenarios.clone(),
+        scenarios: campaign.spec.scenarios.clone(),
         corpus: corpus.map(|corpus| corpus.dir().to_path_buf()),
         jobs: options.jobs,
         watchdog: options.watchdog,
@@ -499,8 +499,8 @@ impl Campaign {
 
     /// Returns the index and the parsed scenario for a name in the header.
     fn scenario(&self, name: &str) -> Result<(usize, Scenario), String> {
-        let mut subjects = self.spec.scenarios.iter().enumerate();
-        let found = subjects.find(|(_, subject)| subject.name == name);
+        let mut scenarios = self.spec.scenarios.iter().enumerate();
+        let found = scenarios.find(|(_, scenario)| scenario.name == name);
         let (index, subject) = found.ok_or("the run's scenario is not in the journal's header")?;
         Ok((index, subject.scenario()?))
     }

@@ -256,7 +256,7 @@ fn canonical_bytes(run: &RunLine) -> Vec<u8> {
         rechecked: false,
         ..run.clone()
     };
-    serde_json::to_vec(&untimed).expect("it was read from JSON")
+    serde_json::to_vec(&untimed).expect("a line parsed from JSON serializes")
 }
 
 /// Combines two results of the same run into the worse one. Different trace hashes make the run
@@ -438,8 +438,8 @@ impl<'a> Merger<'a> {
         journal.append(&Line::Run(run))
     }
 
-    /// Adds the section's duration, which is the end time of its last new run, or 0 if all were
-    /// duplicates.
+    /// Adds the section's duration to the total. The duration is the end time of the section's last
+    /// new run, or 0 if all of its runs were duplicates.
     fn end_section(&mut self, section: Option<Section>) {
         self.wall_ms += section.map_or(0, |section| section.last_ms);
     }

@@ -165,7 +165,7 @@ mod tests {
         progress.reported_at -= LINE_EVERY;
         progress.report(&Totals::default(), 10_000);
         progress.report(&Totals::default(), 10_001);
-        let log = String::from_utf8(log).expect("text");
+        let log = String::from_utf8(log).expect("valid UTF-8");
         assert_eq!(log.lines().count(), 1, "{log}");
         assert!(log.contains("no failures"), "{log}");
     }

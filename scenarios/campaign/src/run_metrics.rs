@@ -148,13 +148,13 @@ mod tests {
     /// Compares the metrics of a library scenario with its report.
     #[test]
     fn writes_wait_for_the_failover_after_a_leader_crash() {
-        let scenario = library::find("leader-crash").expect("in the library");
+        let scenario = library::find("leader-crash").expect("the scenario is in the library");
         let finished = run_scenario(&scenario, "leader-crash", 3, false);
         let measures = Measures::of(&finished);
         let ops = finished.report.client_ops;
         assert_eq!(measures.ops, ops.ok + ops.failed);
         let [first, second, ..] = measures.election_ms[..] else {
-            panic!("two elections: {measures:?}");
+            panic!("expected two elections: {measures:?}");
         };
         assert!(first > 0 && second > 0, "{measures:?}");
         let crash = measures.recovery_ms["crash"][0];

@@ -46,7 +46,7 @@ impl<'a> ShrinkRuns<'a> {
         deadline: Option<Instant>,
     ) -> ShrinkRuns<'a> {
         let config = WorkerConfig {
-            subjects: Vec::new(),
+            scenarios: Vec::new(),
             corpus: None,
             watchdog: config.watchdog.min(WATCHDOG),
             ..config.clone()
@@ -65,7 +65,7 @@ impl<'a> ShrinkRuns<'a> {
     /// set.
     pub fn with_workers(jobs: usize, memory_mib: u64, stop: &'a Stop) -> ShrinkRuns<'a> {
         let config = WorkerConfig {
-            subjects: Vec::new(),
+            scenarios: Vec::new(),
             corpus: None,
             jobs,
             watchdog: WATCHDOG,

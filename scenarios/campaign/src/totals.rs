@@ -164,7 +164,7 @@ impl Totals {
         self.rechecked += u64::from(line.rechecked);
         self.events += line.events;
         self.virtual_ms += line.virtual_ms;
-        let injected = &header_index.planted[line.scenario];
+        let injected = &header_index.injected_bugs[line.scenario];
         let subject = (scenario.clone(), injected.clone());
         let seen = self.scenarios.entry(subject).or_insert(ScenarioTotals {
             runs: 0,
@@ -255,7 +255,7 @@ impl Totals {
         }
         if header_index.corpus.is_some()
             && line.failure.is_none()
-            && header_index.whole[line.scenario]
+            && header_index.is_fully_generated[line.scenario]
         {
             let first = Arc::new(CorpusRun {
                 events: line.events,
@@ -502,7 +502,7 @@ mod tests {
         assert_eq!(summary.verdicts["pass"], 20);
         assert_eq!(summary.verdicts["fail"], 11);
         let [often, once] = &summary.failures[..] else {
-            panic!("two failures: {:?}", summary.failures);
+            panic!("expected two failures: {:?}", summary.failures);
         };
         assert_eq!((often.fingerprint.as_str(), often.runs), ("a", 10));
         let seeds: Vec<&str> = often.seeds.iter().map(|run| run.seed.as_str()).collect();

@@ -25,14 +25,16 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time limit for a worker to start.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The longest backoff between attempts to start a worker. The supervisor gives up beyond it.
+/// The longest backoff between attempts to start a worker. The supervisor gives up once the backoff
+/// would exceed this limit.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// How long in-flight runs may continue after a stop request. It is short because the sender of a
 /// SIGTERM usually follows up with SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// How long to wait for a termination signal that killed a worker to reach this process too.
+/// After a termination signal kills a worker, how long the supervisor waits to receive the same
+/// signal.
 const SIGNAL_WAIT: Duration = Duration::from_secs(1);
 
 /// The number of trailing bytes kept of a worker's stderr.
@@ -42,7 +44,7 @@ const STDERR_TAIL_BYTES: usize = 4_096;
 #[derive(Clone, Debug)]
 pub(super) struct WorkerConfig {
     /// The scenarios, in the order of the journal's header.
-    pub(super) subjects: Vec<CampaignScenario>,
+    pub(super) scenarios: Vec<CampaignScenario>,
     /// The corpus directory for fully generated scenarios, if any.
     pub(super) corpus: Option<PathBuf>,
     /// The number of workers.
@@ -162,7 +164,7 @@ impl Worker {
             stderr_tail,
             stderr_reader: Some(stderr_reader),
         };
-        for subject in &config.subjects {
+        for subject in &config.scenarios {
             worker.send(&Request::Subject(subject.clone()));
         }
         if let Some(corpus) = &config.corpus {

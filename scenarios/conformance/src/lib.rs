@@ -97,8 +97,8 @@ pub fn run_over_tcp(case: &Case, placement: Placement, seed: u64) -> OnEnsemble 
     run_attempts(case, placement, seed, run_once_over_tcp)
 }
 
-/// Calls `run_once` until an attempt matches the recording or fails a check. If none does, reports
-/// the first attempt. Only a racy case gets more than one.
+/// Calls `run_once` until an attempt matches the recording or fails a check. If neither happens,
+/// reports the first attempt. Only a case with a race is retried.
 fn run_attempts(
     case: &Case,
     placement: Placement,

@@ -46,7 +46,7 @@ pub struct RealServers {
     /// The server addresses, as `HOST:PORT`.
     addresses: Vec<String>,
     /// The shell command that resets the servers' database, if any.
-    fresh: Option<String>,
+    reset_command: Option<String>,
     began: Instant,
     /// Whether the servers include a zxid in notifications.
     has_event_zxids: bool,
@@ -91,10 +91,10 @@ impl<'a> Transport for &'a RealServers {
 }
 
 impl RealServers {
-    fn new(addresses: Vec<String>, fresh: Option<String>) -> RealServers {
+    fn new(addresses: Vec<String>, reset_command: Option<String>) -> RealServers {
         RealServers {
             addresses,
-            fresh,
+            reset_command,
             began: clock::now(),
             has_event_zxids: true,
             last_case: RefCell::default(),
@@ -103,17 +103,20 @@ impl RealServers {
     }
 
     /// Connects to the servers at `addresses`. They must be empty, because all nodes are deleted
-    /// between cases. `fresh` is an optional shell command that resets their database.
+    /// between cases. `reset_command` is an optional shell command that resets their database.
     ///
     /// # Errors
     /// Fails if no server is serving, or if the servers have nodes.
-    pub fn at(addresses: Vec<String>, fresh: Option<String>) -> Result<RealServers, String> {
+    pub fn at(
+        addresses: Vec<String>,
+        reset_command: Option<String>,
+    ) -> Result<RealServers, String> {
         let up = servers::addresses(&addresses)?;
-        if fresh.is_none() {
+        if reset_command.is_none() {
             servers::first_up(&up, &|| false)?;
         }
-        let mut servers = RealServers::new(addresses, fresh);
-        if servers.fresh.is_some() {
+        let mut servers = RealServers::new(addresses, reset_command);
+        if servers.reset_command.is_some() {
             servers.run_reset_command()?;
         }
         let mut admin = AdminSession::new(&servers, 0)?;
@@ -153,14 +156,14 @@ impl RealServers {
 
     /// Runs the reset command, if there is one.
     fn run_reset_command(&self) -> Result<(), String> {
-        let Some(fresh) = &self.fresh else {
+        let Some(reset_command) = &self.reset_command else {
             return Ok(());
         };
-        let ended = Command::new("sh").args(["-c", fresh]).status();
+        let ended = Command::new("sh").args(["-c", reset_command]).status();
         match ended {
             Ok(ended) if ended.success() => Ok(()),
-            Ok(ended) => Err(format!("`{fresh}` failed: {ended}")),
-            Err(error) => Err(format!("cannot run `{fresh}`: {error}")),
+            Ok(ended) => Err(format!("`{reset_command}` failed: {ended}")),
+            Err(error) => Err(format!("cannot run `{reset_command}`: {error}")),
         }
     }
 
@@ -180,7 +183,7 @@ impl RealServers {
             return Ok(OnServers::LeftOut("requires restarting the servers"));
         }
         let must_reset = needs_reset(case);
-        if must_reset && self.fresh.is_none() {
+        if must_reset && self.reset_command.is_none() {
             return Ok(OnServers::LeftOut(
                 "requires fresh servers (--reset-command)",
             ));

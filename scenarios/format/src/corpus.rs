@@ -262,9 +262,9 @@ mod tests {
 
     #[test]
     fn corpus_scenarios_are_valid_deterministic_and_round_trip() {
-        let temp_dir = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a temporary directory");
         let corpus = corpus(temp_dir.path(), 1..9);
-        let other_dir = tempfile::tempdir().expect("a directory");
+        let other_dir = tempfile::tempdir().expect("a temporary directory");
         let copy = corpus
             .freeze(other_dir.path())
             .expect("the corpus is copied");
@@ -299,7 +299,7 @@ mod tests {
         };
         let master = with("[[program]]\nname = \"master\"\nrun = [\"a\"]\ncopies = 3\n");
         let worker = with("[[program]]\nname = \"worker\"\nrun = [\"b\"]\n");
-        let temp_dir = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a temporary directory");
         for seed in 1..9 {
             add(temp_dir.path(), &master.draw(seed), Vec::new()).expect("the write succeeds");
         }
@@ -319,7 +319,7 @@ mod tests {
     /// Injected bugs come from the campaign's scenario, not from the corpus entry.
     #[test]
     fn injected_bugs_come_from_the_scenario_not_the_corpus() {
-        let temp_dir = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a temporary directory");
         let corpus = corpus(temp_dir.path(), 1..9);
         let bugs = zab::InjectedBugs::of(&[zab::Bug::VoteById]);
         let mut with_bug = swarm();
@@ -338,7 +338,7 @@ mod tests {
     /// Git on Windows changes line endings, and some editors remove the final newline.
     #[test]
     fn line_endings_do_not_change_a_corpus() {
-        let temp_dir = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a temporary directory");
         let before = corpus(temp_dir.path(), 1..3);
         for entry in &before.entries {
             let saved = format!("\u{feff}{}", entry.text.trim_end().replace('\n', "\r\n"));
@@ -357,7 +357,7 @@ mod tests {
 
     #[test]
     fn a_damaged_entry_is_rejected_with_its_name() {
-        let temp_dir = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a temporary directory");
         let found = corpus(temp_dir.path(), 1..2);
         let file = temp_dir.path().join(&found.entries[0].name);
         let text = found.entries[0].text.clone();

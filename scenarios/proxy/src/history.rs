@@ -74,13 +74,13 @@ struct Connection {
 /// Whether a connection has a session attached.
 enum State {
     /// No handshake has been seen yet.
-    Fresh,
+    AwaitingHandshake,
     /// The client has sent its handshake and awaits the response.
     Attaching(ConnectRequest),
     Attached(SessionId),
     /// The session has moved or ended, so further requests here get no response. `None` if the
     /// session has ended or is unknown, in which case requests are not recorded.
-    Left(Option<SessionId>),
+    Detached(Option<SessionId>),
 }
 
 /// A request that awaits its response.
@@ -116,7 +116,7 @@ impl<W: Write> Recorder<W> {
         let connection = Connection {
             server,
             tap: Tap::new(server),
-            state: State::Fresh,
+            state: State::AwaitingHandshake,
             waiting: BTreeMap::new(),
             has_warned: false,
         };
@@ -239,7 +239,7 @@ impl<W: Write> Recorder<W> {
                 return;
             }
             (State::Attached(session), frame) => (*session, frame),
-            (State::Left(Some(session)), ClientFrame::Request { op, .. }) => {
+            (State::Detached(Some(session)), ClientFrame::Request { op, .. }) => {
                 let session = *session;
                 // The server may still execute the request, or use a zxid to reject it.
                 return self.record_lost_request(session, op);
@@ -378,7 +378,7 @@ impl<W: Write> Recorder<W> {
             let has_valid_password =
                 known.is_some_and(|client| client.password == request.password);
             let former = known.and_then(|client| client.connection_id);
-            self.set_state(id, State::Left(None));
+            self.set_state(id, State::Detached(None));
             if has_valid_password {
                 former.into_iter().for_each(|id| self.detach(id));
                 self.record_session_change(request.session, SessionChange::Expired);
@@ -453,7 +453,7 @@ impl<W: Write> Recorder<W> {
         };
         let session = *session;
         self.lose_requests(id, session);
-        self.set_state(id, State::Left(Some(session)));
+        self.set_state(id, State::Detached(Some(session)));
         self.record_session_change(session, SessionChange::Disconnected);
         if let Some(client) = self.clients.get_mut(&session) {
             client.connection_id = None;
@@ -479,7 +479,7 @@ impl<W: Write> Recorder<W> {
             .remove(&session)
             .and_then(|client| client.connection_id)
         {
-            self.set_state(id, State::Left(None));
+            self.set_state(id, State::Detached(None));
         }
     }
 }

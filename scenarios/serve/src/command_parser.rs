@@ -70,7 +70,7 @@ impl ClaimKey {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum ClaimExpiry {
     /// The claim lasts until its holder releases it.
-    ByWord,
+    OnRelease,
     For(Duration),
     /// The claim ends with this client's session.
     Session(Client),
@@ -122,7 +122,7 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
                 mode => (mode, None),
             };
             let expiry = match mode {
-                [] => ClaimExpiry::ByWord,
+                [] => ClaimExpiry::OnRelease,
                 ["for", time] => ClaimExpiry::For(parse_duration(time)?),
                 ["session", client] => ClaimExpiry::Session(parse_client(client)?),
                 _ => return Err(unknown()),
@@ -262,7 +262,7 @@ mod tests {
     fn claims_are_parsed() {
         let office = || claim_key("office", "one");
         let claims = [
-            ("claim office one", ClaimExpiry::ByWord),
+            ("claim office one", ClaimExpiry::OnRelease),
             (
                 "claim office one for 5s",
                 ClaimExpiry::For(Duration::from_secs(5)),

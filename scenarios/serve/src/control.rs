@@ -107,7 +107,7 @@ impl Control {
             }
             Command::Claim(claim_key, expiry, grace) => {
                 let end = match expiry {
-                    ClaimExpiry::ByWord => ClaimEnd::ByWord,
+                    ClaimExpiry::OnRelease => ClaimEnd::ByWord,
                     ClaimExpiry::For(time) => ClaimEnd::After(Time::micros(time)),
                     ClaimExpiry::Session(client) => {
                         ClaimEnd::WithSession(resolve_open_session(live, client)?)

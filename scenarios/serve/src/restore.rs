@@ -91,7 +91,8 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
     let (mut ops, mut acls): (Vec<Op>, Vec<Op>) = (deletes.collect(), Vec::new());
     for (path, node) in kept {
         if &*path == CONFIG_NODE {
-            // Its data follows the ensemble's membership, which is not restored.
+            // Restore only the ACL. This node's data describes the ensemble's membership, which a
+            // reset does not change.
             let acl = Acl::one(Perms::READ, "world", "anyone");
             if node.acl != acl {
                 acls.push(Op::SetAcl { path, acl, version });

@@ -13,7 +13,8 @@ use zabsim_format::library;
 /// The scenario to use if the user names none.
 const DEFAULT_SCENARIO: &str = "name = \"serve\"\nabout = \"An ensemble for external clients.\"\n";
 
-/// The defaults for unset keys, as the table (`None` for the top level), key and value.
+/// The defaults for unset keys. Each entry has a table name (`None` for the top level), a key and a
+/// value.
 const DEFAULTS: &[(Option<&str>, &str, &str)] = &[
     (Some("environment"), "link", "0ms"),
     (Some("environment"), "fsync", "0ms"),
@@ -96,7 +97,7 @@ fn apply_defaults(table: &mut Table, original: &Scenario, overrides: Overrides) 
         let value = match *value {
             "true" => Value::Boolean(true),
             number if number.parse::<i64>().is_ok() => {
-                Value::Integer(number.parse().expect("the guard parsed it"))
+                Value::Integer(number.parse().expect("the match guard parsed this number"))
             }
             text => Value::String(text.to_string()),
         };
@@ -164,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_program_in_virtual_time_is_refused() {
-        let temp_dir = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a temporary directory");
         let file = temp_dir.path().join("mine.toml");
         let text = "name = \"mine\"\n[[program]]\nname = \"worker\"\nrun = [\"true\"]\n";
         std::fs::write(&file, text).expect("the file is writable");

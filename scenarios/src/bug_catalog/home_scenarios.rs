@@ -26,7 +26,7 @@ mod tests {
 
     const JOBS: usize = 2;
 
-    /// Enough seeds for the rarest of these bugs, which needs 28.
+    /// The number of seeds to try per bug. The bug that is hardest to detect needs 28.
     const SEEDS: u64 = 60;
 
     /// Each bug must fail the check that its stored measurement records.
@@ -37,7 +37,7 @@ mod tests {
         let bugs: Vec<Bug> = bugs.filter(|bug| bug.entry().kind == Kind::Slip).collect();
         let missed = spread(&bugs, JOBS, |bug| {
             let home = with_bugs(
-                &load(*bug).expect("in the library"),
+                &load(*bug).expect("the scenario is in the library"),
                 InjectedBugs::of(&[*bug]),
             );
             let check = expected_check(*bug, &results).expect("the bug has been measured");

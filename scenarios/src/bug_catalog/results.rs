@@ -280,7 +280,7 @@ mod tests {
 
     #[test]
     fn results_round_trip_and_a_hunt_replaces_only_its_entries() {
-        let dir = tempfile::tempdir().expect("a directory");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let file = dir.path().join("bugs.json");
         assert_eq!(
             Results::read(&file),
@@ -313,7 +313,7 @@ mod tests {
         let mut current = Results::default();
         let measured = Measurement::unmeasured(Bug::VoteById).measured(1, vec![catch(1, 1, "c")]);
         current.put(Bug::VoteById, measured.clone());
-        let json = serde_json::to_string(&[measured]).expect("JSON");
+        let json = serde_json::to_string(&[measured]).expect("the value serializes");
         let title = Bug::VoteById.entry().title;
         let older = json
             .replace(title, "ids first")
@@ -324,7 +324,8 @@ mod tests {
 
     #[test]
     fn invalid_results_are_rejected() {
-        let one = serde_json::to_string(&Measurement::unmeasured(Bug::VoteById)).expect("JSON");
+        let one = serde_json::to_string(&Measurement::unmeasured(Bug::VoteById))
+            .expect("the value serializes");
         for (text, reason) in [
             ("{}".to_string(), "invalid results file"),
             (format!("[{one},{one}]"), "duplicate entry for fear#1"),

@@ -227,7 +227,7 @@ mod tests {
     /// bug's injection point.
     #[test]
     fn a_script_that_does_not_expose_its_bug_is_rejected() {
-        let script = library::find("zookeeper-4643").expect("in the library");
+        let script = library::find("zookeeper-4643").expect("the scenario is in the library");
         let check = "durability-before-ack";
         let verification = |bug| verify(bug, &script, check, 1..=2, 1..=1, 1);
         let right = verification(Bug::EpochBeforeHistory);

@@ -126,7 +126,7 @@ mod tests {
         let mut err = Vec::new();
         let name = "a\n::error::b\u{1b}[31m";
         writeln!(Log(&mut err), "{name}: run {}", 3).expect("writing to a Vec cannot fail");
-        let text = String::from_utf8(err).expect("text");
+        let text = String::from_utf8(err).expect("valid UTF-8");
         assert_eq!(text, "a\n∷error::b␛[31m: run 3\n");
     }
 }

@@ -213,7 +213,7 @@ impl SavedRun {
                 why: reason,
                 finished,
             } => {
-                // Free its memory before loading the saved history.
+                // Free the diverged run's memory before loading the saved history.
                 drop(finished);
                 let remark = format!("{reason}. Showing the saved data instead");
                 Reopened {
@@ -454,8 +454,8 @@ pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
 /// The maximum number of transactions described for a violation.
 const WRITES_MAX: usize = 3;
 
-/// Describes the transactions that the violation mentions and that match no known client write:
-/// session transactions, writes without a response, and proposals that were never committed.
+/// Describes the transactions in the violation's message, except for known client writes. That
+/// leaves session transactions, writes without a response, and uncommitted proposals.
 pub(super) fn describe_writes(finished: &Finished) -> Vec<String> {
     let (Some(violation), Some(recording)) = (&finished.report.violation, &finished.picture) else {
         return Vec::new();

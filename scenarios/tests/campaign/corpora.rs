@@ -10,7 +10,7 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
     test_dir.assert_exit(0, "campaign swarm --seeds 1..6 --corpus corpus --out first");
     let files = |dir: &str| -> BTreeSet<String> {
         let entries = fs::read_dir(test_dir.path(dir)).into_iter().flatten();
-        let names = entries.map(|entry| entry.expect("readable").file_name());
+        let names = entries.map(|entry| entry.expect("the directory is readable").file_name());
         names
             .map(|name| name.into_string().expect("a valid string"))
             .collect()
@@ -36,7 +36,8 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
     test_dir.assert_exit(0, &format!("{campaign} --corpus c2 --shard 2/2 --out s2"));
     test_dir.assert_exit(5, "merge s2 s1 --out merged");
     let comparable = |dir: &str| {
-        let text = serde_json::to_string(&without_times(test_dir.summary(dir))).expect("JSON");
+        let text = serde_json::to_string(&without_times(test_dir.summary(dir)))
+            .expect("the value serializes");
         text.replace(&format!("{dir}/corpus"), "corpus")
     };
     assert_eq!(comparable("merged"), comparable("whole"));
@@ -52,19 +53,20 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
     let frozen = again
         .split("--corpus ")
         .nth(1)
-        .expect("it names the corpus")
+        .expect("the command names the corpus")
         .to_string();
     assert!(frozen.starts_with("whole/corpus/"), "{again}");
     let journal = fs::read_to_string(test_dir.path("whole/campaign.jsonl")).expect("a journal");
     for line in journal.lines().skip(1) {
-        let value: serde_json::Value = serde_json::from_str(line).expect("JSON");
+        let value: serde_json::Value = serde_json::from_str(line).expect("the text is valid JSON");
         let (seed, hash) = (&value["run"]["seed"], &value["run"]["hash"]);
         let seed = seed.as_str().expect("a seed");
         if seed == seed_text(14) {
             continue;
         }
         let ran = test_dir.run(&format!("run swarm --seed {seed} --corpus {frozen} --json"));
-        let report: serde_json::Value = serde_json::from_slice(&ran.stdout).expect("JSON");
+        let report: serde_json::Value =
+            serde_json::from_slice(&ran.stdout).expect("the text is valid JSON");
         assert_eq!(report["trace_hash"], *hash, "{seed}");
     }
     // A resumed campaign uses its snapshot, although the corpus has grown.

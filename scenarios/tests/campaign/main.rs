@@ -62,7 +62,7 @@ struct TestDir {
 
 impl TestDir {
     fn new() -> TestDir {
-        let temp_dir = tempfile::tempdir().expect("a directory");
+        let temp_dir = tempfile::tempdir().expect("a temporary directory");
         fs::write(temp_dir.path().join("small.toml"), SMALL).expect("the file is writable");
         fs::write(temp_dir.path().join("loss.toml"), LOSS).expect("the file is writable");
         TestDir { temp_dir }
@@ -114,7 +114,8 @@ impl TestDir {
         let text = fs::read_to_string(self.path(dir).join("campaign.jsonl")).expect("a journal");
         let lines = text.lines().skip(1);
         let runs = lines.map(|line| {
-            let value: serde_json::Value = serde_json::from_str(line).expect("JSON");
+            let value: serde_json::Value =
+                serde_json::from_str(line).expect("the text is valid JSON");
             let seed = value["run"]["seed"].as_str();
             seed.expect("a run").to_string()
         });

@@ -109,7 +109,7 @@ fn the_same_seed_of_another_scenario_is_saved_elsewhere() {
     );
     let text =
         fs::read_to_string(test_dir.path("both").join(saved).join("run.json")).expect("a run");
-    let run: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+    let run: serde_json::Value = serde_json::from_str(&text).expect("the text is valid JSON");
     assert!(
         scenario_name.contains(run["scenario"].as_str().expect("a name")),
         "{scenario_name}: {}",

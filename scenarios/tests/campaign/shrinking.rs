@@ -57,14 +57,14 @@ fn a_stopped_campaign_keeps_its_partial_shrink() {
     let output = child.wait_with_output().expect("the process exits");
     assert_eq!(output.status.code(), Some(3), "{output:?}");
     let file = found().expect("the file exists");
-    let best = fs::read_to_string(&file).expect("readable");
+    let best = fs::read_to_string(&file).expect("the file is readable");
     assert!(
         best.contains("# Not minimal: the search is in progress"),
         "{best}"
     );
     assert!(test_dir.summary("cut").failures[0].minimal.is_some());
     test_dir.assert_exit(3, "campaign --resume --out cut");
-    let shrunk = fs::read_to_string(&file).expect("readable");
+    let shrunk = fs::read_to_string(&file).expect("the file is readable");
     assert!(shrunk.contains("# 1-minimal: "), "{shrunk}");
 }
 
@@ -87,7 +87,7 @@ fn an_interrupted_shrink_reports_its_best_and_keeps_a_smaller_file() {
         "{printed_text}"
     );
     test_dir.assert_exit(0, "shrink loss.toml --seed 1 --out min.toml --force");
-    let minimal = fs::read_to_string(&file).expect("readable");
+    let minimal = fs::read_to_string(&file).expect("the file is readable");
     assert!(minimal.contains("# 1-minimal: "), "{minimal}");
     let output = test_dir.assert_exit(
         0,
@@ -98,7 +98,10 @@ fn an_interrupted_shrink_reports_its_best_and_keeps_a_smaller_file() {
         printed_text.contains("the existing file is smaller"),
         "{printed_text}"
     );
-    assert_eq!(fs::read_to_string(&file).expect("readable"), minimal);
+    assert_eq!(
+        fs::read_to_string(&file).expect("the file is readable"),
+        minimal
+    );
 }
 
 /// A run that aborts its process is shrunk like any other failure.
@@ -118,7 +121,7 @@ fn a_run_that_aborts_its_process_is_shrunk() {
         "night/{}",
         failure.minimal.as_ref().expect("the failure was shrunk")
     );
-    let minimal = fs::read_to_string(test_dir.path(&file)).expect("readable");
+    let minimal = fs::read_to_string(test_dir.path(&file)).expect("the file is readable");
     assert!(
         minimal.contains(
             "# Reproduces a run that ended without a report (process): the worker crashed"

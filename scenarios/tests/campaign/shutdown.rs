@@ -62,7 +62,7 @@ fn a_run_whose_virtual_time_never_advances_is_stuck() {
     );
     let summary = test_dir.summary("night");
     let [failure] = &summary.failures[..] else {
-        panic!("one of two fails: {:?}", summary.failures);
+        panic!("expected exactly one failure: {:?}", summary.failures);
     };
     let observed = (failure.verdict.as_str(), failure.check.as_str());
     assert_eq!(observed, ("stuck", "liveness"));

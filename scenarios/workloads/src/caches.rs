@@ -55,7 +55,8 @@ async fn follow(actor: &mut Actor, cache: &mut impl Cache) -> Result<(), Session
     Ok(())
 }
 
-/// One client in three writes and occasionally deletes configurations. The others each follow one.
+/// One client in three writes and occasionally deletes configurations. Each of the other clients
+/// watches one configuration.
 pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
     if !actor.process.is_multiple_of(3) {
         let path = actor.numbered_path("/settings/s", actor.process % actor.workload.keys);

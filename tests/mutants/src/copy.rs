@@ -73,7 +73,7 @@ pub fn copy(from: &Path, to: &Path) -> Result<(), String> {
         // Crates reach some of their data directories through symbolic links.
         if let Ok(target) = fs::read_link(&source) {
             if !destination.is_symlink() {
-                fs::create_dir_all(destination.parent().expect("below the copy"))
+                fs::create_dir_all(destination.parent().expect("the path has a parent"))
                     .and_then(|()| std::os::unix::fs::symlink(target, &destination))
                     .map_err(|error| format!("{}: {error}", destination.display()))?;
             }
@@ -87,7 +87,7 @@ pub fn copy(from: &Path, to: &Path) -> Result<(), String> {
         if fs::read(&destination).is_ok_and(|existing| existing == text) {
             continue;
         }
-        let directory = destination.parent().expect("below the copy");
+        let directory = destination.parent().expect("the path has a parent");
         let written = fs::create_dir_all(directory).and_then(|()| fs::write(&destination, text));
         written.map_err(|error| format!("{}: {error}", destination.display()))?;
     }
@@ -100,7 +100,10 @@ pub fn sample(root: &Path, seed: u64, count: usize) -> Result<Vec<Mutant>, Strin
     for (directory, _) in CRATES {
         for file in rust_files(&root.join(directory)) {
             let text = fs::read_to_string(&file).map_err(|error| error.to_string())?;
-            let name = file.strip_prefix(root).expect("below it").to_path_buf();
+            let name = file
+                .strip_prefix(root)
+                .expect("the file is under the root")
+                .to_path_buf();
             if name == Path::new(TEST_DISK) {
                 continue;
             }
@@ -118,7 +121,7 @@ pub fn sample(root: &Path, seed: u64, count: usize) -> Result<Vec<Mutant>, Strin
     let mut sampled: Vec<Mutant> = Vec::new();
     while sampled.len() < count && by_file.values().any(|left| !left.is_empty()) {
         for file in &files {
-            let left = by_file.get_mut(file).expect("listed above");
+            let left = by_file.get_mut(file).expect("every file has an entry");
             while let Some(site) = left.pop() {
                 let others = sampled.iter().filter(|mutant| mutant.file == *file);
                 let mut others = others.map(|mutant| &mutant.site.bytes);

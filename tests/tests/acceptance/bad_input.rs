@@ -14,7 +14,7 @@ use zabsim_types::run::RUN_SCHEMA;
 const SCENARIO_HEADER: &str = "name = \"bad\"\nabout = \"Bad.\"\n";
 
 fn temp_dir() -> TempDir {
-    tempfile::tempdir().expect("a directory")
+    tempfile::tempdir().expect("a temporary directory")
 }
 
 fn path_str(path: &Path) -> &str {
@@ -402,7 +402,7 @@ fn an_output_directory_under_a_file_is_rejected() {
     );
 }
 
-/// If any of the four files cannot be written or renamed, none is left.
+/// If any of a run's four files cannot be written or renamed, the save leaves no file behind.
 #[test]
 fn a_partly_failed_save_leaves_no_files() {
     for obstacle in [
@@ -429,7 +429,10 @@ fn a_failed_save_keeps_the_earlier_run() {
     let before = fs::read_to_string(&file).expect("the file is readable");
     fs::create_dir_all(dir.path().join("trace.txt/x")).expect("the path is created");
     assert_out_rejected(dir.path(), &["cannot write"]);
-    assert_eq!(fs::read_to_string(&file).expect("still there"), before);
+    assert_eq!(
+        fs::read_to_string(&file).expect("the earlier run is intact"),
+        before
+    );
     let names = ["history.jsonl", "run.json", "scenario.toml", "trace.txt"];
     assert_eq!(entries(dir.path()), names);
 }
@@ -533,7 +536,7 @@ fn a_full_stdout_is_an_error_and_a_closed_pipe_is_not() {
 #[test]
 fn a_save_to_a_full_disk_leaves_no_files() {
     let dir = temp_dir();
-    let this = std::env::current_exe().expect("this test");
+    let this = std::env::current_exe().expect("the test executable has a path");
     let limited = r#"trap "" XFSZ; ulimit -f 2048; exec "$0" "$@""#;
     let output = Command::new("sh")
         .args(["-c", limited])

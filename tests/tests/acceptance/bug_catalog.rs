@@ -78,9 +78,9 @@ fn injected_bugs_are_detected_and_reported() {
 /// it injects them again.
 #[test]
 fn a_saved_run_records_and_replays_its_injected_bugs() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let saved = dir.path().join("saved");
-    let saved = saved.to_str().expect("UTF-8");
+    let saved = saved.to_str().expect("a UTF-8 path");
     let out = ["--seed", "1", "--out", saved];
     // This scenario creates no containers, so the first bug's injection point is never reached.
     let bug_flags = [
@@ -125,7 +125,7 @@ fn an_unknown_bug_is_rejected() {
 fn the_manuals_bug_table_is_current() {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/bugs.md");
     let results = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/results/bugs.json");
-    let page = fs::read_to_string(page).expect("the page");
+    let page = fs::read_to_string(page).expect("the page exists");
     let table = zabsim(["bugs", "--markdown", "--results", results]).out;
     let table = table.replace("](scenarios/", "](../../scenarios/");
     assert!(table.contains("documented bugs are detected"), "{table}");
@@ -167,7 +167,7 @@ fn failing_report(bug: Bug) -> RunReport {
 
 /// The same report with other words in every message, check detail and timeline entry.
 fn reworded(report: &RunReport) -> RunReport {
-    let mut json = serde_json::to_value(report).expect("serializes");
+    let mut json = serde_json::to_value(report).expect("the report serializes");
     json["violation"]["message"] = "other words".into();
     for (list, key) in [("checks", "detail"), ("timeline", "what")] {
         for entry in json[list].as_array_mut().expect("a list") {

@@ -11,7 +11,7 @@ use zabsim_types::run::Verdict;
 
 /// Runs a scenario and returns the path of its saved history.
 fn save_history(scenario: &str, seed: u64) -> (TempDir, PathBuf) {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let out = dir.path().join("run");
     let (seed, path) = (seed.to_string(), out.to_str().expect("a UTF-8 path"));
     let ran = zabsim(["run", scenario, "--seed", &seed, "--out", path]);

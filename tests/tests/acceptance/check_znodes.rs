@@ -34,7 +34,7 @@ fn check(file: &Path, options: &[&str]) -> Ran {
 
 /// Saves a run of `scenario` in the subdirectory `run` of a temporary directory.
 fn save_run(scenario: &str) -> tempfile::TempDir {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let out = dir.path().join("run");
     let out = out.to_str().expect("a UTF-8 path");
     let ran = zabsim(["run", scenario, "--seed", "1", "--out", out]);
@@ -80,7 +80,7 @@ fn histories_of_simulated_runs_are_legal() {
         assert_eq!(run.ran.code, 0, "{name}: {:?}", run.ran);
         for (checked, saved) in run.checked.iter().zip([true, false]) {
             assert_eq!(checked.code, 0, "{name}: {checked:?}");
-            let value: Value = serde_json::from_str(&checked.out).expect("JSON");
+            let value: Value = serde_json::from_str(&checked.out).expect("the text is valid JSON");
             let file = &value["files"][0];
             assert_eq!(file["verdict"], "pass", "{name}");
             assert_eq!(file["model"], "znode");
@@ -115,7 +115,7 @@ fn a_saved_log_is_verified() {
         .lines()
         .find(is_create_session)
         .expect("the log creates a session");
-    let mut txn: Value = serde_json::from_str(line).expect("JSON");
+    let mut txn: Value = serde_json::from_str(line).expect("the text is valid JSON");
     txn["committed"]["what"]["timeout_ms"] = Value::from(7);
     fs::write(&file, text.replace(line, &txn.to_string())).expect("the file is writable");
     let ran = check(&file, &[]);
@@ -141,9 +141,9 @@ fn corrupt_a_read(history: &Path) -> (tempfile::TempDir, PathBuf, usize) {
     let at = lines
         .iter()
         .position(reads)
-        .expect("something was set and read");
+        .expect("the history has a read of version 3");
     lines[at] = lines[at].replace("\"version\":3,", "\"version\":2,");
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("spoilt.jsonl");
     fs::write(&path, lines.join("\n") + "\n").expect("the file is writable");
     (dir, path, at + 1)
@@ -166,7 +166,7 @@ fn a_wrong_response_is_shown_with_the_expected_one() {
     }
     let ran = check(&path, &["--json", "--model", "znode"]);
     assert_eq!(ran.code, 1);
-    let value: Value = serde_json::from_str(&ran.out).expect("JSON");
+    let value: Value = serde_json::from_str(&ran.out).expect("the text is valid JSON");
     let file = &value["files"][0];
     assert_eq!(file["verdict"], "fail");
     assert_eq!(file["check"], "snapshot-reads");
@@ -214,7 +214,7 @@ fn an_exhausted_search_reports_its_progress() {
         &history_of(&dir),
         &["--effort", "0", "--json", "--without-log"],
     );
-    let value: Value = serde_json::from_str(&ran.out).expect("JSON");
+    let value: Value = serde_json::from_str(&ran.out).expect("the text is valid JSON");
     let file = &value["files"][0];
     assert_eq!((ran.code, &file["verdict"]), (6, &"undecided".into()));
     for check in file["checks"].as_array().expect("a list") {
@@ -224,7 +224,7 @@ fn an_exhausted_search_reports_its_progress() {
 
 #[test]
 fn a_model_that_does_not_match_the_history_is_rejected() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("register.edn");
     fs::write(&path, "{:process 0, :type :invoke, :f :read, :value nil}\n")
         .expect("the file is writable");
@@ -263,7 +263,10 @@ fn a_truncated_saved_history_is_rejected() {
     }
     // Remove a line that no other line refers to.
     let is_unreferenced = |line: &&str| line.contains("\"type\":\"session\"");
-    let unreferenced = lines.iter().position(is_unreferenced).expect("sessions");
+    let unreferenced = lines
+        .iter()
+        .position(is_unreferenced)
+        .expect("the history has a session event");
     let without = [&lines[..unreferenced], &lines[unreferenced + 1..]]
         .concat()
         .concat();
@@ -294,7 +297,7 @@ fn a_truncated_saved_history_is_rejected() {
 #[test]
 fn a_truncated_gzip_history_is_rejected() {
     let whole = fs::read(recorded_path(RECORDED[0])).expect("the fixture exists");
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("half.jsonl.gz");
     fs::write(&path, &whole[..whole.len() / 2]).expect("the file is writable");
     let ran = check(&path, &[]);
@@ -312,10 +315,10 @@ fn a_truncated_gzip_history_is_rejected() {
 #[cfg(unix)]
 #[test]
 fn a_pipe_gives_the_same_result_as_a_file() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let pipe = dir.path().join("pipe");
     let made = std::process::Command::new("mkfifo").arg(&pipe).status();
-    assert!(made.expect("mkfifo").success());
+    assert!(made.expect("mkfifo starts").success());
     let from_file = check(&recorded_path(RECORDED[0]), &["--json"]);
     let from_pipe = std::thread::scope(|scope| {
         let writer = scope
@@ -326,7 +329,7 @@ fn a_pipe_gives_the_same_result_as_a_file() {
     });
     let plain = |ran: &Ran| {
         assert_eq!(ran.code, 0, "{ran:?}");
-        let mut value: Value = serde_json::from_str(&ran.out).expect("JSON");
+        let mut value: Value = serde_json::from_str(&ran.out).expect("the text is valid JSON");
         let file = value["files"][0].as_object_mut().expect("a file");
         assert!(file.remove("file").is_some() && file.remove("wall_ms").is_some());
         value
@@ -337,7 +340,7 @@ fn a_pipe_gives_the_same_result_as_a_file() {
 /// Runs `check -` in a child process with the history as its stdin.
 #[test]
 fn the_standard_input_is_read() {
-    let this = std::env::current_exe().expect("this test");
+    let this = std::env::current_exe().expect("the test executable has a path");
     let history = fs::File::open(recorded_path(RECORDED[0])).expect("the fixture exists");
     let output = std::process::Command::new(this)
         .args([
@@ -348,7 +351,7 @@ fn the_standard_input_is_read() {
         ])
         .stdin(history)
         .output()
-        .expect("this test runs again");
+        .expect("the test executable starts");
     let out = String::from_utf8_lossy(&output.stdout);
     assert!(out.contains("exit code 0"), "{out}");
     assert!(
@@ -372,7 +375,7 @@ fn decreasing_times_in_a_simulated_history_are_invalid() {
     let text = fs::read_to_string(&file).expect("the run was saved");
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let last = lines.iter().position(|line| is_txn(line)).expect("a log") - 1;
-    let mut event: Value = serde_json::from_str(&lines[last]).expect("JSON");
+    let mut event: Value = serde_json::from_str(&lines[last]).expect("the text is valid JSON");
     event["time_us"] = Value::from(5);
     lines[last] = event.to_string();
     fs::write(&file, lines.join("\n")).expect("the file is writable");
@@ -390,7 +393,7 @@ fn decreasing_times_in_a_simulated_history_are_invalid() {
 const FORMAT_REFERENCE: &str = include_str!("../../../docs/reference/history-format.md");
 
 fn check_lines(lines: &[&str]) -> Ran {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("history.jsonl");
     fs::write(&file, lines.join("\n")).expect("the file is writable");
     check(&file, &[])

@@ -77,7 +77,7 @@ fn write_modified_case(id: &str, from: &str, to: &str) -> (TempDir, String) {
     let line = CASES.lines().find(|line| line.contains(&name)).expect(id);
     let changed = line.replacen(from, to, 1);
     assert_ne!(changed, line, "{id} has no {from}");
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("changed.jsonl");
     fs::write(&file, changed).expect("the file is written");
     let file = file.to_str().expect("a UTF-8 path").to_owned();
@@ -249,7 +249,7 @@ fn a_race_rejects_an_unlisted_outcome() {
 
 #[test]
 fn bad_input_is_refused() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("bad.jsonl");
     let name = file.to_str().expect("a UTF-8 path");
     for (text, printed) in [
@@ -284,7 +284,7 @@ fn bad_input_is_refused() {
 /// An invalid case does not prevent the others from being replayed.
 #[test]
 fn valid_cases_are_replayed_despite_an_invalid_one() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("mixed.jsonl");
     let first = CASES.lines().next().expect("there are cases");
     let bad = "{\"id\":\"x\",\"title\":\"t\",\"steps\":[{\"op\":\"fly\"}]}";
@@ -303,7 +303,7 @@ fn valid_cases_are_replayed_despite_an_invalid_one() {
 /// Gzipped cases give the same result as plain ones.
 #[test]
 fn gzipped_cases_are_read() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("cases.jsonl.gz");
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder

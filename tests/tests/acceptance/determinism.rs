@@ -101,7 +101,7 @@ fn runs_have_their_recorded_hashes() {
 
 #[test]
 fn runs_reproduce_in_another_process() {
-    let this = std::env::current_exe().expect("this test");
+    let this = std::env::current_exe().expect("the test executable has a path");
     let output = Command::new(this)
         .args([
             "--exact",
@@ -110,8 +110,8 @@ fn runs_reproduce_in_another_process() {
             "--nocapture",
         ])
         .output()
-        .expect("this test runs again");
-    let out = String::from_utf8(output.stdout).expect("text");
+        .expect("the test executable starts");
+    let out = String::from_utf8(output.stdout).expect("valid UTF-8");
     let theirs: Vec<&str> = out
         .lines()
         .filter_map(|l| l.strip_prefix(HASH_PREFIX))

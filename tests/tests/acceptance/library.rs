@@ -159,13 +159,13 @@ fn every_regression_passes() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/regressions");
     let mut files: Vec<_> = std::fs::read_dir(directory)
         .expect("the directory exists")
-        .map(|entry| entry.expect("readable").path())
+        .map(|entry| entry.expect("the directory is readable").path())
         .collect();
     files.sort();
     assert!(!files.is_empty());
     let problems = spread(&files, THREADS, |file| {
         let name = file.display().to_string();
-        let text = std::fs::read_to_string(file).expect("readable");
+        let text = std::fs::read_to_string(file).expect("the file is readable");
         let scenario = Scenario::parse(&name, &text).unwrap_or_else(|error| panic!("{error}"));
         let seed = scenario.seed.expect("a regression names its seed");
         let report = run_scenario(&scenario, &name, seed, false).report;

@@ -18,7 +18,7 @@ struct Session {
 impl Session {
     fn new() -> Session {
         Session {
-            saved: tempfile::tempdir().expect("a directory"),
+            saved: tempfile::tempdir().expect("a temporary directory"),
             transcript: String::new(),
         }
     }

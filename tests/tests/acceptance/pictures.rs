@@ -8,7 +8,7 @@ use zabsim_tests::zabsim;
 fn the_diagrams_in_the_manual_are_current() {
     let pictures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/pictures");
     let scenario = pictures.join("leader-change.toml");
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let saved = dir.path().join("change");
     let [scenario, saved] = [&scenario, &saved].map(|path| path.to_str().expect("a UTF-8 path"));
     let ran = zabsim(["run", scenario, "--out", saved]);

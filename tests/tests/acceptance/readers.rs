@@ -12,7 +12,7 @@ use zabsim_types::{SessionId, Xid};
 
 /// Returns one valid input per parser.
 fn valid_inputs() -> Vec<Vec<u8>> {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let out = dir.path().join("out");
     let out = out.to_str().expect("a UTF-8 path");
     let ran = zabsim(["run", "zookeeper-2845", "--seed", "1", "--out", out]);

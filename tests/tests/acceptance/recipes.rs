@@ -20,7 +20,7 @@ fn tree_cache_bugs_are_detected_through_the_node_cache() {
         (Bug::ViewBeginsAnywhere, "settings"),
     ];
     for (bug, name) in cases {
-        let mut scenario = find(name).expect("in the library");
+        let mut scenario = find(name).expect("the scenario is in the library");
         scenario.plan.bugs = InjectedBugs::of(&[bug]);
         let caught = (1..=SEEDS).any(|seed| {
             let report = run_scenario(&scenario, name, seed, false).report;
@@ -45,7 +45,7 @@ fn broken_locks_from_articles_are_detected() {
     ];
     let problems = spread(&articles, THREADS, |(name, verdict, check)| {
         let name = format!("article-lock-{name}");
-        let scenario = find(&name).expect("in the library");
+        let scenario = find(&name).expect("the scenario is in the library");
         let shown = (1..=10).filter(|seed| {
             let report = run_scenario(&scenario, &name, *seed, false).report;
             report.verdict == *verdict && report.violation.is_some_and(|why| why.check == *check)

@@ -35,7 +35,7 @@ fn file_names(dir: &Path) -> Vec<String> {
 
 #[test]
 fn a_saved_run_reproduces_exactly() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let dir = temp.path().join("deep/er");
     save_run(&dir, true);
     assert_eq!(
@@ -52,20 +52,22 @@ fn a_saved_run_reproduces_exactly() {
 
 #[test]
 fn saved_files_are_human_readable() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     save_run(temp.path(), false);
     assert_eq!(
         file_names(temp.path()),
         ["history.jsonl", "run.json", "scenario.toml"]
     );
-    let run = fs::read_to_string(temp.path().join("run.json")).expect("run.json");
+    let run = fs::read_to_string(temp.path().join("run.json")).expect("run.json was saved");
     assert!(run.lines().count() > 50, "run.json is on one line");
-    let history = fs::read_to_string(temp.path().join("history.jsonl")).expect("history");
+    let history =
+        fs::read_to_string(temp.path().join("history.jsonl")).expect("the history was saved");
     for line in history.lines().take(500) {
-        let event: serde_json::Value = serde_json::from_str(line).expect("JSON");
+        let event: serde_json::Value = serde_json::from_str(line).expect("the text is valid JSON");
         assert!(event["time_us"].is_u64() && event["type"].is_string());
     }
-    let generated = fs::read_to_string(temp.path().join("scenario.toml")).expect("scenario");
+    let generated =
+        fs::read_to_string(temp.path().join("scenario.toml")).expect("the scenario was saved");
     assert!(generated.contains("[[fault]]"), "{generated}");
     assert!(
         !generated.contains("[random]"),
@@ -75,7 +77,7 @@ fn saved_files_are_human_readable() {
 
 #[test]
 fn the_generated_scenario_gives_the_same_run() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     for scenario in ["bit-rot", "standard"] {
         let dir = temp.path().join(scenario);
         let out = path_str(&dir);
@@ -83,7 +85,8 @@ fn the_generated_scenario_gives_the_same_run() {
         let generated = dir.join("scenario.toml");
         let second = zabsim(["run", path_str(&generated), "--seed", "9", "--json"]);
         let part = |ran: &Ran, key: &str| {
-            let value: serde_json::Value = serde_json::from_str(&ran.out).expect("JSON");
+            let value: serde_json::Value =
+                serde_json::from_str(&ran.out).expect("the text is valid JSON");
             value[key].clone()
         };
         for key in ["verdict", "client_ops", "elections", "trace_hash"] {
@@ -96,8 +99,8 @@ fn the_generated_scenario_gives_the_same_run() {
 /// Changes the saved trace hash to simulate a divergence.
 fn tamper(dir: &Path) {
     let file = dir.join("run.json");
-    let run = fs::read_to_string(&file).expect("run.json");
-    let mut value: serde_json::Value = serde_json::from_str(&run).expect("JSON");
+    let run = fs::read_to_string(&file).expect("run.json was saved");
+    let mut value: serde_json::Value = serde_json::from_str(&run).expect("the text is valid JSON");
     value["trace_hash"] = "00000000deadbeef".into();
     fs::write(&file, value.to_string()).expect("the file is writable");
 }
@@ -105,11 +108,11 @@ fn tamper(dir: &Path) {
 /// The `run.json` of a long run exceeds the size limit for scenarios.
 #[test]
 fn a_large_saved_run_is_replayed() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     save_run(temp.path(), false);
     let file = temp.path().join("run.json");
-    let run = fs::read_to_string(&file).expect("run.json");
-    let mut value: serde_json::Value = serde_json::from_str(&run).expect("JSON");
+    let run = fs::read_to_string(&file).expect("run.json was saved");
+    let mut value: serde_json::Value = serde_json::from_str(&run).expect("the text is valid JSON");
     let timeline = value["timeline"].as_array_mut().expect("a list");
     let some = timeline.clone();
     while timeline.len() < 60_000 {
@@ -124,7 +127,7 @@ fn a_large_saved_run_is_replayed() {
 
 #[test]
 fn a_different_trace_hash_exits_with_4() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     save_run(temp.path(), false);
     tamper(temp.path());
     let ran = zabsim(["replay", path_str(temp.path())]);
@@ -136,7 +139,7 @@ fn a_different_trace_hash_exits_with_4() {
 
 #[test]
 fn a_saved_trace_locates_the_first_divergence() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     save_run(temp.path(), true);
     tamper(temp.path());
     let file = temp.path().join("trace.txt");

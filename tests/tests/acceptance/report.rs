@@ -182,7 +182,7 @@ label = "never"
 when = { send = "SNAP", nth = 99 }
 do = { mark = true }
 "#;
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("my scenario.toml");
     let run = |text: String| {
         std::fs::write(&path, text).expect("the file is writable");
@@ -251,7 +251,7 @@ do = { delete = "/on-event" }
 /// `--seeds 1..1` has the same exit code as `--seed 1`.
 #[test]
 fn a_single_seed_and_a_range_of_one_have_the_same_exit_code() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("quiet.toml");
     let text = "name = \"quiet\"\nduration = \"2s\"\n[[fault]]\nlabel = \"never\"\nwhen = { send = \"SNAP\" }\ndo = { mark = true }\n";
     std::fs::write(&path, text).expect("the file is writable");

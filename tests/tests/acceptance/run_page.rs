@@ -19,13 +19,13 @@ pub(super) struct Page {
 
 /// Runs a scenario, optionally with an injected bug, and generates its report.
 pub(super) fn page_of(scenario: &str, bug: Option<&str>) -> Page {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().to_str().expect("a UTF-8 path");
     let injected = bug.map_or(vec![], |bug| vec!["--bug", bug]);
     zabsim([vec!["run", scenario, "--out", path], injected].concat());
     let made = zabsim(["report", path]);
     assert_eq!(made.code, 0, "{}", made.err);
-    let report = std::fs::read(dir.path().join("run.json")).expect("run.json");
+    let report = std::fs::read(dir.path().join("run.json")).expect("run.json was saved");
     Page {
         report: serde_json::from_slice(&report).expect("a report"),
         file: dir.path().join("report.html"),
@@ -40,6 +40,7 @@ fn page_of_bug(bug: &str) -> Page {
     page_of(script.to_str().expect("a UTF-8 path"), Some(bug))
 }
 
+/// A JavaScript expression that is true once the report has loaded.
 pub(super) const READY: &str = "document.documentElement.dataset.ready === 'yes'";
 
 fn open(browser: &mut Browser, page: &Page) {
@@ -58,7 +59,7 @@ fn a_report_without_servers_shows_no_zookeeper_state() {
     else {
         return;
     };
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("alone.toml");
     let scenario = "name = 'alone'\nservers = 0
 program = [{ name = 'node', run = ['sh', '-c', 'sleep 2; false'] }]
@@ -163,7 +164,9 @@ fn the_report_opens_at_each_kind_of_violation() {
             "{class}: {clock}"
         );
         let window = browser.text("#window");
-        let (from, to) = window.split_once(" to ").expect("from and to");
+        let (from, to) = window
+            .split_once(" to ")
+            .expect("the window has a start and an end");
         assert!(
             parse_seconds(from) <= clock && clock <= parse_seconds(to) + 0.001,
             "{class}: {window}"
@@ -182,7 +185,7 @@ fn parse_seconds(text: &str) -> f64 {
     let number = text.split(' ').next().unwrap_or_default();
     number
         .parse()
-        .unwrap_or_else(|_| panic!("no seconds: {text}"))
+        .unwrap_or_else(|_| panic!("expected a number of seconds: {text}"))
 }
 
 #[test]
@@ -217,7 +220,9 @@ fn the_controls_show_the_data_of_the_run() {
     // Zoom: each step halves the window.
     let window = |browser: &mut Browser| {
         let legend = browser.text("#window");
-        let (from, to) = legend.split_once(" to ").expect("from and to");
+        let (from, to) = legend
+            .split_once(" to ")
+            .expect("the window has a start and an end");
         parse_seconds(to) - parse_seconds(from)
     };
     browser.click("#whole");
@@ -343,7 +348,9 @@ fn the_initial_view_includes_the_effects_of_the_first_fault() {
     let expiry = timeline.find(|line| line.topic == Topic::Expiry);
     let expiry = expiry.expect("sessions expire").at.0 as f64 / 1e6;
     let window = browser.text("#window");
-    let (from, to) = window.split_once(" to ").expect("from and to");
+    let (from, to) = window
+        .split_once(" to ")
+        .expect("the window has a start and an end");
     assert!(
         parse_seconds(from) < 6.0 && parse_seconds(to) > expiry + 0.5,
         "{window}"
@@ -359,7 +366,7 @@ fn run_data_is_escaped() {
     let Some(mut browser) = Browser::start("run_data_is_escaped") else {
         return;
     };
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let scenario = dir.path().join("hostile.toml");
     let long = "x".repeat(5_000);
     let text = format!(
@@ -419,14 +426,16 @@ fn a_large_run_renders_with_few_strokes() {
     let Some(mut browser) = Browser::start("a_large_run_renders_with_few_strokes") else {
         return;
     };
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let mut scenario = library::find("standard").expect("a library scenario");
     scenario.plan.safety_us = 110_000_000;
     let long = dir.path().join("long.toml");
     std::fs::write(&long, scenario.to_toml()).expect("the file is writable");
     let page = page_of(long.to_str().expect("a UTF-8 path"), None);
     assert!(page.report.events > 200_000, "{}", page.report.events);
-    let bytes = std::fs::metadata(&page.file).expect("the page").len();
+    let bytes = std::fs::metadata(&page.file)
+        .expect("the page exists")
+        .len();
     assert!(bytes < 5 << 20, "{bytes} bytes");
     open(&mut browser, &page);
     browser.click("#whole");
@@ -493,7 +502,7 @@ fn only_visible_faults_get_a_row() {
     let Some(mut browser) = Browser::start("only_visible_faults_get_a_row") else {
         return;
     };
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let scenario = dir.path().join("several.toml");
     let mut text = "name = \"several\"\nclients = 4\nduration = \"9s\"\n".to_string();
     for client in 1..=4 {

@@ -25,7 +25,7 @@ pub(crate) fn first_runs() -> &'static [FirstRun] {
 }
 
 fn first_run(entry: &Entry) -> FirstRun {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let out = dir.path().join("run");
     let text = |path: &Path| path.to_str().expect("a UTF-8 path").to_string();
     let ran = zabsim(["run", entry.name, "--seed", "1", "--out", &text(&out)]);

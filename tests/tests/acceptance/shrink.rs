@@ -10,6 +10,7 @@ use zabsim_scenarios::runner::run_scenario;
 use zabsim_scenarios::shrink::{self, Request, SEEDS, Shrunk, State, Threads};
 use zabsim_tests::{Ran, zabsim};
 
+/// A scenario that loses data because it wipes too many disks.
 const LOSS: &str = r#"
 name = "loss"
 servers = 5
@@ -53,8 +54,8 @@ struct TestDir {
 
 impl TestDir {
     fn new() -> TestDir {
-        let temp = tempfile::tempdir().expect("a directory");
-        fs::write(temp.path().join("loss.toml"), LOSS).expect("writable");
+        let temp = tempfile::tempdir().expect("a temporary directory");
+        fs::write(temp.path().join("loss.toml"), LOSS).expect("the directory is writable");
         TestDir { temp }
     }
 
@@ -199,7 +200,7 @@ fn a_saved_run_is_shrunk_in_place_and_adopted() {
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.err.contains("--force"), "{}", ran.err);
 
-    fs::create_dir(test_dir.file("regressions")).expect("writable");
+    fs::create_dir(test_dir.file("regressions")).expect("the directory is writable");
     for again in 0..2 {
         let ran = test_dir.call("adopt ./saved --name wiped --into ./regressions");
         assert_eq!(ran.code, 0, "{again}: {ran:?}");
@@ -246,12 +247,13 @@ fn unshrinkable_input_is_rejected_with_the_reason() {
     let run = test_dir.read("saved/run.json");
     let edited = |name: &str, from: &str, to: &str| {
         assert!(run.contains(from), "{from}");
-        fs::write(test_dir.file(name), run.replacen(from, to, 1)).expect("writable");
+        fs::write(test_dir.file(name), run.replacen(from, to, 1))
+            .expect("the directory is writable");
     };
-    let report: serde_json::Value = serde_json::from_str(&run).expect("JSON");
+    let report: serde_json::Value = serde_json::from_str(&run).expect("the text is valid JSON");
     let printed = |key: &str| report[key].as_str().expect(key).to_string();
     edited("hash.json", &printed("trace_hash"), "0123456789abcdef");
-    fs::write(test_dir.file("cut.json"), &run[..run.len() / 2]).expect("writable");
+    fs::write(test_dir.file("cut.json"), &run[..run.len() / 2]).expect("the directory is writable");
     for (words, reason) in [
         ("shrink leader-crash --seed 1", "the run passes"),
         ("shrink no-such-scenario", "no such scenario or file"),
@@ -290,9 +292,9 @@ fn a_scenario_that_does_not_match_its_comments_is_not_adopted() {
         "0123456789abcdef.",
         1,
     );
-    fs::write(test_dir.file("other.toml"), other).expect("writable");
+    fs::write(test_dir.file("other.toml"), other).expect("the directory is writable");
     let fixed = minimal.replacen("wipe", "crash", 1);
-    fs::write(test_dir.file("fixed.toml"), fixed).expect("writable");
+    fs::write(test_dir.file("fixed.toml"), fixed).expect("the directory is writable");
     for (file, reason) in [
         ("other.toml", "is labeled with fingerprint"),
         ("fixed.toml", "passes"),

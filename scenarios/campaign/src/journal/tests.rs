@@ -52,7 +52,7 @@ fn read_lines(path: &Path) -> Result<(Vec<Line>, Extent), String> {
 /// Wherever the last line is cut, the earlier lines are read and appending resumes after them.
 #[test]
 fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
     let mut journal =
         Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
@@ -83,7 +83,7 @@ fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
 /// A reformatted journal keeps all of its runs, and is normalized when it is resumed.
 #[test]
 fn a_reformatted_journal_can_be_resumed() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
     let mut journal =
         Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
@@ -154,7 +154,7 @@ fn a_full_disk_is_an_error_that_names_the_file() {
 /// Replaces `from` with `to` in a journal of three runs. Returns the number of lines read and
 /// the messages about damaged lines.
 fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
     let mut journal =
         Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
@@ -216,7 +216,7 @@ fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
         let error = read_edited(from, to).expect_err(named);
         assert!(error.contains(named), "{error}");
     }
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
     let run = serde_json::to_string(&Line::Run(passed(1))).expect("valid JSON");
     std::fs::write(&path, run + "\n").expect("the write succeeds");

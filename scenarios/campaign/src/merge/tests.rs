@@ -86,7 +86,7 @@ fn merge_in_every_order(temp_dir: &Path, all: &[PathBuf; 3]) -> Summary {
 
 #[test]
 fn the_worse_result_of_a_run_wins_in_any_order() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let hung = RunLine {
         hash: String::new(),
         events: 0,
@@ -118,7 +118,7 @@ fn the_worse_result_of_a_run_wins_in_any_order() {
 
 #[test]
 fn one_run_with_two_trace_hashes_is_a_divergence() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let other = |hash: &str, events| RunLine {
         hash: hash.to_string(),
         events,
@@ -146,7 +146,7 @@ fn one_run_with_two_trace_hashes_is_a_divergence() {
 
 #[test]
 fn invalid_and_empty_journals_are_rejected() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let one = campaign(temp_dir.path(), "one", Shard::WHOLE, &[1]);
     let text = fs::read_to_string(one.join(JOURNAL)).expect("the read succeeds");
     let written = |name: &str, text: &str| {
@@ -189,7 +189,7 @@ fn invalid_and_empty_journals_are_rejected() {
 
 #[test]
 fn a_merge_that_is_refused_leaves_nothing_behind() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let damaged = temp_dir.path().join("damaged.jsonl");
     fs::write(&damaged, "no journal\n").expect("the write succeeds");
     let out = temp_dir.path().join("out");
@@ -208,7 +208,7 @@ fn a_merge_that_is_refused_leaves_nothing_behind() {
 
 #[test]
 fn merging_is_commutative_associative_and_idempotent() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let temp_dir = temp_dir.path();
     let shard = |index| Shard { index, of: 4 };
     let mut shards = Vec::new();
@@ -242,7 +242,7 @@ fn merging_is_commutative_associative_and_idempotent() {
 
 #[test]
 fn the_same_seed_of_another_commit_is_another_run() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let own_journal = campaign(temp_dir.path(), "ours", Shard::WHOLE, &[1, 2]);
     let other_journal = temp_dir.path().join("theirs.jsonl");
     let text = fs::read_to_string(own_journal.join(JOURNAL)).expect("the read succeeds");
@@ -256,7 +256,7 @@ fn the_same_seed_of_another_commit_is_another_run() {
 
 #[test]
 fn an_existing_output_or_a_missing_input_is_rejected() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let one = campaign(temp_dir.path(), "one", Shard::WHOLE, &[1]);
     let error = merge(std::slice::from_ref(&one), Some(&one))
         .expect_err("the output already has a campaign");

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use zabsim_simulator::plan::Action;
 use zabsim_simulator::plan::limits::RANDOM_FAULT_TICKS_MAX;
 
-// A client polls all of its tasks whenever one of them wakes, so their cost is quadratic.
+// The maximum number of workloads per client. Their cost is quadratic, because a client polls all
+// of its tasks whenever one of them wakes.
 const WORKLOADS_PER_CLIENT_MAX: usize = 100;
 const TASKS_PER_CLIENT_MAX: usize = 2_000;
 

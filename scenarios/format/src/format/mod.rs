@@ -113,7 +113,7 @@ impl Scenario {
             holds: optional_list(&top, "hold")?,
         };
         top.finish()?;
-        program::name_all(&mut scenario, &locations)?;
+        program::expand_program_names(&mut scenario, &locations)?;
         scenario.validate(&locations)?;
         Ok(scenario)
     }

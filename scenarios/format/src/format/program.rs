@@ -69,7 +69,7 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
 
 /// Expands each program name in a fault to the names of its copies, and rejects unknown names. If
 /// the scenario has programs, `"any"` refers to them rather than to clients.
-pub(super) fn name_all(
+pub(super) fn expand_program_names(
     scenario: &mut Scenario,
     locations: &SourceLocations<'_>,
 ) -> Result<(), FormatError> {

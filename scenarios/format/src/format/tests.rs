@@ -33,7 +33,7 @@ do = { crash = "receiver", after_effects = 2, unsynced = "torn" }
     )
     .expect("valid input");
     let [partition, crash] = scenario.plan.faults.as_slice() else {
-        panic!("two faults")
+        panic!("expected two faults")
     };
     assert_eq!(partition.label, "fault-1");
     assert_eq!(partition.lasts_us, Some(8_000_000));

@@ -140,7 +140,7 @@ pub(crate) fn check_claims(
     (found, unchecked)
 }
 
-/// Describes a deadlock in which a waiting client also owns the node ahead of its own.
+/// Describes a deadlock in which a client waits behind another of its own lock nodes.
 pub(crate) fn waits_for_itself(
     waiting: &[Waiting],
     generated: &Scenario,

@@ -27,6 +27,7 @@ pub const EXPECTATION: &str = "expectation";
 /// Maximum number of findings in one message. `RunReport::unmet` lists all missed expectations.
 const LISTED_MAX: usize = 8;
 
+/// The problems and notes collected while evaluating a run's expectations.
 #[derive(Default)]
 struct Findings {
     /// Expectations that the run contradicts.
@@ -395,8 +396,9 @@ impl Run<'_> {
     }
 }
 
-/// Whether `reach` and `examine` come from a scenario that ships with zabsim. Users run those on
-/// real servers with `--zookeeper` and cannot remove the keys, which describe the built-in servers.
+/// Whether `reach` and `examine` come from a scenario that ships with zabsim. These keys describe
+/// the built-in servers, and a user cannot remove them when running the scenario on real servers
+/// with `--zookeeper`.
 fn has_built_in_coverage(scenario: &Scenario) -> bool {
     let library = LIBRARY.iter().map(|entry| (entry.name, entry.text));
     let shipped = library.chain(BUG_SCRIPTS.iter().copied());
@@ -411,7 +413,7 @@ fn has_built_in_coverage(scenario: &Scenario) -> bool {
 
 /// Names the kinds of expectations that a scenario has, apart from the verdict.
 fn configured_kinds(expect: &Expect) -> Vec<&'static str> {
-    // No `..`: a new kind of expectation must not compile until this module handles it.
+    // The pattern has no `..`, so that a new kind of expectation causes a compile error here.
     let Expect {
         verdict: _,
         reach,

@@ -8,7 +8,7 @@ use zabsim_types::run::{TimelineEntry, Topic, Verdict};
 
 #[test]
 fn the_most_advanced_server_determines_the_phase() {
-    let scenario = library::find("leader-crash").expect("in the library");
+    let scenario = library::find("leader-crash").expect("the scenario is in the library");
     let report = run_scenario(&scenario, "leader-crash", 1, false).report;
     assert_eq!(Fingerprint::of(&report), None, "the run passes");
     let first = |topic: Topic, what: &str| {

@@ -18,9 +18,11 @@ use zabsim_workloads::{Hold, Recipe};
 #[derive(Clone, Debug)]
 pub struct Subject {
     kind: Kind,
+    /// The message to report if the subject was not exercised.
     complaint: String,
 }
 
+/// The kind of a subject, with the data that identifies the subject in a run.
 #[derive(Clone, Debug)]
 enum Kind {
     /// A scripted fault, by its label.

@@ -281,7 +281,7 @@ fn simplifying_terminates_with_named_servers_and_plain_operations() {
 
 #[test]
 fn explicit_operations_reproduce_the_requests_of_a_workload() {
-    let scenario = library::find("wiped-follower").expect("in the library");
+    let scenario = library::find("wiped-follower").expect("the scenario is in the library");
     assert_same_requests_when_explicit(&scenario, 500);
 }
 
@@ -289,7 +289,7 @@ fn explicit_operations_reproduce_the_requests_of_a_workload() {
 /// operations.
 #[test]
 fn explicit_operations_keep_the_permission_to_reconfigure() {
-    let mut scenario = library::find("reconfig-random").expect("in the library");
+    let mut scenario = library::find("reconfig-random").expect("the scenario is in the library");
     scenario
         .workloads
         .retain(|workload| workload.kind == WorkloadKind::Members);
@@ -337,7 +337,7 @@ fn assert_same_requests_when_explicit(scenario: &Scenario, least: usize) -> Vec<
 
 #[test]
 fn a_recipe_may_stay_when_other_workloads_become_explicit() {
-    let scenario = library::find("standard").expect("in the library");
+    let scenario = library::find("standard").expect("the scenario is in the library");
     let run = run_scenario(&scenario, "standard", 3, false);
     let written = explicit::explicit_candidates(&run.drawn, &run.history);
     let kinds: Vec<Vec<&str>> = written

@@ -40,8 +40,8 @@ pub(super) fn alternative(
         Model::Object(Object::Queue) if is_inferred => {
             suggest(Model::Object(Object::UnorderedQueue), effort)
         }
-        // Also after an explicit `--model mutex`, because Knossos's model of that name has no
-        // owner.
+        // Suggest alternatives even if the user passed `--model mutex`, because Knossos uses that
+        // name for a mutex without an owner.
         Model::Object(Object::Mutex) => suggest(Model::Object(Object::OwnerlessMutex), effort)
             .or_else(|| suggest(Model::Lock(CountingLock::Reentrant), effort))
             .or_else(|| suggest(smallest_semaphore(calls, effort)?, effort)),
@@ -90,7 +90,8 @@ fn smallest_semaphore(calls: &Calls, effort: Effort) -> Option<Model> {
     (lock.permits() > Some(1)).then_some(Model::Lock(lock))
 }
 
-/// Why a linearizable verdict says little about this history. `None` if it has observations.
+/// Returns a warning if the history has no observations, because a linearizable verdict then proves
+/// little. Otherwise returns `None`.
 pub(super) fn warning(calls: &Calls, object: Object) -> Option<&'static str> {
     // A long history almost always has a successful read, and then needs no second pass.
     let is_read = |f: &str| matches!(f, "read" | "get" | "contains");

@@ -80,7 +80,7 @@ impl Model {
     pub fn translate(self, calls: &Calls, initial: Option<&Value>) -> Result<Translated, Fault> {
         match self {
             Model::Lock(lock) if initial.is_none() => bind_lock(calls, lock).map(Translated::Lock),
-            // For a lock, this reports that `--initial` does not apply.
+            // If a lock has an initial value, `bind` reports that `--initial` does not apply.
             _ => bind(calls, self.object(), initial).map(Translated::Object),
         }
     }

@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_summary_cannot_name_files_outside_its_directory() {
-        let campaign_dir = tempfile::tempdir().expect("a directory");
+        let campaign_dir = tempfile::tempdir().expect("a temporary directory");
         let below = campaign_dir.path().join("night");
         fs::create_dir_all(below.join("failures/a")).expect("the directory is created");
         for file in [
@@ -216,7 +216,7 @@ mod tests {
         for other in [
             "../minimal.toml",
             "failures/a/secret",
-            absolute.to_str().expect("text"),
+            absolute.to_str().expect("valid UTF-8"),
         ] {
             assert_eq!(found(other), None, "{other}");
         }

@@ -458,7 +458,7 @@ fn run_serve(
     let report = received
         .iter()
         .find_map(|line| serde_json::from_str(&line).ok());
-    (code, report.expect("the report"))
+    (code, report.expect("the command printed a JSON report"))
 }
 
 fn address(text: &Value) -> SocketAddr {
@@ -469,7 +469,7 @@ fn address(text: &Value) -> SocketAddr {
 /// When the recording is full, the command reports it, saves the checked part and keeps serving.
 #[test]
 fn clients_are_served_after_the_recording_is_full() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let out = temp_dir.path().join("out");
     let (code, report) = run_serve(&["--record", "1"], &out, |ready, stderr| {
         let mut client = Client::new(address(&ready["servers"][0]));
@@ -514,7 +514,7 @@ fn clients_are_served_after_the_recording_is_full() {
 /// external clients.
 #[test]
 fn two_holders_are_explained() {
-    let temp_dir = tempfile::tempdir().expect("a directory");
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let out = temp_dir.path().join("out");
     let (code, report) = run_serve(&[], &out, |ready, _| {
         for claim in ["claim office one", "claim office two"] {

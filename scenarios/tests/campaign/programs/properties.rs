@@ -9,11 +9,12 @@ fn campaign(test_dir: &TestDir, script: &str, keys: &str, code: i32) -> String {
         "name = 'app'\nservers = 0\nduration = '5s'\n[[program]]\nname = 'app'\n\
          run = ['sh', '-c', '''{script}''']\n{keys}"
     );
-    fs::write(test_dir.path("app.toml"), scenario).expect("writes");
+    fs::write(test_dir.path("app.toml"), scenario).expect("the directory is writable");
     test_dir.assert_exit(code, "campaign app.toml --seeds 1..2 --jobs 1 --out out");
-    fs::read_to_string(test_dir.path("out/junit.xml")).expect("it was written")
+    fs::read_to_string(test_dir.path("out/junit.xml")).expect("the campaign wrote junit.xml")
 }
 
+/// Returns a shell command that writes an evaluated assertion in the Antithesis SDK's format.
 fn assertion(kind: &str, message: &str, condition: bool) -> String {
     let record = serde_json::json!({ "antithesis_assert": {
         "assert_type": kind, "message": message,
@@ -51,12 +52,15 @@ fn a_failed_assertion_is_one_failure_and_shrinks() {
     );
     let failures = test_dir.summary("out").failures;
     assert_eq!((failures.len(), failures[0].runs), (1, 2));
-    let minimal = test_dir
-        .path("out")
-        .join(failures[0].minimal.as_ref().expect("it was shrunk"));
+    let minimal = test_dir.path("out").join(
+        failures[0]
+            .minimal
+            .as_ref()
+            .expect("the failure was shrunk"),
+    );
     assert!(
         !fs::read_to_string(minimal)
-            .expect("it exists")
+            .expect("the minimal scenario exists")
             .contains("copies = ")
     );
 }

@@ -1,5 +1,5 @@
-//! The application rules that an injected bug can break. The code that follows a rule checks here
-//! whether it is in force, which it always is without an injected bug.
+//! The application rules that an injected bug can break. Application code calls these functions to
+//! decide whether to follow a rule. Without an injected bug, every rule applies.
 
 zabsim_bugs::breakable_rules! {
     // Workflows

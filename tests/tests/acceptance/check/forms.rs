@@ -12,7 +12,8 @@ const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/histories");
 
 /// Returns each sample's file name, arguments and expected exit code.
 fn samples() -> Vec<(String, Vec<String>, u8)> {
-    let expected = fs::read_to_string(Path::new(SAMPLES).join("expected.tsv")).expect("the list");
+    let expected = fs::read_to_string(Path::new(SAMPLES).join("expected.tsv"))
+        .expect("expected.tsv is readable");
     let sample = |line: &str| {
         let [file, arguments, code, ..] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("`{line}` has too few columns");
@@ -274,7 +275,7 @@ fn an_operation_may_be_one_entry() {
 #[test]
 fn the_operations_of_several_clients_are_one_history() {
     let all = fs::read_to_string(format!("{SAMPLES}/etcdops-1.json")).expect("a sample");
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let mut files = Vec::new();
     for client in 1..=2 {
         let client_dir = dir.path().join(format!("client-{client}"));
@@ -287,7 +288,7 @@ fn the_operations_of_several_clients_are_one_history() {
         files.push(file.to_str().expect("a valid string").to_owned());
     }
     let [one, two] = &files[..] else {
-        panic!("two clients")
+        panic!("expected two clients")
     };
     assert_output(
         &zabsim(["check", one, two]),
@@ -323,7 +324,7 @@ fn the_operations_of_several_clients_are_one_history() {
 /// security policy.
 #[test]
 fn the_html_report_shows_the_contradiction() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let page = dir.path().join("page.html");
     let page = page.to_str().expect("a valid string");
     let render =
@@ -355,7 +356,7 @@ fn a_file_name_need_not_be_utf8() {
     use std::os::unix::ffi::OsStringExt;
     use zabsim_scenarios::command::{Output, run_with};
 
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir
         .path()
         .join(OsString::from_vec(b"h\xffstory.edn".to_vec()));
@@ -479,7 +480,9 @@ fn a_reformatted_recording_has_the_same_verdict() {
 {\"type\":\"meta\",\"event\":\"end\",\"time_ns\":5}
 ";
     let objects = recorded.lines().map(serde_json::from_str);
-    let objects: Vec<Value> = objects.collect::<Result<_, _>>().expect("JSON");
+    let objects: Vec<Value> = objects
+        .collect::<Result<_, _>>()
+        .expect("the text is valid JSON");
     let spread = objects.iter().map(|object| format!("{object:#}\n"));
     for saved in [
         recorded.to_owned(),

@@ -39,7 +39,7 @@ fn each_key_is_an_independent_object() {
 /// For every model, operations on one key do not affect another key.
 #[test]
 fn every_object_is_split_by_key() {
-    /// Process, operation, key, value.
+    /// A call: its process, operation name, key and value.
     type Keyed = (i64, &'static str, u8, &'static str);
     // Each case has calls on two keys. The last call is legal with the first value and illegal with
     // the second. "X" marks a lock without fencing tokens.

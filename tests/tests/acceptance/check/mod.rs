@@ -27,7 +27,7 @@ struct History {
 }
 
 fn history(bytes: impl AsRef<[u8]>) -> History {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("history");
     fs::write(&path, bytes).expect("the file is writable");
     History { dir, path }
@@ -83,7 +83,7 @@ fn stale_edn() -> String {
     )
 }
 
-/// Process, type, operation, value.
+/// A history entry: its process, type, operation name and value.
 type Line<'a> = (i64, &'a str, &'a str, &'a str);
 
 /// Formats entries as JSON Lines, adding indices and times.
@@ -454,7 +454,7 @@ fn a_malformed_history_is_rejected_with_its_line() {
         &["cannot read further"],
     );
 
-    let directory = tempfile::tempdir().expect("a directory");
+    let directory = tempfile::tempdir().expect("a temporary directory");
     let ran = zabsim(["check", directory.path().to_str().expect("a valid string")]);
     assert_eq!(ran.code, 2);
     assert!(ran.err.contains("is a directory"), "{}", ran.err);

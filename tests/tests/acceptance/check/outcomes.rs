@@ -3,8 +3,9 @@
 
 use super::{assert_output, assert_rejected, check};
 
-/// Each case has an update, its argument, an operation that observes it, and two results of that
-/// operation: if the update failed, and if it took effect.
+/// Each case has an update, the update's argument, an operation that observes the update, and two
+/// results of that operation. The first result applies if the update failed, and the second if it
+/// took effect.
 const UPDATES: [(&str, &str, &str, [&str; 2]); 8] = [
     ("write", "9", "read", ["null", "9"]),
     ("cas", "[5,9]", "read", ["null", "9"]),

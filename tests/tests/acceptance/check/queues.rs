@@ -175,7 +175,7 @@ fn elements_left_by_a_drain_are_noted() {
              completed. This is data loss if the drain emptied the queue"
         )
     );
-    let none = note(&after_enqueues(&[drained("[]")])).expect("all three are left");
+    let none = note(&after_enqueues(&[drained("[]")])).expect("a note lists all three elements");
     assert!(
         none.starts_with("3 acknowledged elements were never dequeued (1, 2, 3), "),
         "{none}"
@@ -205,7 +205,7 @@ fn elements_left_by_a_drain_are_noted() {
     );
     // A dequeue of unknown outcome may have taken the element.
     let uncertain_note = note(&after_enqueues(&[taken("info", "null"), drained("[1, 2]")]));
-    let uncertain_note = uncertain_note.expect("3 is not there");
+    let uncertain_note = uncertain_note.expect("a note reports the missing element 3");
     assert!(
         uncertain_note.starts_with("1 acknowledged element was never dequeued (3), ")
             && uncertain_note.ends_with(
@@ -215,14 +215,14 @@ fn elements_left_by_a_drain_are_noted() {
     );
     // An element enqueued twice and dequeued once is missing once. Without a completed drain there
     // is no note.
-    let twice = note(&[put("5"), put("5"), drained("[5]")]).expect("one is left");
+    let twice = note(&[put("5"), put("5"), drained("[5]")]).expect("a note reports one element");
     assert!(twice.starts_with("1 acknowledged element was"), "{twice}");
     let crashed = [(1, "invoke", "drain", "null"), (1, "info", "drain", "null")];
     assert_eq!(note(&after_enqueues(&[crashed])), None);
     assert_eq!(note(&after_enqueues(&[taken("ok", "1")])), None);
 
     let json = run(&after_enqueues(&[drained("[1]")]), &["--json"]);
-    let json: Value = serde_json::from_str(&json.out).expect("JSON");
+    let json: Value = serde_json::from_str(&json.out).expect("the text is valid JSON");
     let left = &json["files"][0]["never_dequeued"];
     assert_eq!(left[0]["elements"], serde_json::json!([2, 3]));
     assert_eq!(left[0]["drain"]["line"], 7);

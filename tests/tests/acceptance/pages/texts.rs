@@ -24,7 +24,7 @@ pub(super) struct Text {
 }
 
 pub(super) struct Line<'a> {
-    /// Starts at 1.
+    /// The 1-based line number.
     pub(super) number: usize,
     pub(super) text: &'a str,
     /// Language of the enclosing Markdown code block. `None` outside code blocks.

@@ -3,10 +3,11 @@
 use super::{run, text};
 use zabsim_tests::{Ran, zabsim};
 
-/// One program leads immediately with the claim options `terms`, and another after `seconds`. The
-/// saved run must reproduce.
-fn succeeded_after(seconds: u32, terms: &str) -> Ran {
-    let temp = tempfile::tempdir().expect("a directory");
+/// Runs two programs that claim the same resource. The first claims it immediately with
+/// `claim_options`, and the second claims it after `seconds`. If the run passes, also asserts that
+/// it can be replayed and explained.
+fn run_takeover(seconds: u32, claim_options: &str) -> Ran {
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let this = std::env::current_exe().expect("this program has a path");
     let programs = format!(
         r#"
@@ -14,7 +15,7 @@ fn succeeded_after(seconds: u32, terms: &str) -> Ran {
         name = "first"
         run = [{this:?}, "programs::client::silent_leader", "--exact", "--ignored", "--nocapture"]
         environment = {{ SERVERS = "{{servers}}" }}
-        claims = {{ what = "office", from = 'I lead$', {terms} }}
+        claims = {{ what = "office", from = 'I lead$', {claim_options} }}
 
         [[program]]
         name = "second"
@@ -33,7 +34,7 @@ fn succeeded_after(seconds: u32, terms: &str) -> Ran {
 
 #[test]
 fn a_claim_ends_with_its_lease_or_its_session_and_no_sooner() {
-    for (seconds, terms, code) in [
+    for (seconds, claim_options, code) in [
         (9, "with_session = false", 1),
         (9, "with_session = true", 0),
         (4, "with_session = true", 1),
@@ -42,14 +43,14 @@ fn a_claim_ends_with_its_lease_or_its_session_and_no_sooner() {
         (4, "for = '0s'", 2),
         (4, "for = '3s', with_session = true", 2),
     ] {
-        let ran = succeeded_after(seconds, terms);
-        assert_eq!(ran.code, code, "{seconds} s, {terms}: {ran:?}");
+        let ran = run_takeover(seconds, claim_options);
+        assert_eq!(ran.code, code, "{seconds} s, {claim_options}: {ran:?}");
     }
 }
 
 #[test]
 fn the_claim_of_a_program_without_a_session_follows_its_output() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let programs = "[[program]]\nname = 'leader'\ncopies = 2\nrun = ['sh', '-c', 'sleep $(echo {name} | cut -d- -f2); echo I lead; sleep 5']\n\
         claims = { what = 'office', from = 'lead', with_session = true }\n";
     let ran = run(temp.path(), programs, &[]);
@@ -58,7 +59,7 @@ fn the_claim_of_a_program_without_a_session_follows_its_output() {
 
 #[test]
 fn seeds_in_which_a_pattern_never_matches_do_not_pass() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     for (from, code) in [("lead", 0), ("leed", 1)] {
         let programs = format!(
             "[[program]]\nname = 'leader'\nrun = ['echo', 'I lead']\nclaims = {{ what = 'office', from = '{from}' }}\n"

@@ -74,7 +74,7 @@ impl Client {
     }
 
     /// Sends a request and waits for its result.
-    pub(super) fn answer(&mut self, op: Op) -> OpResult {
+    pub(super) fn execute(&mut self, op: Op) -> OpResult {
         self.send_request(op);
         match self.receive_frame() {
             ServerFrame::Reply { result, .. } => result,
@@ -121,15 +121,17 @@ fn program() {
         path: "/made".into(),
         watch: false,
     };
-    while client.answer(exists()) == Err(ErrorCode::NoNode) {
+    while client.execute(exists()) == Err(ErrorCode::NoNode) {
         thread::sleep(Duration::from_millis(100));
     }
     println!("{name} has found it");
-    client.answer(Op::CloseSession).expect("the session closes");
+    client
+        .execute(Op::CloseSession)
+        .expect("the session closes");
 }
 
-/// Opens a session, announces that it leads and sends no pings, so the session expires after 6 s.
-/// It then announces again.
+/// Opens a session and prints `I lead`. The program sends no pings, so its session expires after 6
+/// s. It prints the line again after the expiry.
 #[test]
 #[ignore = "a program for the tests of claims, which start it"]
 fn silent_leader() {

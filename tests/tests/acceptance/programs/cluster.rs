@@ -7,8 +7,11 @@ use zabsim_types::run::RunReport;
 
 /// The result of a scenario, after checking that it reproduces with and without its programs.
 pub(super) struct Outcome {
+    /// The exit code of `zabsim run`.
     pub(super) code: i32,
+    /// The stdout of `zabsim run -v`.
     pub(super) text: String,
+    /// The contents of the saved `run.json`.
     pub(super) report: RunReport,
 }
 

@@ -50,14 +50,18 @@ fn zabsim_with(dir: &Path, variables: &[(&str, &str)], arguments: &str) -> (i32,
 #[test]
 #[ignore = "the command line, for tests that need their own environment"]
 fn command_line() {
-    let ran = zabsim(env::var("ARGUMENTS").expect("the test sets it").split(' '));
+    let ran = zabsim(
+        env::var("ARGUMENTS")
+            .expect("the parent test sets ARGUMENTS")
+            .split(' '),
+    );
     println!("{}{}", ran.out, ran.err);
     std::process::exit(ran.code.into());
 }
 
 #[test]
 fn races_on_real_files_and_writes_to_the_real_tmp_cause_warnings() {
-    let [here, other] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+    let [here, other] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
     for (file, races, is_outside) in [
         ("{here}/{name}", false, false),
         ("{here}/log", true, false),
@@ -80,7 +84,7 @@ fn races_on_real_files_and_writes_to_the_real_tmp_cause_warnings() {
 
 #[test]
 fn a_hard_ulimit_that_is_too_low_is_a_setup_error() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let scenario = "name = 'limits'\n[[program]]\nname = 'app'\nrun = ['true']\n";
     fs::write(temp.path().join("limits.toml"), scenario).expect("the directory is writable");
     for flag in ['n', 'f'] {
@@ -105,7 +109,7 @@ fn a_hard_ulimit_that_is_too_low_is_a_setup_error() {
 
 /// A directory with two versions of `tool`, and a scenario that runs it directly and from a script.
 fn project() -> tempfile::TempDir {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     for version in ["old", "new"] {
         let tool = temp
             .path()
@@ -200,7 +204,7 @@ fn real_servers_use_the_java_of_the_path_or_else_of_java_home() {
 
 #[test]
 fn a_setup_error_exits_with_2_before_any_run() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let [plain, broken, unknown] =
         ["plain", "broken", "unknown"].map(|name| temp.path().join(name));
     fs::write(&plain, "").expect("the directory is writable");

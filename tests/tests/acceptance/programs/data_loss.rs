@@ -10,12 +10,14 @@ use zabsim_types::{Acl, Op};
 
 const NEW_ENSEMBLE: &str = "the servers form a new, empty ensemble";
 
+/// Returns a `[[fault]]` table that wipes the disks of `servers`, which is a TOML value.
 fn wipe(at: &str, servers: &str) -> String {
     format!("[[fault]]\nat = '{at}'\ndo = {{ wipe = {servers} }}\nfor = '1s'\n")
 }
 
+/// Runs `scenario` with data loss allowed.
 fn run_with_loss(scenario: &str, arguments: &[&str]) -> Ran {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let scenario = format!("{scenario}[expect]\ndata_loss = true\n");
     run(temp.path(), &scenario, arguments)
 }
@@ -39,9 +41,11 @@ fn creates_twice() {
     for _ in 0..2 {
         let mut client = Client::connect("s1:2181");
         client
-            .answer(create("/a", b"", Acl::OPEN))
+            .execute(create("/a", b"", Acl::OPEN))
             .expect("the node is created");
-        client.answer(Op::CloseSession).expect("the session closes");
+        client
+            .execute(Op::CloseSession)
+            .expect("the session closes");
         thread::sleep(Duration::from_secs(7));
     }
     println!("done");

@@ -13,7 +13,7 @@ struct Saved(TempDir);
 
 impl Saved {
     fn new(programs: &str) -> Saved {
-        let saved = Saved(tempfile::tempdir().expect("a directory"));
+        let saved = Saved(tempfile::tempdir().expect("a temporary directory"));
         let (dir, out) = (saved.0.path(), saved.path("saved"));
         fs::create_dir(saved.path("data")).expect("the directory is writable");
         saved.write("data/input", "old\n");
@@ -60,6 +60,7 @@ impl Saved {
     }
 }
 
+/// Returns a `[[program]]` table that runs `script` in bash.
 fn program(name: &str, script: &str) -> String {
     format!("[[program]]\nname = '{name}'\nrun = ['bash', '-c', '{script}']\n")
 }

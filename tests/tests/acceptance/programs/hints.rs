@@ -14,7 +14,7 @@ use zabsim_types::{Acl, CreateMode, Op};
 #[ignore = "the other tests start it as a program"]
 fn register_once() {
     let mut client = Client::connect("s1:2181");
-    let created = client.answer(Op::Create {
+    let created = client.execute(Op::Create {
         path: "/provider".into(),
         data: None,
         mode: CreateMode::Ephemeral,
@@ -25,6 +25,7 @@ fn register_once() {
     thread::sleep(Duration::from_secs(999));
 }
 
+/// Returns the command line that runs the ignored test `register_once` as a program.
 fn register_once_command() -> [String; 4] {
     let executable = env::current_exe().expect("the test executable has a path");
     let test = "programs::hints::register_once";

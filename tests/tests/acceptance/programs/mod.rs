@@ -21,11 +21,13 @@ use std::path::Path;
 use std::process::Command;
 use zabsim_tests::{Ran, zabsim};
 
+/// Converts a path to a command-line argument.
 fn text(path: &Path) -> &str {
     path.to_str().expect("a UTF-8 path")
 }
 
-/// Runs a scenario with these programs.
+/// Writes a 10-second scenario with the TOML in `programs` to `dir`, and runs it. `more` contains
+/// additional arguments for `zabsim run`.
 fn run(dir: &Path, programs: &str, more: &[&str]) -> Ran {
     let file = dir.join("programs.toml");
     let scenario = format!("name = \"programs\"\nduration = \"10s\"\n{programs}");
@@ -35,7 +37,7 @@ fn run(dir: &Path, programs: &str, more: &[&str]) -> Ran {
 
 #[test]
 fn unmodified_programs_are_checked_and_reproduce() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let program = std::env::current_exe().expect("this program has a path");
     // Start the program through a script, as most services are. A child process writes the script,
     // because a concurrent fork could otherwise hold it open (ETXTBSY).
@@ -77,7 +79,7 @@ fn unmodified_programs_are_checked_and_reproduce() {
 
 #[test]
 fn a_server_at_a_new_address_is_found_by_its_name_alone() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     // The second copy is down while the server moves.
     let programs = r#"
         [[program]]
@@ -116,7 +118,7 @@ fn a_server_at_a_new_address_is_found_by_its_name_alone() {
 
 #[test]
 fn a_supervisor_does_not_hide_a_program_that_never_works() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let recovers = "test -e once && sleep 99; : >once; sleep 12; exit 1";
     for (script, restart, code) in [
         ("exit 1", "120s", 5),
@@ -138,7 +140,7 @@ fn a_supervisor_does_not_hide_a_program_that_never_works() {
 
 #[test]
 fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let [program, scenario, saved, night] =
         ["true", "programs.toml", "saved", "night"].map(|name| temp.path().join(name));
     std::os::unix::fs::symlink("/bin/true", &program).expect("the directory is writable");
@@ -171,7 +173,7 @@ fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
 
 #[test]
 fn a_remark_explains_that_only_programs_restart() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let crash = "clients = 2\n[[fault]]\nat = \"2s\"\ndo = { client_crash = [1] }\n";
     assert_eq!(run(temp.path(), crash, &[]).err, "");
     let ran = run(temp.path(), &format!("{crash}for = \"1s\"\n"), &[]);
@@ -183,7 +185,7 @@ fn a_remark_explains_that_only_programs_restart() {
 
 #[test]
 fn a_failed_program_determines_the_verdict() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     for (run_words, code, why) in [
         (
             "\"sh\", \"-c\", \"exit 3\"",
@@ -211,7 +213,7 @@ fn a_failed_program_determines_the_verdict() {
 
 #[test]
 fn a_program_that_never_blocks_is_stuck() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     // One script spins on system calls, and the other on spawning processes.
     for script in ["while :; do test -e x; done", "while :; do /bin/true; done"] {
         let programs =
@@ -228,7 +230,7 @@ fn a_program_that_never_blocks_is_stuck() {
 
 #[test]
 fn runs_leave_nothing_behind() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let this = std::env::current_exe().expect("this program has a path");
     let ran = Command::new(this)
         .args(["--exact", "programs::many_runs", "--ignored", "--nocapture"])
@@ -254,7 +256,7 @@ fn runs_leave_nothing_behind() {
 fn many_runs() {
     let runs: u32 =
         std::env::var("ZABSIM_TEST_RUNS").map_or(100, |runs| runs.parse().expect("a number"));
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     // One program leaves a child process behind, and the other ignores SIGTERM.
     let programs = "[[program]]\nname = \"leaver\"\nrun = [\"sh\", \"-c\", \"sleep 99 & sleep 1; echo done\"]\n\
         [[program]]\nname = \"stayer\"\nrun = [\"sh\", \"-c\", \"trap : TERM; while :; do sleep 9; done\"]\n";
@@ -302,7 +304,7 @@ fn many_runs() {
 
 #[test]
 fn concurrent_claims_of_programs_are_detected() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let claims = "claims = { what = \"office\", from = '^I am master now$', until = '^(lost|gave up) mastership$' }\n";
     let master = |name: &str, script: &str| {
         format!("[[program]]\nname = \"{name}\"\nrun = [\"sh\", \"-c\", \"{script}\"]\n{claims}")
@@ -334,7 +336,7 @@ fn concurrent_claims_of_programs_are_detected() {
 
 #[test]
 fn programs_run_through_the_fault_free_period() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let claims =
         "claims = { what = \"office\", from = '^leads$', until = '^led$', within = \"20s\" }\n";
     let run = |script: &str| {
@@ -359,7 +361,7 @@ fn programs_run_through_the_fault_free_period() {
 
 #[test]
 fn faults_affect_programs() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let fault = |what: &str, lasts: &str| {
         format!("[[fault]]\nat = \"3500ms\"\ndo = {{ {what} }}\nfor = \"{lasts}\"\n")
     };
@@ -407,7 +409,7 @@ fn faults_affect_programs() {
 
 #[test]
 fn a_supervisor_restarts_a_failed_program() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let programs = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"sleep 1; echo >> starts; test $(wc -l < starts) = 3\"]\nrestart = \"2s\"\n";
     let ran = run(temp.path(), programs, &["-v"]);
     assert_eq!(ran.code, 0, "{}", ran.out);
@@ -418,7 +420,7 @@ fn a_supervisor_restarts_a_failed_program() {
 
 #[test]
 fn a_failure_is_explained_with_the_programs_last_output() {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let programs = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"echo no configuration >&2; exit 3\"]\n";
     let dir = temp.path().join("saved");
     let ran = run(temp.path(), programs, &["--out", text(&dir)]);

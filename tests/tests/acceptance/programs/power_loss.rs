@@ -2,6 +2,7 @@
 
 use super::cluster::{Outcome, fault, python, shell};
 
+/// The fault action that crashes the program `store` and discards its unsynced data.
 const POWER_LOSS: &str = "crash = 'store', unsynced = 'lost'";
 
 #[test]
@@ -111,9 +112,12 @@ fn a_result_can_be_renamed_out_of_the_simulation() {
     assert!(result.exists());
 }
 
-/// Runs Python `steps` with a durable file `f` that contains "old", and a descriptor `t` for
-/// the file `T` in the temporary directory `D`, which contains an unsynced "new". Returns the
-/// nonempty files and their contents after `crash`.
+/// Runs the Python code `steps`, injects the fault `crash`, and returns the nonempty files with
+/// their contents. `steps` starts with two files:
+///
+/// - `f` contains "old", which is durable.
+/// - `T` contains "new", which is not synced. The file is in the temporary directory `D`, and is
+///   open as the descriptor `t`.
 fn files_after(steps: &str, crash: &str) -> String {
     let script = format!(
         "from os import *

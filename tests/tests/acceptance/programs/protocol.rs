@@ -29,7 +29,7 @@ pub(super) fn program(test: &str, copies: u32, argument: &str) -> String {
 /// Runs a scenario whose program must print `done` and pass, and checks the saved run again.
 #[track_caller]
 fn assert_passes(scenario: &str) {
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     let saved = temp.path().join("saved");
     let ran = run(temp.path(), scenario, &["--json", "--out", text(&saved)]);
     assert!(ran.code == 0 && ran.out.contains("prints: done"), "{ran:?}");
@@ -37,8 +37,9 @@ fn assert_passes(scenario: &str) {
     assert_eq!(checked.code, 0, "{checked:?}");
 }
 
+/// Returns the argument that the scenario passed to this program.
 fn argument() -> String {
-    env::var("ARGUMENT").expect("the scenario sets it")
+    env::var("ARGUMENT").expect("the scenario sets ARGUMENT")
 }
 
 pub(super) fn create(path: &str, data: &[u8], acl: Acl) -> Op {
@@ -67,7 +68,7 @@ fn frames_larger_than_the_send_window_pass_in_both_directions() {
 fn a_raised_frame_limit_applies_to_programs() {
     let big_node = program("protocol::big_node", 1, "1500000");
     assert_passes(&format!("frame_bytes_max = 2000000\n{big_node}"));
-    let temp = tempfile::tempdir().expect("a directory");
+    let temp = tempfile::tempdir().expect("a temporary directory");
     assert_eq!(
         run(temp.path(), &big_node, &[]).code,
         5,
@@ -82,13 +83,13 @@ fn big_node() {
     let sent: Vec<u8> = (0..bytes).map(|at| (at % 251) as u8).collect();
     let (mut client, start) = (Client::connect("s1:2181"), Instant::now());
     client
-        .answer(create("/big", &sent, Acl::OPEN))
+        .execute(create("/big", &sent, Acl::OPEN))
         .expect("the node is within the frame limit");
-    let Ok(Reply::Data { data, .. }) = client.answer(get("/big")) else {
+    let Ok(Reply::Data { data, .. }) = client.execute(get("/big")) else {
         panic!("the node cannot be read");
     };
     assert!(data.as_deref() == Some(&sent[..]));
-    // This is virtual time.
+    // The program measures virtual time, so this limit does not depend on the machine's speed.
     assert!(start.elapsed() < Duration::from_secs(1));
     println!("done");
 }
@@ -163,23 +164,25 @@ fn addresses() {
     for server in ["s1", "s2", "s3"] {
         let mut client = Client::connect(&format!("{server}:2181"));
         let ids = vec![Id::new("ip", own)];
-        assert_eq!(client.answer(Op::WhoAmI), Ok(Reply::Identities { ids }));
+        assert_eq!(client.execute(Op::WhoAmI), Ok(Reply::Identities { ids }));
         let (scheme, auth) = ("digest".into(), "me:secret".into());
         client
-            .answer(Op::AddAuth { scheme, auth })
+            .execute(Op::AddAuth { scheme, auth })
             .expect("authentication succeeds");
         for allowed in [own, other, "127.0.0.1"] {
             let path = format!("/{own}-{server}-{allowed}");
             let acl = Acl::one(Perms::ALL, "ip", allowed);
             client
-                .answer(create(&path, b"", acl))
+                .execute(create(&path, b"", acl))
                 .expect("the node is created");
             let error = (allowed != own).then_some(ErrorCode::NoAuth);
-            assert_eq!(client.answer(get(&path)).err(), error);
+            assert_eq!(client.execute(get(&path)).err(), error);
             let child = create(&format!("{path}/child"), b"", Acl::OPEN);
-            assert_eq!(client.answer(child).err(), error);
+            assert_eq!(client.execute(child).err(), error);
         }
-        client.answer(Op::CloseSession).expect("the session closes");
+        client
+            .execute(Op::CloseSession)
+            .expect("the session closes");
     }
     println!("done");
 }

@@ -45,10 +45,10 @@ fn every_command_parses() {
 /// Runs the quick commands in order. `library.rs` already runs every scenario by name.
 #[test]
 fn the_quick_commands_exit_as_expected() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let (mut saved, other) = (dir.path().join("saved-0"), dir.path().join("other"));
-    let other = other.to_str().expect("UTF-8");
+    let other = other.to_str().expect("a UTF-8 path");
     assert_eq!(
         zabsim(["run", "standard", "--seed", "2", "--out", other]).code,
         0

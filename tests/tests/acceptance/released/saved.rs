@@ -30,7 +30,7 @@ impl SampleCopy {
     }
 
     pub(super) fn from_samples(samples: &str, parts: &[&str]) -> SampleCopy {
-        let copy = SampleCopy(tempfile::tempdir().expect("a directory"));
+        let copy = SampleCopy(tempfile::tempdir().expect("a temporary directory"));
         for part in parts {
             copy_all(&Path::new(samples).join(part), &copy.path(part));
         }
@@ -72,7 +72,7 @@ fn copy_all(from: &Path, to: &Path) {
         return;
     }
     for entry in fs::read_dir(from).expect("the released data exists") {
-        let name = entry.expect("readable").file_name();
+        let name = entry.expect("the directory is readable").file_name();
         copy_all(&from.join(&name), &to.join(&name));
     }
 }

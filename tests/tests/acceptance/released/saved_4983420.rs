@@ -52,7 +52,7 @@ fn reports_are_read_without_loss() {
         let report = report_of(&copy.path(&file));
         let violated = report.violation.as_ref().map(|found| found.check.as_str());
         assert_eq!(violated, *check, "{run}");
-        let written = serde_json::to_value(&report).expect("serializes");
+        let written = serde_json::to_value(&report).expect("the report serializes");
         assert_keeps(&json(&copy, &file), &written, run);
     }
 }

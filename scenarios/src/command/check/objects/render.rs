@@ -198,7 +198,8 @@ impl History {
         }
     }
 
-    /// Names the key or element that a verdict applies to, as in ` (key 2)`. Empty if `part` is.
+    /// Names the key or element that a verdict applies to, as in ` (key 2)`. Returns an empty
+    /// string if `part` is empty.
     pub(super) fn part_label(&self, part: &str) -> String {
         match part {
             "" => String::new(),

@@ -71,7 +71,8 @@ pub(crate) async fn airflow(actor: &mut Actor) -> Result<(), SessionOver> {
     let workers: Vec<Host> = (0..WORKERS).map(|_| part()).collect();
     let workers = workers.into_iter().zip(0..).map(|(mut host, number)| {
         boxed(async move {
-            // The only error is the end of the session, which every part notices.
+            // Ignore the error. It means that the session has ended, which the host's other
+            // concurrent parts detect too.
             let _: Result<(), SessionOver> = worker::work(&mut host, number).await;
         })
     });

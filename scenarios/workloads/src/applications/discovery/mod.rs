@@ -57,7 +57,8 @@ pub(crate) async fn discovery(actor: &mut Actor) -> Result<(), SessionOver> {
     let (mut controller, mut installer, mut instance) = (part(), part(), part());
     let parts = [
         boxed(async {
-            // The only error is the end of the session, which every part notices.
+            // Ignore the error. It means that the session has ended, which the process's other
+            // concurrent parts detect too.
             let _: Result<(), SessionOver> = call_instances(&mut caller).await;
         }),
         boxed(async {

@@ -67,7 +67,8 @@ pub(crate) async fn elasticsearch(actor: &mut Actor) -> Result<(), SessionOver> 
     let primaries: Vec<Node> = (0..writer.shards).map(|_| node()).collect();
     let primaries = primaries.into_iter().zip(0..).map(|(mut node, shard)| {
         boxed(async move {
-            // The only error is the end of the session, which every part notices.
+            // Ignore the error. It means that the session has ended, which the node's other
+            // concurrent parts detect too.
             let _: Result<(), SessionOver> = primary::serve(&mut node, shard).await;
         })
     });

@@ -1,12 +1,14 @@
 //! Tests SDK assertions, with records in the SDKs' format.
 
-use super::support::{assert_result, fault, outcome, shell};
+use super::support::{assert_check, fault, run_without_servers, shell};
 
 /// Returns a shell command that writes `record` as an SDK does.
 fn write_record(record: &str) -> String {
     format!("echo '{record}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; ")
 }
 
+/// Returns a shell command that writes an assertion record in the Antithesis SDK's format. The
+/// three flags set the record's fields of the same names.
 fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -> String {
     let record = serde_json::json!({ "antithesis_assert": {
         "assert_type": kind, "message": message, "id": message,
@@ -43,10 +45,10 @@ fn only_a_false_always_or_a_reached_unreachable_fails() {
         ),
         (write_record(&"[".repeat(50_000)), Err("unreadable")),
     ] {
-        let found = outcome(&shell("app", "", &script));
-        assert_result(&found, "assertions", expected);
+        let outcome = run_without_servers(&shell("app", "", &script));
+        assert_check(&outcome, "assertions", expected);
         assert_eq!(
-            found.text.contains("no program evaluated"),
+            outcome.text.contains("no program evaluated"),
             expected == Ok(0)
         );
     }
@@ -58,9 +60,10 @@ fn a_failure_survives_a_full_disk_and_explains_the_exit_that_follows() {
         "sleep 2; {} exit 3",
         assertion("always", "solvent", [true, true, false])
     );
-    let found = outcome(&(shell("app", "", &script) + &fault("1s", "disk_full = 'app'", "5s")));
+    let outcome =
+        run_without_servers(&(shell("app", "", &script) + &fault("1s", "disk_full = 'app'", "5s")));
     assert_eq!(
-        found.report.violation.unwrap().message,
+        outcome.report.violation.unwrap().message,
         r#"app failed the assertion always "solvent" at bank.py:7; details: {"balance":-5}"#
     );
 }
@@ -73,7 +76,7 @@ fn setup_complete_starts_the_dependent_programs() {
     );
     let programs = shell("app", "ready = { sdk = true }", &script)
         + &shell("user", "after = ['app']", "date +%S");
-    assert_eq!(outcome(&programs).printed("user"), "03");
+    assert_eq!(run_without_servers(&programs).printed("user"), "03");
 }
 
 #[test]
@@ -88,8 +91,8 @@ fn a_record_needs_no_newline_and_only_a_crash_excuses_a_cut_one() {
         (&cut, &crash, Ok(0)),
     ] {
         let script = format!("[ -e ran ] && exit; : >ran; {write} sleep 99");
-        assert_result(
-            &outcome(&(shell("app", "", &script) + faults)),
+        assert_check(
+            &run_without_servers(&(shell("app", "", &script) + faults)),
             "assertions",
             expected,
         );

@@ -1,7 +1,9 @@
 //! Tests counted, shared, reentrant, fenced and polled claims.
 
-use super::support::{assert_result, fault, outcome, shell};
+use super::support::{assert_check, fault, run_without_servers, shell};
 
+/// Returns a `[[program]]` table whose copies claim `lock` by printing `in` and an optional fencing
+/// token. `options` contains additional keys of the claim.
 fn holder(name: &str, copies: u32, options: &str, script: &str) -> String {
     let claim = format!("what = 'lock', from = '^in ?(?<token>.*)', {options}");
     shell(
@@ -14,19 +16,19 @@ fn holder(name: &str, copies: u32, options: &str, script: &str) -> String {
 #[test]
 fn holders_are_counted_unless_paused_or_expired() {
     let pool = |options| holder("app", 3, options, "sleep {host.index}; echo in; sleep 3");
-    assert_result(&outcome(&pool("holders = 3")), "holders", Ok(3));
-    assert_result(
-        &outcome(&pool("holders = 2")),
+    assert_check(&run_without_servers(&pool("holders = 3")), "holders", Ok(3));
+    assert_check(
+        &run_without_servers(&pool("holders = 2")),
         "holders",
         Err("too-many-holders"),
     );
-    assert_result(
-        &outcome(&pool("holders = 2, for = '1500ms'")),
+    assert_check(
+        &run_without_servers(&pool("holders = 2, for = '1500ms'")),
         "holders",
         Ok(3),
     );
     let paused = pool("holders = 2") + &fault("1500ms", "pause = 'app-1'", "3s");
-    assert_result(&outcome(&paused), "holders", Ok(3));
+    assert_check(&run_without_servers(&paused), "holders", Ok(3));
 }
 
 #[test]
@@ -48,7 +50,11 @@ fn readers_exclude_only_writers() {
             "until = 'out'",
             &format!("sleep {delay}; echo in; sleep 1"),
         );
-        assert_result(&outcome(&(writers + &readers)), "holders", expected);
+        assert_check(
+            &run_without_servers(&(writers + &readers)),
+            "holders",
+            expected,
+        );
     }
 }
 
@@ -63,7 +69,11 @@ fn a_downgraded_lock_is_still_shared() {
     );
     for (mode, expected) in [("read", Ok(3)), ("write", Err("shared-and-exclusive"))] {
         let second = shell("second", claims, &format!("sleep 3; echo {mode}; sleep 1"));
-        assert_result(&outcome(&(second + &first)), "holders", expected);
+        assert_check(
+            &run_without_servers(&(second + &first)),
+            "holders",
+            expected,
+        );
     }
 }
 
@@ -73,8 +83,8 @@ fn a_reentrant_claim_needs_every_release() {
         let script = format!(
             "sleep {{host.index}}; echo in; echo in; sleep 0.1; echo out; echo {last}; sleep 5"
         );
-        assert_result(
-            &outcome(&holder(
+        assert_check(
+            &run_without_servers(&holder(
                 "app",
                 2,
                 "until = 'out', reentrant = true",
@@ -95,8 +105,8 @@ fn fencing_tokens_must_increase() {
         ("x", Err("invalid-token")),
     ] {
         let script = format!("sleep {{host.index}}; echo in {token}; sleep 0.1");
-        assert_result(
-            &outcome(&holder("app", 2, "fencing = true", &script)),
+        assert_check(
+            &run_without_servers(&holder("app", 2, "fencing = true", &script)),
             "fencing-tokens",
             expected,
         );
@@ -106,8 +116,8 @@ fn fencing_tokens_must_increase() {
 #[test]
 fn polling_leaves_the_environment_intact() {
     let program = holder("app", 1, "poll = { run = ['true'] }", "printenv node.name");
-    let found = outcome(&(program + "environment = { 'node.name' = 'a' }"));
-    assert_eq!(found.printed("app"), "a");
+    let outcome = run_without_servers(&(program + "environment = { 'node.name' = 'a' }"));
+    assert_eq!(outcome.printed("app"), "a");
 }
 
 /// The new holder's first matching poll can precede the poll that ends the old claim.
@@ -117,8 +127,8 @@ fn a_polled_handover_is_not_an_overlap() {
         let script = format!(
             "sleep $((4 * {{host.index}})).5; echo in >role; sleep {seconds}; rm role; sleep 2"
         );
-        assert_result(
-            &outcome(&holder(
+        assert_check(
+            &run_without_servers(&holder(
                 "app",
                 2,
                 "poll = { run = ['cat', 'role'] }",
@@ -132,10 +142,10 @@ fn a_polled_handover_is_not_an_overlap() {
 
 #[test]
 fn a_claim_without_a_newline_causes_a_warning() {
-    let found = outcome(&holder("app", 2, "holders = 1", "printf in; sleep 2"));
+    let outcome = run_without_servers(&holder("app", 2, "holders = 1", "printf in; sleep 2"));
     assert!(
-        found.text.contains("its line has no newline"),
+        outcome.text.contains("its line has no newline"),
         "{}",
-        found.text
+        outcome.text
     );
 }

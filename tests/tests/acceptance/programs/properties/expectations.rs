@@ -1,7 +1,9 @@
 //! Tests `[[program.expect]]`, `logs` and check commands.
 
-use super::support::{Outcome, assert_result, fault, outcome, shell};
+use super::support::{Outcome, assert_check, fault, run_without_servers, shell};
 
+/// Returns a `[[program]]` table named `app`. `expectation` is the content of its `expect` table,
+/// and `keys` is additional TOML.
 fn app(expectation: &str, keys: &str, script: &str) -> String {
     shell(
         "app",
@@ -30,8 +32,8 @@ fn required_and_forbidden_lines_match_output_and_logs() {
     ] {
         let script = "echo {name} >&2; echo secret >other; echo first >{name}.log; mv *.log old
                       printf rot >{name}.log; echo ated >>{name}.log";
-        assert_result(
-            &outcome(&app(
+        assert_check(
+            &run_without_servers(&app(
                 expectation,
                 "copies = 2\nlogs = ['./{name}.log']",
                 script,
@@ -47,11 +49,15 @@ fn a_line_must_recur_only_without_faults() {
     let ticker = |script| app("prints = 'tick', every = '5s'", "", script);
     let steady = ticker("while sleep 4; do echo tick; done");
     assert_eq!(
-        outcome(&(steady + &fault("1s", "pause = 'app'", "8s"))).code,
+        run_without_servers(&(steady + &fault("1s", "pause = 'app'", "8s"))).code,
         0
     );
     for script in ["while sleep 6; do echo tick; done", "sleep 1; echo tick"] {
-        assert_result(&outcome(&ticker(script)), "prints:app", Err("no-progress"));
+        assert_check(
+            &run_without_servers(&ticker(script)),
+            "prints:app",
+            Err("no-progress"),
+        );
     }
 }
 
@@ -72,7 +78,7 @@ fn items_are_processed_at_least_or_exactly_once() {
             "",
             "echo put a; echo put b; sleep 35; echo put late; sleep 99",
         ) + &shell("worker", "", &format!("sleep 1; printf 'did %s\\n' {done}"));
-        assert_result(&outcome(&programs), "items:app", expected);
+        assert_check(&run_without_servers(&programs), "items:app", expected);
     }
 }
 
@@ -103,9 +109,9 @@ fn nodes_and_views_are_compared_with_the_tree() {
         (children, "is app b c", Err("stale-view")),
     ] {
         let program = app(expectation, "", &format!("echo {line}; sleep 99"));
-        let found = Outcome::of(&format!("servers = 1\nclients = 1\n{ops}{program}"));
+        let outcome = Outcome::of(&format!("servers = 1\nclients = 1\n{ops}{program}"));
         let kind = expectation.split(' ').next().unwrap();
-        assert_result(&found, &format!("{kind}:app"), expected);
+        assert_check(&outcome, &format!("{kind}:app"), expected);
     }
 }
 
@@ -117,11 +123,13 @@ fn a_check_command_sees_the_final_state() {
         "sleep 35; echo done >v/state; sleep 999",
     );
     let check = |script| {
-        outcome(&(app.clone() + &shell("audit", "kind = 'check'\nvolumes = ['v']", script)))
+        run_without_servers(
+            &(app.clone() + &shell("audit", "kind = 'check'\nvolumes = ['v']", script)),
+        )
     };
-    assert_result(&check("grep done v/state"), "check:audit", Ok(1));
-    assert_result(&check("grep other v/state"), "check:audit", Err("exited"));
-    assert_result(&check("sleep 999"), "check:audit", Err("not-finished"));
+    assert_check(&check("grep done v/state"), "check:audit", Ok(1));
+    assert_check(&check("grep other v/state"), "check:audit", Err("exited"));
+    assert_check(&check("sleep 999"), "check:audit", Err("not-finished"));
 }
 
 #[test]
@@ -143,10 +151,10 @@ fn an_unfinished_line_matches_unless_the_match_depends_on_a_crash() {
             "logs = ['log']",
             &script,
         );
-        let found = outcome(&(program + faults));
-        assert_result(&found, "never-prints:app", expected);
+        let outcome = run_without_servers(&(program + faults));
+        assert_check(&outcome, "never-prints:app", expected);
         assert_eq!(
-            found.text.contains("wrote nothing to its log"),
+            outcome.text.contains("wrote nothing to its log"),
             !print.ends_with(">log")
         );
     }
@@ -175,15 +183,15 @@ fn a_copy_that_has_finished_need_not_keep_printing() {
             &format!("copies = 2\n{keys}"),
             script,
         );
-        assert_result(&outcome(&program), "prints:app", expected);
+        assert_check(&run_without_servers(&program), "prints:app", expected);
     }
 }
 
 #[test]
 fn a_silent_program_gets_a_warning_only_if_its_output_may_be_buffered() {
     for (script, is_warned) in [("sleep 99", true), ("true", false)] {
-        let found = outcome(&app("never_prints = 'a'", "", script));
-        assert_result(&found, "never-prints:app", Ok(0));
-        assert_eq!(found.text.contains("not flushed"), is_warned);
+        let outcome = run_without_servers(&app("never_prints = 'a'", "", script));
+        assert_check(&outcome, "never-prints:app", Ok(0));
+        assert_eq!(outcome.text.contains("not flushed"), is_warned);
     }
 }

@@ -1,12 +1,17 @@
 //! Tests the histories that client programs write.
 
-use super::support::{assert_result, fault, outcome, run, shell, text};
+use super::support::{assert_check, fault, run, run_without_servers, shell, text};
 use std::fs;
 use zabsim_tests::zabsim;
 
+/// The `printf` format of a JSON history entry. Its arguments are the type, operation and value.
 const JSON: &str = r#"{"process": 0, "type": "%s", "f": "%s", "value": %s}"#;
 
-/// A client whose script can call `log TYPE F VALUE` and `op F ARGUMENT RESULT`.
+/// Returns a `[[program]]` table whose history is checked against `model`. Its script can call two
+/// shell functions:
+///
+/// - `log TYPE F VALUE` writes one entry for the operation `F`, using the `printf` format `format`.
+/// - `op F ARGUMENT RESULT` writes an invocation, and its completion 100 ms later.
 fn client(name: &str, model: &str, format: &str, script: &str) -> String {
     let script = format!(
         "log() {{ printf '{format}\\n' \"$@\" >>$ZABSIM_HISTORY; }}
@@ -35,7 +40,11 @@ fn hosts_are_merged_in_virtual_time_in_every_format() {
                 JSON,
                 &format!("sleep {delay}; op read null 1"),
             );
-            assert_result(&outcome(&programs), "history:register", expected);
+            assert_check(
+                &run_without_servers(&programs),
+                "history:register",
+                expected,
+            );
         }
     }
 }
@@ -52,7 +61,11 @@ fn an_operation_of_a_crashed_client_is_indeterminate() {
         );
         let programs =
             client("app", "register", JSON, &script) + &fault("1s", "crash = 'app'", "1s");
-        assert_result(&outcome(&programs), "history:register", expected);
+        assert_check(
+            &run_without_servers(&programs),
+            "history:register",
+            expected,
+        );
     }
 }
 
@@ -87,13 +100,13 @@ fn each_model_accepts_a_legal_result_and_rejects_an_illegal_one() {
         ),
     ] {
         for (result, expected) in [(good, Ok(2)), (bad, Err(code))] {
-            let found = outcome(&client(
+            let outcome = run_without_servers(&client(
                 "app",
                 model,
                 JSON,
                 &format!("{script} '{result}';"),
             ));
-            assert_result(&found, &format!("history:{model}"), expected);
+            assert_check(&outcome, &format!("history:{model}"), expected);
         }
     }
 }
@@ -108,8 +121,8 @@ fn an_invalid_or_uninformative_history_does_not_pass_silently() {
         "printf garbage >$ZABSIM_HISTORY; sleep 99",
         "seq 3 >$ZABSIM_HISTORY",
     ] {
-        assert_result(
-            &outcome(&client("app", "register", JSON, script)),
+        assert_check(
+            &run_without_servers(&client("app", "register", JSON, script)),
             "history:register",
             Err("unreadable"),
         );
@@ -118,7 +131,7 @@ fn an_invalid_or_uninformative_history_does_not_pass_silently() {
         client("app", "register", JSON, "op write 1 1"),
         "history:register examined nothing",
     );
-    assert!(outcome(&only_writes).text.contains(complaint));
+    assert!(run_without_servers(&only_writes).text.contains(complaint));
 }
 
 #[test]
@@ -155,7 +168,11 @@ fn single_entry_operations_are_checked_unless_a_clock_is_faulty() {
         (3, &jump, Err("unreliable-times")),
     ] {
         let programs = timed("writer", 0, "write 1") + &timed("reader", delay, "read nil");
-        assert_result(&outcome(&(programs + faults)), "history:register", expected);
+        assert_check(
+            &run_without_servers(&(programs + faults)),
+            "history:register",
+            expected,
+        );
     }
 }
 
@@ -164,8 +181,8 @@ fn the_operations_of_etcd_robustness_tests_are_checked() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/data/histories/etcdops-2.json");
     for (lines, expected) in [(2, Ok(2)), (3, Err("not-linearizable"))] {
         let script = format!("head -n {lines} '{file}' >$ZABSIM_HISTORY");
-        assert_result(
-            &outcome(&client("app", "etcd", JSON, &script)),
+        assert_check(
+            &run_without_servers(&client("app", "etcd", JSON, &script)),
             "history:etcd",
             expected,
         );

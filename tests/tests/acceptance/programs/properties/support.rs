@@ -1,34 +1,42 @@
-//! Helpers for the tests of application properties.
+//! Helpers for testing application properties, which are the requirements that a scenario places on
+//! its programs: assertions, claims, expectations and consistent histories.
 
 pub(super) use super::super::cluster::{Outcome, fault, shell};
 pub(super) use super::super::{run, text};
 
-/// Runs programs without ZooKeeper.
-pub(super) fn outcome(programs: &str) -> Outcome {
-    Outcome::of(&format!("servers = 0\n{programs}"))
+/// Runs a scenario that has no ZooKeeper servers. `toml` contains its `[[program]]` and `[[fault]]`
+/// tables. Like [`Outcome::of`], also asserts that the saved run can be replayed.
+pub(super) fn run_without_servers(toml: &str) -> Outcome {
+    Outcome::of(&format!("servers = 0\n{toml}"))
 }
 
-/// Requires `expected` to be the violation's code or, for a run that passes, the number of things
-/// that `check` examined.
+/// Asserts the result of the check `check_name`, and that `zabsim list checks` lists its kind. The
+/// kind is the part of the name before any colon, such as `prints` in `prints:app`.
+///
+/// - `Ok(count)` expects that the run passed and that the check examined `count` items.
+/// - `Err(code)` expects that the check failed the run with this violation code.
 #[track_caller]
-pub(super) fn assert_result(outcome: &Outcome, check: &str, expected: Result<u64, &str>) {
-    let report = &outcome.report;
-    let row = report.checks.iter().find(|row| row.name == check);
-    let row = row.unwrap_or_else(|| panic!("{check} is missing: {}", outcome.text));
-    let kind = check.split(':').next();
-    let listed = zabsim_tests::zabsim(["list", "checks"]).out;
+pub(super) fn assert_check(outcome: &Outcome, check_name: &str, expected: Result<u64, &str>) {
+    let (report, stdout) = (&outcome.report, &outcome.text);
+    let check = report.checks.iter().find(|check| check.name == check_name);
+    let check = check.unwrap_or_else(|| panic!("expected {check_name} in the report: {stdout}"));
+
+    let kind = check_name.split(':').next();
+    let listing = zabsim_tests::zabsim(["list", "checks"]).out;
     assert!(
-        listed
+        listing
             .lines()
             .any(|line| line.split_whitespace().next() == kind),
-        "{check} is not listed"
+        "expected `zabsim list checks` to list the kind of {check_name}"
     );
-    let found = report
+
+    let actual = report
         .cause()
-        .map_or(Ok(row.examined), |cause| Err(cause.code));
-    assert_eq!(found, expected.map_err(String::from), "{}", outcome.text);
+        .map_or(Ok(check.examined), |cause| Err(cause.code));
+    assert_eq!(actual, expected.map_err(String::from), "{stdout}");
     assert_eq!(
-        (outcome.code == 0, row.ok),
-        (expected.is_ok(), expected.is_ok())
+        (outcome.code == 0, check.ok),
+        (expected.is_ok(), expected.is_ok()),
+        "expected the exit code and the status of {check_name} to agree with the result"
     );
 }
