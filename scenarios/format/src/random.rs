@@ -26,7 +26,7 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     let ensemble = sample_ensemble(&mut part(streams::SWARM_ENSEMBLE));
     let climate = sample_environment(&mut part(streams::SWARM_CLIMATE), &ensemble);
     let mut stream = part(streams::SWARM_RUN);
-    // A run lasts 30 to 90 ticks. The duration is clamped to limit the run's cost.
+    // The fault period lasts 30 to 90 ticks. The duration is clamped to limit the run's cost.
     let tick_us = u64::from(ensemble.tick_ms) * 1_000;
     let safety_us = (stream.range((30, 90)) * tick_us).clamp(10_000_000, 40_000_000);
     let clients = 1 + stream.below(6) as u32;
