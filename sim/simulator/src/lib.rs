@@ -12,6 +12,7 @@
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
 //! | `simulator` | the event loop and its handlers for servers, clients, faults and phases |
 //! | `hosts` | the machines, network and disks of unmodified programs and real servers |
+//! | `divergence` | what hosts read and did, to explain a replay that diverges |
 //! | `record` | the trace and its hash, the recording, the committed log and the timeline |
 //! | `faults` | fault kinds, triggers, targets, random generation and the damage budget |
 //! | `environment` | network, disks, clocks, and server and client processes |
