@@ -74,3 +74,15 @@ fn the_worker_memory_limit_does_not_apply_to_programs() {
     fs::write(test_dir.path("big.toml"), scenario).expect("the file is writable");
     test_dir.assert_exit(0, "campaign big.toml --seeds 1..1 --memory 512 --out big");
 }
+
+#[test]
+fn a_campaign_prints_each_warning_once() {
+    let dir = TestDir::new();
+    let scenario = "name = 'app'\nservers = 0\nduration = '2s'\n\
+                    [[program]]\nname = 'app'\nrun = ['sleep', '99']\nlogs = ['app.log']";
+    fs::write(dir.path("app.toml"), scenario).expect("the file is writable");
+    let output = dir.assert_exit(0, "campaign app.toml --seeds 1..3");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let warnings = errors.matches("wrote nothing to its log file app.log");
+    assert_eq!(warnings.count(), 1, "{errors}");
+}

@@ -1,7 +1,6 @@
 //! Tests that a limitation of zabsim is not reported as the failure of a program.
 
 use super::cluster::{Outcome, python, shell};
-use super::{text, zabsim};
 
 #[test]
 fn a_failure_of_the_shim_leaves_the_run_undecided() {
@@ -55,19 +54,9 @@ fn a_program_that_handles_a_limit_passes() {
 }
 
 #[test]
-fn ranges_of_seeds_and_campaigns_print_each_warning_once() {
+fn a_range_of_seeds_prints_each_warning_once() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let app = python("app", "", "socket().setsockopt(SOL_SOCKET, SO_RCVLOWAT, 9)");
     let ran = super::run(temp.path(), &app, &["--seeds", "1..2"]);
-    assert_eq!(ran.err.matches("SO_RCVLOWAT is not").count(), 1, "{ran:?}");
-    let (file, out) = (temp.path().join("programs.toml"), temp.path().join("out"));
-    let ran = zabsim([
-        "campaign",
-        text(&file),
-        "--seeds",
-        "1..2",
-        "--out",
-        text(&out),
-    ]);
     assert_eq!(ran.err.matches("SO_RCVLOWAT is not").count(), 1, "{ran:?}");
 }
