@@ -21,6 +21,7 @@ use lookahead::Lookahead;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
+use std::ops::Bound::{Excluded, Unbounded};
 use unchanged::UnchangedSpans;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
@@ -548,7 +549,12 @@ impl<'h, 'a> Search<'h, 'a> {
             }
             return Ok(true);
         }
-        let Some((next, _)) = self.constraints.epochs.range(epoch + 1..).next() else {
+        let Some((next, _)) = self
+            .constraints
+            .epochs
+            .range((Excluded(epoch), Unbounded))
+            .next()
+        else {
             return Ok(false);
         };
         if !self.lenient && self.can_extend_epoch(state) {
