@@ -1,20 +1,56 @@
 //! Describes how a host's processes ended.
 
 use crate::environment::external::ProgramEnd;
-use zabsim_programs::End;
+use zabsim_programs::{End, Event};
 
 /// The reason for ending a program that prints too much.
 pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
 
-/// Converts the end of a process to a [`ProgramEnd`]. Fails with the reason if a limitation of
-/// zabsim may have ended it. `reached_limit` names a fixed limit that made a system call fail.
+/// An exit this soon after an unsupported system call is attributed to that call, in nanoseconds.
+/// Many runtimes probe for optional calls at startup, so a later failure is the program's own.
+const UNSUPPORTED_CALL_WINDOW_NS: u64 = 1_000_000_000;
+
+/// The limitations of zabsim that may explain a program's failure.
+#[derive(Default)]
+pub(super) struct Limitations {
+    /// The fixed limit that most recently made a system call fail, if any.
+    reached_limit: Option<String>,
+    /// The time in nanoseconds and the name of the most recent unsupported call, if any.
+    unsupported_call: Option<(u64, String)>,
+}
+
+impl Limitations {
+    /// Records `event` if it reports a limitation.
+    pub(super) fn observe(&mut self, at_ns: u64, event: &Event) {
+        match event {
+            Event::LimitReached { limit } => self.reached_limit = Some(limit.clone()),
+            Event::Unsupported { call } => self.unsupported_call = Some((at_ns, call.clone())),
+            _ => {}
+        }
+    }
+}
+
+/// Converts the end of a process at `at_ns` to a [`ProgramEnd`]. Fails with the reason if a
+/// limitation of zabsim may have ended it.
 ///
 /// The messages enter fingerprints, so to reword one, also update `FINGERPRINT_TEXTS`.
-pub(super) fn program_end(end: End, reached_limit: Option<String>) -> Result<ProgramEnd, String> {
-    if let Some(limit) = reached_limit
+pub(super) fn program_end(
+    end: End,
+    at_ns: u64,
+    limitations: &Limitations,
+) -> Result<ProgramEnd, String> {
+    if let Some(limit) = &limitations.reached_limit
         && !matches!(end, End::Exited(0) | End::Unknown(_))
     {
         return Err(format!("it failed after it reached {limit}"));
+    }
+    if let Some((called_ns, call)) = &limitations.unsupported_call
+        && at_ns.saturating_sub(*called_ns) < UNSUPPORTED_CALL_WINDOW_NS
+        && matches!(end, End::Exited(1..) | End::Killed(_))
+    {
+        return Err(format!(
+            "it failed immediately after it used {call}, which is not simulated"
+        ));
     }
     Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),

@@ -11,7 +11,7 @@
 
 use super::activity::record_step;
 use super::disk::{Disk, Loss};
-use super::exit::program_end;
+use super::exit::{Limitations, program_end};
 use super::shared_files::SharedFiles;
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
@@ -96,8 +96,8 @@ struct ProcessTree {
     freed_window_bytes: usize,
     /// Whether the processes have used the network or received a control message.
     has_communicated: bool,
-    /// The fixed limit that most recently made a system call fail, if any.
-    reached_limit: Option<String>,
+    /// The limitations of zabsim that have made the processes' system calls fail.
+    limitations: Limitations,
 }
 
 impl Host {
@@ -136,7 +136,7 @@ impl Host {
             needs_step: false,
             freed_window_bytes: 0,
             has_communicated: false,
-            reached_limit: None,
+            limitations: Limitations::default(),
         });
         self.send_disk_faults(self.fails_next_sync);
         if self.is_independent() {
@@ -376,9 +376,9 @@ impl Host {
                         .map(|(ns, output)| (ns, Effect::Output(output))),
                 );
                 effects.compact_sort_by_key(|(ns, _)| *ns);
-                for (_, effect) in &effects {
-                    if let Effect::Event(Event::LimitReached { limit }) = effect {
-                        processes.reached_limit = Some(limit.clone());
+                for (ns, effect) in &effects {
+                    if let Effect::Event(event) = effect {
+                        processes.limitations.observe(*ns, event);
                     }
                 }
                 processes.has_communicated |=
@@ -392,7 +392,7 @@ impl Host {
                 match step.end {
                     Some(end) => (
                         to_virtual_time(step.now),
-                        program_end(end, processes.reached_limit.take()),
+                        program_end(end, step.now, &processes.limitations),
                     ),
                     None => return step.wake.filter(|ns| *ns <= step.now).map(to_virtual_time),
                 }

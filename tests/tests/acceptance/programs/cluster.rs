@@ -205,6 +205,17 @@ for _ in range(3):
 }
 
 #[test]
+fn a_datagram_to_a_closed_port_is_refused() {
+    let caller = caller(
+        "s = socket(type=SOCK_DGRAM); s.settimeout(2); s.connect(('web', 53)); s.send(b'x')
+try: s.recv(99)
+except OSError as error: print(type(error).__name__)",
+    );
+    let outcome = Outcome::passing(&format!("servers = 0\n{}{caller}", web("time.sleep(999)")));
+    assert_eq!(outcome.printed("caller"), "ConnectionRefusedError");
+}
+
+#[test]
 fn only_a_power_loss_drops_unsynced_writes() {
     let keys =
         "setup = ['sh', '-c', 'echo new >log; echo setup >>shared/log']\nvolumes = ['shared']";

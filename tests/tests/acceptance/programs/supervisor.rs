@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::time::Duration;
 use zabsim::plan::{Action, FileSource, HostTarget, Unsynced};
+use zabsim_types::run::Verdict;
 
 #[test]
 fn files_and_templates_are_placed_on_each_host() {
@@ -298,4 +299,30 @@ fn faults_that_must_wait_are_not_dropped_silently() {
     );
     let text = Outcome::passing(&(node + &fault("9s", "restart = 'node'", ""))).text;
     assert!(text.contains("node-2: not restarted"), "{text}");
+}
+
+#[test]
+fn a_service_must_listen_on_its_ready_port_at_the_end() {
+    let listen = "s = create_server(('', 80)); time.sleep(2)";
+    for (afterward, code) in [("", 5), (listen, 0)] {
+        let script = format!("{listen}; s.close(); time.sleep(2)\n{afterward}\ntime.sleep(999)");
+        let node = python("node", "kind = 'service'\nready = { port = 80 }", &script);
+        let outcome = Outcome::of(&format!("servers = 0\n{node}"));
+        assert_eq!(outcome.code, code, "{}", outcome.text);
+    }
+}
+
+#[test]
+fn a_failure_immediately_after_an_unsupported_call_is_undecided() {
+    for call in [
+        "socket(AF_INET, SOCK_RAW, 1)",
+        "socket(AF_NETLINK, SOCK_RAW, 9)",
+        "socket(type=SOCK_DGRAM).sendto(b'x', ('239.1.1.1', 7))",
+    ] {
+        for (delay_s, verdict) in [(0, Verdict::Undecided), (2, Verdict::Crashed)] {
+            let script = format!("try: {call}\nexcept OSError: time.sleep({delay_s}); os._exit(1)");
+            let outcome = Outcome::of(&format!("servers = 0\n{}", python("node", "", &script)));
+            assert_eq!(outcome.report.verdict, verdict, "{}", outcome.text);
+        }
+    }
 }

@@ -369,6 +369,13 @@ pub enum Event {
         /// The port.
         port: u16,
     },
+    /// A [`Control::Datagram`] reached a closed port.
+    PortUnreachable {
+        /// The datagram's sender.
+        from: SocketAddrV4,
+        /// The datagram's destination.
+        to: SocketAddrV4,
+    },
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -386,4 +393,5 @@ encode_enum!(Event {
     6 Warning { message }
     11 LimitReached { limit }
     7 LocalListen { port }
+    12 PortUnreachable { from to }
 });

@@ -60,13 +60,23 @@ impl Network {
             return Some(Delivery::Control(packet));
         }
         if let Control::Datagram { from, to, .. } = packet {
-            let at = self.paths.arrival(now, (host, sender), 0);
-            self.schedule(
-                at,
-                sender,
-                QueuedEvent::Packet(host, Control::PortUnreachable { from, to }),
-            );
+            self.reject_datagram(now, host, from, to);
         }
         None
+    }
+
+    /// Sends an ICMP "port unreachable" error for a datagram that `host` could not deliver.
+    pub(crate) fn reject_datagram(
+        &mut self,
+        now: Time,
+        host: HostId,
+        from: SocketAddrV4,
+        to: SocketAddrV4,
+    ) {
+        if let Some(sender) = self.host_at(*from.ip()) {
+            let at = self.paths.arrival(now, (host, sender), 0);
+            let error = Control::PortUnreachable { from, to };
+            self.schedule(at, sender, QueuedEvent::Packet(host, error));
+        }
     }
 }

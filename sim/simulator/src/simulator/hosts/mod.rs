@@ -227,6 +227,9 @@ impl Simulator {
             GuestEvent::Datagram { from, to, bytes } => {
                 network.send_datagram(now, host, from.port(), to, bytes)
             }
+            GuestEvent::PortUnreachable { from, to } => {
+                network.reject_datagram(now, host, from, to)
+            }
             GuestEvent::SyncFailed { .. } => self.host(host).fails_next_sync = false,
             GuestEvent::DirectorySynced { path } => self.host(host).disk.sync_directory(&path),
             GuestEvent::Aborted { connection } if network.flow(host, connection).is_some() => {

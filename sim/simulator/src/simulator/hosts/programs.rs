@@ -220,6 +220,10 @@ impl Simulator {
                     self.on_program_ready(host);
                 }
             }
+            Effect::Output(Output::Unlisten { port }) => {
+                let unit = self.unit(host);
+                unit.is_ready &= unit.options.ready != Some(Readiness::Port(*port));
+            }
             Effect::Output(Output::Connect { to, .. })
                 if self.hosts().network.host_at(*to.ip()).is_none() =>
             {

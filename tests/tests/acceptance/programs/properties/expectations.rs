@@ -45,6 +45,14 @@ fn required_and_forbidden_lines_match_output_and_logs() {
 }
 
 #[test]
+fn a_full_disk_does_not_hide_a_logged_line() {
+    let script = "sleep 2; echo corrupt >>log; sleep 99";
+    let program = app("never_prints = '^corrupt'", "logs = ['log']", script);
+    let outcome = run_without_servers(&(program + &fault("1s", "disk_full = 'app'", "5s")));
+    assert_check(&outcome, "never-prints:app", Err("forbidden-line"));
+}
+
+#[test]
 fn a_line_must_recur_only_without_faults() {
     let ticker = |script| app("prints = 'tick', every = '5s'", "", script);
     let steady = ticker("while sleep 4; do echo tick; done");

@@ -90,7 +90,9 @@ impl Task {
 
     /// Adds an event to the report. Network events also shorten the step.
     pub fn queue_event(mut self, event: Event) {
-        if let Event::Datagram { .. } | Event::TcpTimeouts { .. } = event {
+        if let Event::Datagram { .. } | Event::PortUnreachable { .. } | Event::TcpTimeouts { .. } =
+            event
+        {
             self.expect_response();
         }
         if let Event::Datagram { bytes, .. } = &event {
@@ -214,7 +216,9 @@ impl Task {
     fn apply_control(mut self, control: Control) {
         match control {
             Control::Datagram { from, to, bytes } => {
-                self.deliver_udp(from.into(), to.into(), bytes);
+                if !self.deliver_udp(from.into(), to.into(), bytes) {
+                    self.queue_event(Event::PortUnreachable { from, to });
+                }
             }
             Control::PortUnreachable { from, to } => self.port_unreachable(from.into(), to.into()),
             Control::TimedOut { connection } => self.fail_connection(connection, ETIMEDOUT),

@@ -69,10 +69,16 @@ impl Task {
         });
     }
 
+    /// Returns the output stream number of `file`, or `None` if it is not tapped.
+    fn tapped_stream(self, file: &Identity) -> Option<u32> {
+        let mut streams = (3..).zip(&self.setup.tapped_files);
+        let (stream, _) = streams.find(|(_, path)| path.as_bytes() == file.path)?;
+        Some(stream)
+    }
+
     /// Reports the `length` bytes that were written if `file` is tapped, and returns `length`.
     fn report_text(self, file: &Identity, buffers: &Buffers, length: usize) -> SysResult {
-        let mut streams = (3..).zip(&self.setup.tapped_files);
-        if let Some((stream, _)) = streams.find(|(_, path)| path.as_bytes() == file.path) {
+        if let Some(stream) = self.tapped_stream(file) {
             let bytes = buffers.gather(0, length)?;
             self.queue_output(Output::Text { stream, bytes });
         }
@@ -124,7 +130,8 @@ impl Task {
                 return Err(EBADF);
             }
         }
-        if self.fs.disk.is_full {
+        // Checks read the tapped files, so a failed write could hide a violation.
+        if self.fs.disk.is_full && self.tapped_stream(&file).is_none() {
             return Err(ENOSPC);
         }
         let size = fs::fstat(fd)?.size as usize;

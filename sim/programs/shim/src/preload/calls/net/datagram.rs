@@ -82,6 +82,9 @@ impl Task {
         {
             return Err(EACCES);
         }
+        if to.ip().to_canonical().is_multicast() {
+            return self.unsupported("sendto for multicast", ENETUNREACH);
+        }
         match self.route(id, to)? {
             (SocketAddr::V4(from), SocketAddr::V4(to)) if !self.is_local((*to.ip()).into()) => {
                 self.queue_event(Event::Datagram { from, to, bytes })

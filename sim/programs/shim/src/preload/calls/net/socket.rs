@@ -212,7 +212,10 @@ impl Task {
                 (socket.kind, socket.local) = (SOCK_DGRAM, Address::Netlink(self.pid))
             }
             (AF_INET | AF_INET6, SOCK_RAW, _) => return self.unsupported("raw sockets", EPERM),
-            (AF_UNIX | AF_INET | AF_INET6 | AF_NETLINK, ..) => return Err(EPROTONOSUPPORT),
+            (AF_NETLINK, ..) => {
+                return self.unsupported(&format!("netlink protocol {protocol}"), EPROTONOSUPPORT);
+            }
+            (AF_UNIX | AF_INET | AF_INET6, ..) => return Err(EPROTONOSUPPORT),
             _ => return self.unsupported(&format!("socket family {domain}"), EAFNOSUPPORT),
         }
         Ok(Kind::Socket(Box::new(socket)))
