@@ -123,12 +123,14 @@ pub fn render_campaign(summary: &Summary) -> String {
     shown(&out)
 }
 
-/// The note on a failure for which [`Failure::is_coarse`] holds.
+/// The note printed under a failure whose fingerprint comes from an older version of zabsim and may
+/// group unrelated failures. See [`Failure::is_coarse`].
 const COARSE_NOTE: &str =
     "Coarse fingerprint from an older version: these runs may have failed in different ways.";
 
-/// Appends one failure, headed by `number` and the prefix `mark`. If `shows_commits` is set, each
-/// command also shows its run's commit.
+/// Appends one failure's description and the commands that reproduce it. The heading starts with
+/// `number`, then `mark` (`NEW: ` or empty). If `shows_commits` is set, each command also shows its
+/// run's commit.
 fn render_failure(
     (number, mark): (usize, &str),
     failure: &Failure,

@@ -7,7 +7,7 @@ use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 /// The checks that detect too many holders.
 pub(crate) const HOLDER_CHECKS: [&str; 2] = ["one-holder", "k-exclusion"];
 
-/// The timeline up to a violation.
+/// The timeline entries up to a violation, each with its decoded event.
 type Events<'a> = [(&'a TimelineEntry, TimelineEvent)];
 
 /// Describes the likely cause of a violation. Returns `None` if the timeline matches no known

@@ -119,7 +119,7 @@ struct Slice {
     args: BTreeMap<&'static str, Value>,
 }
 
-/// The trace under construction.
+/// A builder that collects the trace's events and assigns them to tracks.
 #[derive(Default)]
 struct Tracks {
     events: Vec<Event>,
@@ -155,6 +155,7 @@ impl Tracks {
         });
     }
 
+    /// Names one trace process for the faults, and one for each server, client and program.
     fn add_processes(&mut self, recording: &Recording) {
         let servers = (1..=recording.servers).map(|id| Lane::Server(ServerId(id)));
         let clients = (1..=recording.clients).map(|id| Lane::Client(ProcessId(id)));
@@ -169,7 +170,8 @@ impl Tracks {
         }
     }
 
-    /// Adds each step as a 1 µs slice, because a flow arrow must start and end in a slice.
+    /// Adds an arrow for each delivered message. Also adds each step as a 1 µs slice, because an
+    /// arrow must start and end in a slice.
     fn add_steps(&mut self, recording: &Recording) {
         let lanes: BTreeSet<Lane> = recording.steps.iter().map(|step| step.lane).collect();
         for lane in lanes {
@@ -231,6 +233,7 @@ impl Tracks {
         }
     }
 
+    /// Adds each server's roles, outages and disk operations.
     fn add_servers(&mut self, recording: &Recording) {
         for id in (1..=recording.servers).map(ServerId) {
             let lane = Lane::Server(id);
@@ -264,6 +267,7 @@ impl Tracks {
         }
     }
 
+    /// Adds each client's connections, locks, leadership terms and operations.
     fn add_clients(&mut self, recording: &Recording) {
         for id in (1..=recording.clients).map(ProcessId) {
             let (lane, end) = (Lane::Client(id), recording.end);
@@ -315,6 +319,7 @@ impl Tracks {
         }
     }
 
+    /// Adds a slice for each fault, and an instant event for the violation, if there is one.
     fn add_faults(&mut self, recording: &Recording) {
         let faults = recording.faults.iter().map(|fault| Slice {
             name: format!("{}: {}", fault.kind, fault.what),
@@ -335,7 +340,8 @@ impl Tracks {
         }
     }
 
-    /// Assigns each slice to the first free track, numbering new tracks from `first`.
+    /// Adds each slice to the first of `lane`'s tracks on which it overlaps no other slice. Creates
+    /// tracks called `name` as needed, with IDs that count up from `first`.
     fn add_slices(&mut self, lane: Lane, name: &str, first: u32, mut slices: Vec<Slice>) {
         slices.sort_by_key(|slice| (slice.since, slice.until));
         let mut free_from: Vec<Time> = Vec::new();

@@ -197,7 +197,8 @@ fn describe_violation(report: &RunReport, violation: &Violation, out: &mut Strin
     }
 }
 
-/// Describes the violation's context: roles, cut links, faults, holders and client observations.
+/// Describes the state of the run at the violation: server roles, cut links, recent faults, lock
+/// holders and the client operations involved.
 fn describe_context(
     report: &RunReport,
     violation: &Violation,
@@ -219,7 +220,8 @@ fn describe_context(
         push_line(out, &cut);
     }
     list_recent_faults(recording, at, out);
-    // Evidence, if there is any, already includes the holders and writes.
+    // `evidence` lists the conflicting client events that a check found. It already includes the
+    // holders and writes, so list those separately only if it is empty.
     if recording.evidence.is_empty() {
         if report.verdict != Verdict::Stuck {
             list_holders(recording, violation, at, out);
@@ -384,6 +386,8 @@ fn list_holders(recording: &Recording, violation: &Violation, at: Time, out: &mu
     }
 }
 
+/// Describes one of the client events that demonstrate the violation, starting with the client's
+/// name.
 fn describe_evidence(evidence: &Evidence, recording: &Recording, report: &RunReport) -> String {
     let operation = evidence
         .operation
@@ -395,7 +399,8 @@ fn describe_evidence(evidence: &Evidence, recording: &Recording, report: &RunRep
     format!("c{}: {}", evidence.client.0, visible(&text))
 }
 
-/// Describes evidence other than an operation, without the client's name.
+/// Describes an item of evidence that is not a ZooKeeper operation, such as a lock acquisition.
+/// Omits the client's name.
 pub(crate) fn describe_step(evidence: &Evidence) -> String {
     let text = by_name(&format_operation(&evidence.text));
     let own = format!("c{} ", evidence.client.0);
@@ -414,7 +419,8 @@ fn owner_suffix(operation: &Operation, report: &RunReport) -> String {
     owner.map_or_else(String::new, |owner| format!(", owned by {owner}"))
 }
 
-/// Describes an operation and its result. `remark` follows the request.
+/// Describes an operation, its result and its time span. `remark` is inserted between the request
+/// and the result.
 fn describe_operation(operation: &Operation, remark: &str) -> String {
     let when = match operation.until {
         Some(until) => operation.since.until(until),

@@ -59,6 +59,7 @@ impl Scene {
     }
 }
 
+/// The message types in the diagram of a write. Lowercase names are a client's messages.
 const WRITE_MESSAGES: &[&str] = &["request", "REQUEST", "PROPOSAL", "ACK", "COMMIT", "reply"];
 
 const DISCOVERY_MESSAGES: &[&str] = &["FOLLOWERINFO", "LEADERINFO", "ACKEPOCH"];
@@ -190,7 +191,8 @@ struct Arrow<'a> {
     received: Time,
 }
 
-/// Offsets a process's simultaneous messages by 1 µs each, so that their arrows do not overlap.
+/// Returns an arrow for each delivered message. Messages that a process sends or receives at the
+/// same time are offset by 1 µs each, so that their arrows do not overlap.
 fn staggered<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<Arrow<'a>> {
     let mut all: Vec<Arrow<'a>> = Vec::new();
     for message in messages {
@@ -217,12 +219,13 @@ fn staggered<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<Arrow<'a>> 
     all
 }
 
-/// A label's center x, its y, and half of its width.
+/// The area that a label occupies, in pixels: (x of its center, y of its baseline, half of its
+/// width).
 type Label = (f64, f64, f64);
 
 impl<'a> Diagram<'a> {
-    /// Selects the messages of `scene` that were sent in the period. `client` gets a lane above the
-    /// servers.
+    /// Builds a diagram of the messages of `scene` that were sent between `from` and `until`. If
+    /// `client` is given, it gets a lane above the servers.
     fn of(
         recording: &'a Recording,
         scene: Scene,
@@ -341,7 +344,8 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    /// Renders a lane: a server's successive states, or a plain line for a client.
+    /// Renders a lane: a server's successive states, or a plain line for a client. Adds its
+    /// captions to `labels`, so that message labels can avoid them.
     fn render_lane(
         &self,
         lane: Lane,
@@ -406,7 +410,8 @@ impl<'a> Diagram<'a> {
         html! { @for part in &diagram { (part) } }
     }
 
-    /// Renders a message arrow, with its label at the position that overlaps least.
+    /// Renders a message arrow. Places its label where it overlaps the lanes and the existing
+    /// `labels` least, and adds it to `labels`.
     fn render_arrow(
         &self,
         arrow: &Arrow<'_>,

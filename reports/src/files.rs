@@ -13,7 +13,7 @@ pub const RUN_BYTES_MAX: u64 = 256 << 20;
 /// Why a run could not be saved.
 #[derive(Debug)]
 pub struct SaveError {
-    /// The file or directory.
+    /// The file or directory that could not be written.
     pub path: PathBuf,
     /// The underlying I/O error.
     pub source: io::Error,
@@ -94,7 +94,7 @@ struct EarlierRun {
     has_clients: bool,
 }
 
-/// Returns `None` if `file` cannot be read as a `run.json`.
+/// Reads the identity of the run in `file`. Returns `None` if `file` is not a readable `run.json`.
 fn read_earlier_run(file: &Path) -> Option<EarlierRun> {
     let run: serde_json::Value = serde_json::from_reader(File::open(file).ok()?).ok()?;
     run.get("schema")?.as_u64()?;
@@ -174,7 +174,7 @@ struct StagedFiles {
     outdated: Vec<StagedFile>,
 }
 
-/// One staged file.
+/// A file that is written under a temporary name and then renamed to `path`.
 struct StagedFile {
     path: PathBuf,
     /// The temporary path that is written first.
@@ -183,6 +183,7 @@ struct StagedFile {
     backup: PathBuf,
     /// Whether `temporary` has been renamed to `path`.
     in_place: bool,
+    /// Whether an earlier file at `path` has been renamed to `backup`.
     backed_up: bool,
 }
 
@@ -255,6 +256,7 @@ impl StagedFiles {
     }
 }
 
+/// Writes each of the run's files under its temporary name, and adds it to `staged`.
 fn stage_all_files(
     dir: &Path,
     run: &Saved<'_>,

@@ -14,7 +14,7 @@ use zabsim_types::recording::{Connection, ProgramLane, Recording};
 use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::{ProcessId, ServerId, Time};
 
-/// The cells of one line.
+/// The cells of one line, in the order that the module documentation lists.
 type Columns = [String; 7];
 
 /// Returns a header line, followed by one line per entry.
@@ -44,6 +44,7 @@ pub(crate) fn full_timeline(entries: &[TimelineEntry], recording: &Recording) ->
     lines.iter().map(aligned).collect()
 }
 
+/// Returns the cells for `entry`. The caller must have advanced `cursor` to the entry's time.
 fn entry_columns(
     entry: &TimelineEntry,
     cursor: &StateCursor<'_>,

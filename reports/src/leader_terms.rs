@@ -13,7 +13,8 @@ pub(crate) struct Term {
     pub(crate) server: ServerId,
     pub(crate) epoch: u32,
     pub(crate) since: Time,
-    /// `None` if the term lasted until the end of the run.
+    /// The time at which the leader stepped down or crashed, or `None` if it led until the end of
+    /// the run.
     pub(crate) until: Option<Time>,
     /// Whether the term ended because the leader crashed.
     pub(crate) crashed: bool,
@@ -97,7 +98,8 @@ pub(crate) fn describe(report: &RunReport, recording: &Recording) -> Vec<String>
     lines
 }
 
-/// Describes the epochs between `last` and `next`, in which no leader was established.
+/// Describes the epochs strictly between `last` and `next`, in which no leader was established.
+/// Returns `None` if there are no such epochs.
 fn skipped_epochs(last: u32, next: u32, recording: &Recording) -> Option<String> {
     let epochs = epochs_between(last, next)?;
     let between = (recording.roles.iter())

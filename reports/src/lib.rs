@@ -8,16 +8,16 @@
 //! | Browser | `page` (a run), `campaign/page`, `history`, `failover` |
 //! | Other programs | `files` (a saved run), `campaign/junit`, `chrome`, `shiviz`, `sqlite` |
 //!
-//! - A saved run has no events. The caller reproduces it to get a recording, and falls back to the
-//!   stored files if the run diverges.
+//! - A saved run stores no events. To get a recording, the caller executes the run again. If that
+//!   execution diverges from the original, the caller falls back to the stored files.
 //! - Campaign measurements are counted in buckets of two significant digits
 //!   (`zabsim_types::campaign::Spread`), so merging shards gives the same result in any order.
 //! - Recovery time is measured at the clients, from a fault until a write issued after it is
 //!   acknowledged. No single server's state shows whether the ensemble is available.
 //! - Untrusted text is escaped, and its control characters are replaced ([`visible()`]). The
 //!   content security policy of a campaign report also forbids scripts and network requests.
-//! - The schemas in `reports/schemas/` are not generated, and reject unknown keys. A test validates
-//!   saved files against them.
+//! - The JSON schemas in `reports/schemas/` are maintained separately from the Rust types, and
+//!   reject unknown keys. A test validates saved files against them.
 
 mod campaign;
 mod causes;

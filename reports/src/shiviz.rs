@@ -25,7 +25,8 @@ struct Event {
     at: Time,
     lane: Lane,
     what: String,
-    /// The step's index and, if it received a message, the sending step's index.
+    /// The index of the event's step and, if that step received a message, the index of the sending
+    /// step. `None` for role changes, faults and other events without a step.
     step: Option<(usize, Option<usize>)>,
 }
 
@@ -163,6 +164,7 @@ fn is_server(lane: Lane) -> bool {
     matches!(lane, Lane::Server(_))
 }
 
+/// Replaces control characters and newlines, because each event's description must fit on one line.
 fn one_line(text: &str) -> String {
     visible(text).replace('\n', "␊")
 }

@@ -105,7 +105,8 @@ impl Tables<'_> {
             .map_err(sqlite_error)
     }
 
-    /// Records that the run's `events` have steps only from `from` to `until`.
+    /// Records that the `events` table has this run's steps only for the period from `from` to
+    /// `until`.
     pub fn add_window(&self, run: RunId, from: Time, until: Time) -> Result<(), String> {
         let sql = "INSERT INTO partial_runs VALUES (?, ?, ?)";
         let row = params![run.0, from.0 as i64, until.0 as i64];
@@ -287,7 +288,7 @@ fn signed_zxid(zxid: Zxid) -> i64 {
     zxid.0 as i64
 }
 
-/// A step in the columns of `events`.
+/// The columns of the `events` table that describe a step's input.
 #[derive(Default)]
 struct EventRow {
     kind: &'static str,

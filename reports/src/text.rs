@@ -11,17 +11,19 @@ use zabsim_types::run::{
 };
 use zabsim_types::{Time, phrases};
 
-/// The check name of a `zabsim serve` run whose recording was incomplete, so that only part of the
-/// run was checked.
+/// The value of `Violation::check` for a `zabsim serve` run whose recording was incomplete, so that
+/// only part of the run was checked.
 pub const RECORD: &str = "record";
 
-/// The check name of a run in which a user's program failed.
+/// The value of `Violation::check` for a run in which a user's program failed.
 pub(crate) const PROGRAM: &str = "program";
 
-/// The check name of a run whose outcome contradicts an expectation of its scenario.
+/// The value of `Violation::check` for a run whose outcome contradicts an expectation of its
+/// scenario.
 const EXPECTATION: &str = "expectation";
 
-/// The check name for a part of a scenario that a run did not exercise or could not evaluate.
+/// The name of the check that reports a part of a scenario that a run did not exercise or could not
+/// evaluate.
 const NOT_EXERCISED: &str = "not-exercised";
 
 /// Maximum number of a failed program's output lines shown with the verdict.
@@ -215,7 +217,7 @@ fn write_outcome(report: &RunReport, out: &mut String) {
                 line!(out, "{:<9}  {part}", std::mem::take(&mut label));
             }
         }
-        // The `Unmet` lines below have the same text.
+        // Skip this violation, because the `Unmet` lines below have the same text.
         Some(_) if fails_by_expectation(report) => {}
         Some(violation) => line!(
             out,

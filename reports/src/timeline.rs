@@ -23,7 +23,8 @@ const LINES_MAX: usize = 40;
 /// Similar events within this interval, in microseconds, share a line.
 const MERGE_WINDOW_US: u64 = 500_000;
 
-/// The maximum number of fenced writes that are listed individually.
+/// The maximum number of fenced writes that are listed individually. A fenced write is one that was
+/// rejected because its fencing token was stale.
 const FENCED_WRITES_MAX: usize = 3;
 
 /// Renders the timeline without its title. The short form ends at the violation, if there is one.
@@ -96,7 +97,8 @@ pub(crate) fn brief(report: &RunReport) -> Brief {
     rank_connection_losses(&mut items);
     promote_reconnects(&mut items);
     mention_skipped_epochs(&mut items);
-    // If some holds relate to the violation, the others are only noise.
+    // If some lock acquisitions or operations relate to the violation, omit the unrelated
+    // acquisitions, which have the rank `RANK_MAX`.
     let has_related = violation.is_some_and(|found| promote_related(&mut items, &found.message));
     let mut builder = Builder::default();
     for rank_max in (0..=RANK_MAX - u8::from(has_related)).rev() {
@@ -169,9 +171,10 @@ fn hide_quick_elections(items: &mut [Item<'_>]) {
     }
 }
 
-/// Promotes the connection losses from which a client never recovers. Hides a temporary loss if a
-/// `check` request outside a multi caused it. Workloads send those requests on purpose, and the
-/// loss could be mistaken for the cause of a violation.
+/// Raises the importance of each connection loss from which the client never recovers.
+///
+/// Hides a temporary loss if a `check` request outside a multi caused it. Workloads send those
+/// requests on purpose, and the loss could be mistaken for the cause of a violation.
 fn rank_connection_losses(items: &mut [Item<'_>]) {
     let mut disconnected: BTreeMap<&str, usize> = BTreeMap::new();
     for index in 0..items.len() {
@@ -206,7 +209,8 @@ fn rank_connection_losses(items: &mut [Item<'_>]) {
     }
 }
 
-/// Promotes the new sessions that several clients open together after their sessions expired.
+/// Raises the importance of new sessions that several clients open together after their sessions
+/// expired.
 fn promote_reconnects(items: &mut [Item<'_>]) {
     let mut expired = BTreeSet::new();
     let mut reconnects = Vec::new();
@@ -228,7 +232,7 @@ fn promote_reconnects(items: &mut [Item<'_>]) {
     }
 }
 
-/// Explains a gap in the epochs, which readers would otherwise wonder about.
+/// Adds a note to a new leader's entry if epochs were skipped since the previous leader.
 fn mention_skipped_epochs(items: &mut [Item<'_>]) {
     let mut last = None;
     for item in items {
@@ -241,8 +245,8 @@ fn mention_skipped_epochs(items: &mut [Item<'_>]) {
     }
 }
 
-/// Promotes the last holds and operations whose path or claim occurs in the violation's message.
-/// Returns whether there are any.
+/// Gives the highest importance to the last acquisitions and operations whose path or claim occurs
+/// in the violation's message. Returns whether there are any.
 fn promote_related(items: &mut [Item<'_>], message: &str) -> bool {
     let is_named = |name: &String| name.len() > 1 && message.contains(name);
     let related = items.iter_mut().rev().filter(|item| match &item.event {
@@ -352,7 +356,8 @@ impl Builder {
             return self.lines.push(new);
         }
         self.drop_misleading_duration(&mut new);
-        // An event never moves before its possible cause, or before its subject's earlier events.
+        // Merging moves an event up to an earlier line. Never move it past a fault, phase change or
+        // new leader, which may have caused it, or past another event of the same process.
         let recent = self.lines.iter_mut().rev();
         let mut recent = recent.take_while(|line| {
             !matches!(line.topic, Topic::Fault | Topic::Phase | Topic::Leader)
@@ -365,9 +370,9 @@ impl Builder {
         }
     }
 
-    /// Removes the downtime from a reconnect if the client's connection loss was merged into
-    /// another client's line. That line shows only the time of the first loss, so the times would
-    /// not add up.
+    /// Removes the downtime from the reconnect `new` if the client's connection loss was merged
+    /// into another client's line. That line shows only the time of the first loss, so the downtime
+    /// would not match the displayed times.
     fn drop_misleading_duration(&self, new: &mut Line) {
         let (
             who,

@@ -1,4 +1,5 @@
-//! Presents a run's violation, based on its cause and not on the wording of its message.
+//! Describes a run's violation for reports. The descriptions use the violation's typed `Cause`, and
+//! parse its message only for runs that an earlier release stored.
 
 use crate::simplify::simplify;
 use crate::stored;
@@ -97,7 +98,7 @@ mod tests {
     use super::*;
     use zabsim_types::run::TimelineEntry;
 
-    /// A run of several seeds prints one line per seed.
+    /// The summary must fit on one line, because `zabsim run` prints one line per seed.
     #[test]
     fn a_stuck_run_is_summarized_in_one_line() {
         let mut report = crate::text::tests::report();

@@ -47,8 +47,9 @@ fn bin_edges(first: u64, last: u64) -> Vec<u64> {
     edges.drain(from..=to).collect()
 }
 
-/// The width and the height of a histogram without its labels, in SVG units.
+/// The width of a histogram, in SVG units.
 const WIDTH: f64 = 420.0;
+/// The height of a histogram without its labels, in SVG units.
 const HEIGHT: f64 = 110.0;
 
 /// Renders a histogram with a marker at the median.
@@ -103,6 +104,7 @@ fn describe(spread: &Spread, unit: Unit) -> String {
 /// A logarithmic time scale that starts at 1 ms and is shared by several charts.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Scale {
+    /// The duration at the right end of the scale.
     longest_ms: u64,
 }
 

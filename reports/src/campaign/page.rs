@@ -53,6 +53,7 @@ pub fn campaign_page(page: &CampaignPage<'_>) -> String {
     markup.into_string()
 }
 
+/// Returns the report's title, which states the number of distinct failures.
 fn headline(summary: &Summary) -> String {
     match summary.failures.len() {
         0 => "No failures".to_string(),
@@ -109,6 +110,7 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
     }
 }
 
+/// Renders a stacked bar of the number of runs per verdict, with its legend.
 fn verdict_bar(summary: &Summary) -> Markup {
     html! {
         div.verdicts aria-hidden="true" {
@@ -140,6 +142,7 @@ fn failures_section(page: &CampaignPage<'_>) -> Markup {
     }
 }
 
+/// Renders one failure with the commands that reproduce it and, if available, its shrunk scenario.
 fn failure_entry(failure: &Failure, page: &CampaignPage<'_>) -> Markup {
     let minimal = page.minimal.get(&failure.fingerprint);
     let runs = match failure.runs {
@@ -181,6 +184,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>) -> Markup {
     }
 }
 
+/// Renders the distributions of time without a leader, throughput and recovery time.
 fn availability_section(summary: &Summary) -> Markup {
     let spreads = &summary.recovery_ms;
     let scale = Scale::of(spreads.values());
@@ -226,6 +230,7 @@ fn availability_section(summary: &Summary) -> Markup {
     }
 }
 
+/// Lists the coverage marks that no run reached, and the counts of the others.
 fn coverage_section(summary: &Summary) -> Markup {
     let mut reached: Vec<_> = summary
         .probes
@@ -271,6 +276,7 @@ fn slowest_seeds_section(summary: &Summary) -> Markup {
 /// A metric that is compared across campaigns: its name, accessor and formatter.
 type Metric = (&'static str, fn(&Summary) -> Option<f64>, fn(f64) -> String);
 
+/// The columns of the table that compares campaigns.
 const METRICS: [Metric; 6] = [
     ("runs", |s| Some(s.runs as f64), |n| grouped(n as u64)),
     (
@@ -300,7 +306,8 @@ const METRICS: [Metric; 6] = [
     ),
 ];
 
-/// Lists a campaign's injected bugs, which make its results incomparable with other campaigns.
+/// Lists the bugs that a campaign injected, or returns `None` if there are none. The comparison
+/// shows them, because they affect the campaign's results.
 fn injected_bugs(summary: &Summary) -> Option<String> {
     let bugs: BTreeSet<&str> = (summary.scenarios.iter())
         .flat_map(|scenario| scenario.planted.iter().map(String::as_str))
@@ -308,6 +315,8 @@ fn injected_bugs(summary: &Summary) -> Option<String> {
     (!bugs.is_empty()).then(|| bugs.into_iter().collect::<Vec<_>>().join(", "))
 }
 
+/// Renders a table of [`METRICS`] with one row per campaign, newest first. Renders nothing if there
+/// are no earlier campaigns.
 fn campaign_comparison(page: &CampaignPage<'_>) -> Markup {
     let earlier = page
         .earlier

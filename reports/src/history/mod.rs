@@ -13,7 +13,7 @@ use zabsim_types::presentation::ShownOperation;
 pub struct HistoryPage<'a> {
     /// The file's name.
     pub name: &'a str,
-    /// A description of how the file was interpreted.
+    /// A description of how the history file was interpreted.
     pub understood: &'a str,
     /// The category of the verdict, which determines its color.
     pub tone: Tone,
@@ -23,7 +23,7 @@ pub struct HistoryPage<'a> {
     pub reason: &'a str,
     /// The steps of the reasoning, one sentence each.
     pub steps: &'a [String],
-    /// Additional paragraphs.
+    /// Additional paragraphs, shown below the diagram.
     pub remarks: &'a [String],
     /// The operations in the diagram, in order of invocation.
     pub bars: &'a [Bar],
@@ -95,8 +95,8 @@ pub fn history_page(page: &HistoryPage<'_>) -> String {
     markup.into_string()
 }
 
-/// Renders an application history's diagram for the report of a run, and returns it with its style
-/// sheet. Returns `None` if there are no operations.
+/// Renders the diagram of an application's history, for embedding in the report of a run. Returns
+/// the HTML and its style sheet, or `None` if there are no operations.
 pub(crate) fn embedded_diagram(operations: &[ShownOperation]) -> Option<(String, &'static str)> {
     const STYLE: &str = concat!(
         "#history { padding: .5rem 1rem 0;\n",
@@ -149,12 +149,14 @@ struct Size {
     left: usize,
     /// The total width available without scrolling.
     all: usize,
-    /// The minimum distance between two consecutive endpoints.
+    /// The minimum distance between two consecutive bar endpoints.
     gap: usize,
-    /// Labels up to this width always fit, even if that requires scrolling.
+    /// The label width that a bar must always have room for, even if the diagram then needs
+    /// scrolling.
     label: usize,
 }
 
+/// The desktop layout and the phone layout.
 const SIZES: [Size; 2] = [
     Size {
         class: "wide",
@@ -260,6 +262,7 @@ impl Scale {
         }
     }
 
+    /// Returns the x coordinate of the time `at`, which must be one of `endpoints`.
     fn x(&self, at: u64) -> usize {
         self.positions[self.endpoints.partition_point(|end| *end < at)]
     }

@@ -111,12 +111,14 @@ struct Encoder {
     numbering: ZxidNumbering,
     servers: u32,
     clients: u32,
+    /// The string table: each distinct string, in order of first use.
     strings: Vec<String>,
     /// The position of each string in `strings`.
     indices: BTreeMap<String, u32>,
 }
 
 impl Encoder {
+    /// Returns the index of `word` in the string table, adding it if it is new.
     fn intern(&mut self, word: &str) -> u32 {
         if let Some(index) = self.indices.get(word) {
             return *index;
@@ -138,10 +140,11 @@ impl Encoder {
     }
 }
 
-/// Maps zxids to JavaScript numbers, which are exact up to 2⁵³ (two million epochs). If a run
-/// starts at a high epoch, the earlier epochs are subtracted.
+/// Maps zxids to JavaScript numbers. These are exact only up to 2⁵³, which covers two million
+/// epochs. If a run starts at a higher epoch than 2²⁰, the mapping subtracts the epochs before it.
 #[derive(Clone, Copy, Default)]
 struct ZxidNumbering {
+    /// The number subtracted from every zxid's epoch.
     skipped_epochs: u32,
 }
 
@@ -165,7 +168,7 @@ impl ZxidNumbering {
     }
 }
 
-/// A delta-encoded column.
+/// A column of numbers, each stored as its difference from the previous one.
 #[derive(Default)]
 struct Deltas {
     last: i64,
@@ -188,7 +191,8 @@ fn duration_us(since: Time, until: Option<Time>) -> i64 {
     until.map_or(-1, |until| until.since(since) as i64)
 }
 
-/// Encodes an earlier step relative to the index `from`, as `from - step + 1`. `None` becomes 0.
+/// Encodes the index of an earlier `step` as its distance from the index `from`, plus one. Returns
+/// 0 for `None`.
 fn step_offset(from: usize, step: Option<u32>) -> i64 {
     step.map_or(0, |step| from as i64 - i64::from(step) + 1)
 }
@@ -321,6 +325,7 @@ fn encode_states(states: &[StateChange], numbering: ZxidNumbering) -> Value {
     json!({ "at": at.list, "server": servers, "values": columns })
 }
 
+/// Returns the fields of `state` in the order of their columns.
 fn state_values(state: &ServerState, numbering: ZxidNumbering) -> [i64; 6] {
     [
         numbering.number(state.logged),

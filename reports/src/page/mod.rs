@@ -124,7 +124,8 @@ fn csp_hash(text: &str) -> String {
     format!("sha256-{}", STANDARD.encode(Sha256::digest(text)))
 }
 
-/// Returns the parts of the report that the recording lacks.
+/// Returns the JSON for the page's data that comes from `report` instead of the recording, such as
+/// the verdict, timeline and checks. Omits frequent timeline entries outside `window`.
 fn report_metadata(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     let timeline = report.timeline.iter().filter(|line| {
         let is_frequent = matches!(

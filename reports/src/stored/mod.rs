@@ -9,11 +9,12 @@ pub(crate) use summary::summary;
 use zabsim_types::cause::Cause;
 use zabsim_types::run::{RunReport, Verdict};
 
-/// The text after the number of processed queue elements, in the detail of the `at-least-once`
-/// check.
+/// The phrase by which earlier releases reported processed queue elements in the detail of the
+/// `at-least-once` check.
 pub(crate) const PROCESSED: &str = " worked on";
 
-/// Reconstructs the parts of a cause that reports use.
+/// Infers the cause of a stored run's violation from its message. Fills in only the parts that
+/// reports use.
 pub(crate) fn cause(report: &RunReport) -> Cause {
     let message = report.violation.as_ref().map_or("", |found| &found.message);
     let code = if message.starts_with("nobody holds ") {

@@ -19,7 +19,8 @@ pub(crate) fn waits(message: &str) -> Vec<String> {
             lines.clear();
         }
     }
-    // The client that the following lines refer to, and when the faults ended.
+    // The name of the client that the following lines refer to, and the phrase that states when the
+    // faults ended.
     let mut subject: Option<(String, String)> = None;
     for line in lines {
         if let Some((who, since)) = line.split_once(NOT_DONE) {
@@ -69,10 +70,12 @@ fn normalized(message: &str) -> String {
 
 const FAULTS_ENDED: &str = "all faults ended";
 
-/// The phrase for a client that is deadlocked on its own node.
+/// The phrase for a client that is queued for a lock after another of its own znodes, and so waits
+/// forever.
 const WAITS_FOR_ITSELF: &str = " has been waiting for itself since ";
 
-/// If a client is deadlocked on its own node, returns its name and a two-line explanation.
+/// If the message reports a client that waits for its own znode to be deleted, returns the client's
+/// name and a two-line explanation.
 pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
     let message = normalized(message);
     let clause = message.split("; ").next()?;
@@ -136,7 +139,8 @@ const NO_LEADER: &str = "no leader is established";
 /// The phrase for a client that is still waiting.
 const NOT_DONE: &str = " has not finished ";
 
-/// Splits a message at its first server clause.
+/// Splits a message into the text before its first clause about a server, and a list of the
+/// remaining clauses.
 fn split_at_servers(message: &str) -> (&str, Vec<&str>) {
     let is_server = |text: &str| {
         let does = text.trim_start_matches(|c: char| c.is_ascii_digit());

@@ -2,7 +2,8 @@
 
 use crate::simplify::without_call_ids;
 
-/// Returns a complete explanation, if the message has one of the known forms.
+/// Rewrites the message as a sentence that explains the violation. Returns `None` if it has neither
+/// of the two known forms.
 pub(crate) fn summary(message: &str) -> Option<String> {
     too_many_holders(message).or_else(|| stale_write(&without_call_ids(message)))
 }

@@ -67,6 +67,7 @@ impl Line {
         self.events.append(&mut new.events);
     }
 
+    /// Returns the text of the event column, in the plural if the line has several events.
     pub(super) fn description(&self, report: &RunReport) -> String {
         let first = &self.events[0];
         if self.events.len() == 1 {
@@ -113,8 +114,9 @@ impl Line {
     }
 }
 
-/// Formats subjects for their column, as names, ranges or "all but" a few. If only a count fits,
-/// the second value has the names for display after the event.
+/// Formats the subjects `who` for the subject column, as in `c1 c2`, `c1 to c7` or `all but c5`. If
+/// none of those forms fits, returns a count such as `7 clients` instead. The second value then
+/// lists the names for display after the event, unless that list is also too long.
 fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String>) {
     let mut names: Vec<Name<'_>> = who.iter().map(|name| Name::of(name)).collect();
     names.sort_unstable();
@@ -157,6 +159,7 @@ fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Name<'a> {
     kind: &'a str,
+    /// The trailing number, or `None` if there is none or it starts with a zero.
     number: Option<u32>,
 }
 
@@ -232,7 +235,7 @@ fn in_flight(event: &mut TimelineEvent) -> Option<&mut u32> {
     }
 }
 
-/// The event without the details that may differ between the subjects of one line.
+/// Returns a copy of `event` without the details that may differ between the subjects of one line.
 fn common_part(event: &TimelineEvent) -> TimelineEvent {
     let mut event = event.clone();
     match &mut event {
