@@ -10,7 +10,9 @@ use zabsim_client::{Client, ClientError, Either, select};
 
 /// A cache that can wait for a change or refresh itself.
 pub(super) trait Cache: Send {
+    /// Waits for the next change and applies it to the cache.
     fn changed(&mut self) -> impl Future<Output = Result<(), ClientError>> + Send;
+    /// Brings the cache up to date without waiting for a change.
     fn refresh(&mut self) -> impl Future<Output = Result<(), ClientError>> + Send;
 }
 

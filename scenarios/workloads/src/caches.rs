@@ -1,5 +1,6 @@
 //! Workloads for the caching recipes: configurations, tree views and group membership. A client
-//! keeps its cache across sessions, and a new local session may start at a lagging server.
+//! keeps its cache across sessions, so it must cope with a new local session that connects to a
+//! lagging server.
 
 use super::applications::discovery::Memory;
 use super::applications::superset::Database;

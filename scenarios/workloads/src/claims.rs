@@ -1,5 +1,6 @@
-//! Claims attached to explicit operations, with which a script models a program's own lock or
-//! election.
+//! Executes the claims that a scenario attaches to its explicit operations. A claim is a client's
+//! assumption that it holds a resource. With claims, a scenario can model an application's own lock
+//! or election.
 //!
 //! - A claim begins when its operation succeeds. With `when_first`, the client first follows
 //!   ZooKeeper's lock recipe: it lists the sequential nodes and waits until its predecessor is
@@ -18,7 +19,7 @@ use zabsim_simulator::ScriptedOpWatch;
 use zabsim_simulator::plan::Plan;
 use zabsim_types::{ErrorCode, Op, RecipeEvent, RecipeStep, Reply, Time, ZPath, Zxid, parent_of};
 
-/// The claim keys of one explicit operation: `claims`, `releases` and `as_holder_of`.
+/// The scenario keys that attach claims to one explicit operation.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Belief {
     /// The claim that begins when the operation succeeds, if any.
@@ -34,7 +35,8 @@ pub struct Belief {
 pub struct Claimed {
     /// The name of the resource, which can be any string.
     pub what: String,
-    /// Whether the claim begins only when the created node has the lowest sequence number.
+    /// Whether the claim begins only when the created node has the lowest sequence number. This is
+    /// the scenario key `when_first`.
     pub in_turn: bool,
     /// The duration of the claim in microseconds, or `None` for no limit.
     pub for_us: Option<u64>,
@@ -61,6 +63,7 @@ impl Until {
         ("expired", Until::Expired),
     ];
 
+    /// Waits until this event happens to `client`. Never completes for `Released`.
     async fn wait_for(self, client: &Client) {
         let ended: fn(SessionState) -> bool = match self {
             Until::Released => return std::future::pending().await,
@@ -71,8 +74,8 @@ impl Until {
     }
 }
 
-/// The open claims and waiters of all scripted clients. This state outlives the client programs, so
-/// that unreleased claims last until the end of the run.
+/// The open claims of all scripted clients, and the clients that are queued for a claim. This state
+/// outlives the client programs, so that unreleased claims last until the end of the run.
 #[derive(Clone, Default)]
 pub struct Beliefs(Arc<Mutex<Inner>>);
 
@@ -141,7 +144,8 @@ pub(super) struct ClaimingOp {
     pub(super) watch: ScriptedOpWatch,
 }
 
-/// Whether the client program must act on these keys. `as_holder_of` is checked only after the run.
+/// Whether these keys begin or release a claim, which the client program must do during the run.
+/// `as_holder_of` needs no action, because it is checked after the run.
 fn begins_or_ends_claim(claim: &Belief) -> bool {
     claim.claims.is_some() || claim.releases.is_some()
 }
@@ -221,6 +225,7 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
 struct QueuedClaim<'a> {
     client: &'a Client,
     process: u32,
+    /// The index of the operation that created the node.
     op: usize,
     /// The path of the client's node.
     own: &'a ZPath,

@@ -148,7 +148,8 @@ pub(super) async fn barrier(actor: &mut Actor) -> Result<(), SessionOver> {
 /// How often the gate workload polls the stop signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// In one step out of four, closes a gate for a while. In the others, waits to pass through a gate.
+/// Exercises gates (simple barriers). In one step out of four, the client closes a gate for a
+/// while. In the other steps, it waits to pass through a gate.
 ///
 /// Half of the waits have no timeout, so that a lost wakeup shows up as a stuck run. Every client
 /// opens all gates after the stop signal, so that those waits can end.

@@ -40,6 +40,7 @@ pub(super) async fn registers(actor: &mut Actor) -> Result<(), SessionOver> {
     Ok(())
 }
 
+/// Reads `path`, and writes a new value conditional on the version that it read.
 async fn compare_and_set(actor: &mut Actor, path: ZPath) -> Result<(), SessionOver> {
     let outcome = actor.client.get_data(path.clone()).await;
     if let Some((_, stat)) = actor.unless_session_over(outcome)? {
@@ -50,7 +51,8 @@ async fn compare_and_set(actor: &mut Actor, path: ZPath) -> Result<(), SessionOv
     Ok(())
 }
 
-/// Creates a directory and the workload's nodes in it, unless another client already has.
+/// Creates `directory` and one node per workload key, named `prefix` followed by the key. Nodes
+/// that another client has already created are left unchanged.
 pub(super) async fn create_nodes(
     actor: &mut Actor,
     directory: &'static str,

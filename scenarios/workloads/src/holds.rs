@@ -2,9 +2,9 @@
 //! The client keeps the lock or leadership for a set duration, and makes a fenced write at the
 //! start and at the end. The shrinker converts the `lock` and `election` workloads to holds.
 //!
-//! A plain *claim* sends no request. The client just records that it holds the resource, regardless
-//! of its session. Together with explicit operations, that lets a script model a program's own
-//! lock.
+//! A hold can also be a plain *claim*, which sends no request. The client only records that it
+//! holds the resource, regardless of its session. Together with explicit operations, this lets a
+//! scenario model an application's own lock.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -57,7 +57,8 @@ impl Recipe {
 /// A client's pending holds. A slot becomes `None` when its hold starts.
 pub(super) type Holds = Vec<Option<ScriptedHold>>;
 
-/// A hold with its fenced resource and its record.
+/// A hold, the fenced resource that its client writes to, and the record of when the client held
+/// it.
 pub(super) struct ScriptedHold {
     pub(super) hold: Hold,
     pub(super) resource: FencedResource,
@@ -150,6 +151,7 @@ pub(super) async fn keep_session_open(client: &Client) {
     }
 }
 
+/// Acquires the lock, keeps it for the hold's duration and releases it.
 async fn run_lock_hold(client: &Client, held: &mut ScriptedHold) -> Result<(), ClientError> {
     let (resource, path) = (held.resource.clone(), held.hold.path.as_str());
     let guard = Lock::new(client, path).acquire().await?;
@@ -160,6 +162,7 @@ async fn run_lock_hold(client: &Client, held: &mut ScriptedHold) -> Result<(), C
     guard.release().await
 }
 
+/// Wins the election, leads for the hold's duration and resigns.
 async fn run_election_hold(
     client: &Client,
     process: u32,
@@ -175,8 +178,11 @@ async fn run_election_hold(
     leadership.resign().await
 }
 
-/// Keeps a granted hold for its duration. Writes to the resource at the start, after each
-/// reconnection and at the end. Fails if the session ends first.
+/// Keeps a granted hold for its duration. Calls `write` at the start, after each reconnection and
+/// at the end. Fails if the session ends first.
+///
+/// `term` is the fencing token. `is_certain` reports whether the client is still sure that it is
+/// the holder, and `lost` completes when it no longer is.
 async fn hold_for_duration<W, L: Future>(
     client: &Client,
     held: &mut ScriptedHold,

@@ -12,9 +12,9 @@
 //! formats (`workflow`, `routing`, `pipeline`, `discovery`), so that checks can read the trees
 //! without depending on this crate.
 //!
-//! - After the stop signal, no new work is requested. An application ends when all requested work
-//!   is done, using further sessions if necessary. The checks then compare the work requested in
-//!   the tree with the work done.
+//! - The simulator sends a *stop signal* when the workloads should finish. After it, no new work is
+//!   requested. An application ends when all requested work is done, using further sessions if
+//!   necessary. The checks then compare the work requested in the tree with the work done.
 //! - Each effect is recorded in the history (`TookEffect`, `Stored`, `Called`) together with the
 //!   fenced write that permits it. Database contents are read back and checked like any other view.
 //! - A program's output files ([`Left`]) are saved with its run.
@@ -304,7 +304,8 @@ pub struct Script {
     pub beliefs: Beliefs,
 }
 
-/// Like [`programs`], and also executes the claim keys of explicit operations, given by index.
+/// Like [`programs`], but the programs also begin and release the claims in `op_claims`, which is
+/// keyed by the index of an explicit operation in the plan.
 pub fn scripted_programs(
     workloads: &[Workload],
     holds: &[Hold],
@@ -381,7 +382,7 @@ pub fn scripted_programs(
     (programs, script)
 }
 
-/// The external resources of a workload, shared by all of its clients.
+/// The resources outside ZooKeeper that a workload acts on, shared by all of its clients.
 #[derive(Clone, Default)]
 struct ExternalResources {
     /// One fenced resource per lock or election.
@@ -390,10 +391,13 @@ struct ExternalResources {
     warehouse: applications::airflow::Warehouse,
     /// The document store of `elasticsearch`.
     store: applications::elasticsearch::Store,
+    /// The programs' output files.
     left: Left,
 }
 
 impl ExternalResources {
+    /// Creates the resources of `workload`. `resource` returns the shared fenced resource for the
+    /// path of a lock or election.
     fn of(
         workload: &Workload,
         resource: &mut impl FnMut(String) -> FencedResource,
@@ -415,7 +419,9 @@ impl ExternalResources {
 /// The state of one workload as run by one client. It outlives the client's sessions.
 struct Actor {
     client: Client,
+    /// The source of all of this actor's random choices.
     stream: Stream,
+    /// The stop signal, which is set when the workload should finish.
     stopping: Stopping,
     workload: Workload,
     external_resources: ExternalResources,
@@ -442,7 +448,8 @@ struct Actor {
 /// The minimum pause of an open-loop client that is catching up, in microseconds.
 const CATCH_UP_PAUSE_US: u64 = 1_000;
 
-/// The session has ended. The workload's loop returns and restarts in the next session.
+/// The error that reports that the session has ended. The workload's loop returns it, and restarts
+/// in the next session.
 struct SessionOver;
 
 impl Actor {

@@ -33,7 +33,7 @@ pub const MIXED: &[(&str, OpKind)] = &[
     ("add_auth", OpKind::AddAuth),
 ];
 
-/// The number of children that remain when the sequence directory is trimmed.
+/// The number of children of `/mixed/seq` that remain after it is trimmed.
 const SEQUENCE_LENGTH: usize = 8;
 /// The number of distinct identities. It is small so that clients share them.
 const USERS: u64 = 3;
@@ -115,6 +115,7 @@ fn random_allowed_op(actor: &mut Actor) -> Op {
     }
 }
 
+/// Whether the workload's `ops` setting permits operations of this kind.
 fn is_allowed(actor: &Actor, kind: OpKind) -> bool {
     let allowed = &actor.workload.ops;
     allowed.is_empty() || allowed.contains(&kind)
@@ -140,10 +141,13 @@ fn standalone_check(actor: &mut Actor) -> Op {
     }
 }
 
-/// The path prefixes of plain nodes, nodes with ACLs, containers and TTL nodes.
+/// The path prefix of plain nodes.
 const PLAIN: &str = "/mixed/k";
+/// The path prefix of nodes with restrictive ACLs.
 const GUARDED: &str = "/mixed/a";
+/// The path prefix of container nodes.
 const CONTAINER: &str = "/mixed/c";
+/// The path prefix of TTL nodes.
 const TTL: &str = "/mixed/t";
 
 /// Samples an expected version. It is usually -1, which matches any version.

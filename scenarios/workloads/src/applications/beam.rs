@@ -34,10 +34,11 @@ const BATCH: usize = 8;
 /// The timeout when waiting for the lock or for new elements.
 const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Produces and processes elements until the stop signal, and then until all elements are in the
-/// results.
+/// Produces and processes elements until the stop signal. Then keeps processing until the results
+/// include every element.
 pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
-    // After this client's last write, each of its elements is either in the tree or never will be.
+    // After the stop signal, this client writes no more elements. It is done once it has found
+    // every pipeline fully processed, one after another.
     let mut flow = actor.random_key();
     let mut done = 0;
     while done < actor.workload.keys {
@@ -85,8 +86,8 @@ async fn produce_element(actor: &mut Actor, root: &str) -> Result<(), SessionOve
     Ok(())
 }
 
-/// Processes a pipeline for a random time. Returns true if the client is stopping and no work
-/// remains.
+/// Processes the pipeline at `root` for a random time, and then releases its lock, `guard`. Returns
+/// true if the client is stopping and no work remains.
 async fn process_pipeline(
     actor: &mut Actor,
     root: &str,
@@ -184,7 +185,8 @@ impl Sink {
         self.write(actor, root, (checkpoint, stat), elements).await
     }
 
-    /// Writes the results and the checkpoint atomically.
+    /// Adds `elements` to the results of their windows and stores `checkpoint`, in one transaction.
+    /// The write is conditional on the checkpoint node's version in `stat`.
     async fn write(
         &mut self,
         actor: &mut Actor,

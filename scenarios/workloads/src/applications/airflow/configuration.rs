@@ -37,7 +37,8 @@ impl Configuration {
 /// How long a host waits for a watch notification before it reads the configuration again.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Registers the host in the group and follows the configuration.
+/// Registers the host in the group of hosts, and then watches the configuration node and adopts
+/// each new value.
 pub(super) async fn follow(host: &mut Host) -> Result<(), SessionOver> {
     let name = host.process.to_string();
     // The host is a member until this value is dropped.

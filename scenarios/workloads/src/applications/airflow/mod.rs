@@ -22,8 +22,8 @@
 //! - **Every due run executes**, even if it became due while there was no leader: `every-due-run`.
 //! - **A host never returns to an older configuration**: `configuration-forward`.
 //!
-//! A deposed scheduler that has not noticed yet does no harm, because it writes only facts, and
-//! each of them can be written only once.
+//! A deposed scheduler that has not noticed yet does no harm. It writes only what any scheduler
+//! would write, such as that a run is due, and each such write can succeed only once.
 
 mod configuration;
 mod scheduler;
@@ -46,7 +46,8 @@ const ROOT: &str = "/airflow";
 const HOSTS: &str = "/airflow/hosts";
 const CONFIG: &str = "/airflow/config";
 
-/// The schedules of the workflows. They are reused in order if there are more than three workflows.
+/// The cron-style schedules of the workflows, in seconds. They are reused in order if there are
+/// more than three workflows.
 const SCHEDULES: [&str; 3] = ["*/3", "1-59/4", "0,5,17-23/2,40,52"];
 
 /// The tasks of each workflow, with their dependencies.
@@ -58,7 +59,7 @@ const TASKS: [(&str, &[&str]); 5] = [
     (TUNE, &["load"]),
 ];
 
-/// The task that sets the configuration.
+/// The name of the task that rewrites the configuration.
 const TUNE: &str = "tune";
 
 /// The maximum number of tasks that a host processes concurrently.
@@ -96,6 +97,7 @@ struct Host {
     stopping: Stopping,
     /// The 1-based client number.
     process: u32,
+    /// The pause between two steps, as a range in microseconds.
     think_us: (u64, u64),
     /// The duration of a task, as a range in microseconds.
     work_us: (u64, u64),
@@ -107,6 +109,7 @@ struct Host {
 }
 
 impl Host {
+    /// Creates the state for one part of the host that `actor` runs, with its own random stream.
     fn of(actor: &mut Actor) -> Host {
         let workflows = 0..actor.workload.keys;
         Host {
@@ -136,7 +139,8 @@ impl Host {
         self.pause(self.think_us).await;
     }
 
-    /// Reads a workflow. If the read fails, tries to create the node and returns `None`.
+    /// Reads and parses the workflow at `path`. If the read fails, tries to create the workflow
+    /// with `schedule` and returns `None`.
     async fn read_workflow(
         &self,
         (path, schedule): &(ZPath, &str),

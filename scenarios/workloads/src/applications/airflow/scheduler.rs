@@ -17,13 +17,14 @@ use zabsim_types::{CreateMode, OpResult, Reply, Stat, ZPath, Zxid};
 /// The queue of tasks that are ready to run.
 pub(super) const QUEUE: &str = "/airflow/queue";
 
-/// The task states, as stored in a task's node.
+/// The state of a task that has not been queued yet. A task's node stores its state as text.
 const WAITING: &str = "waiting";
+/// The state of a task that a scheduler has put on the queue.
 const QUEUED: &str = "queued";
+/// The state of a task that a worker has finished.
 pub(super) const DONE: &str = "done";
 
-/// The base time at which hosts enter the election. Each host is `ELECTION_STAGGER` later than the
-/// previous one.
+/// Host number N enters the election at the virtual time `ELECTION_START + N * ELECTION_STAGGER`.
 const ELECTION_START: Duration = Duration::from_secs(1);
 const ELECTION_STAGGER: Duration = Duration::from_millis(100);
 
@@ -54,8 +55,9 @@ pub(super) async fn schedule(host: &mut Host) -> Result<(), SessionOver> {
     }
 }
 
-/// Makes one scheduling pass over a workflow. `since_ms` is the time at which this host was
-/// elected, and `done` caches the finished runs.
+/// Plans the due runs of one workflow, queues their ready tasks, and marks the workflow as over
+/// when its last run is done. `since_ms` is the time at which this host was elected, and `done`
+/// caches the paths of finished runs.
 async fn scheduling_pass(
     host: &Host,
     flow: &(ZPath, &str),
@@ -180,6 +182,8 @@ async fn enqueue_task(host: &Host, task: &ZPath, version: i32) -> Result<(), Ses
     Ok(())
 }
 
+/// Extracts a task's state and `Stat` from the result of reading its node. Returns `None` if the
+/// read failed.
 fn task_state(response: &OpResult) -> Option<(&[u8], Stat)> {
     match response {
         Ok(Reply::Data { data, stat }) => Some((data.as_deref().unwrap_or_default(), *stat)),

@@ -4,9 +4,9 @@
 //! - It reports whether a task has taken effect.
 //! - Effects are permanent.
 //!
-//! A worker that takes over a task must first present its token, which fences off its predecessor,
-//! then check for an effect, and only then act. In any other order the predecessor's effect could
-//! intervene.
+//! A worker that takes over a task must first present its token, which fences off its predecessor.
+//! It must then check whether the task has taken effect, and only then execute it. In any other
+//! order, the predecessor could apply the effect between the check and the execution.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,7 +20,9 @@ pub(crate) struct Warehouse(Arc<Mutex<BTreeMap<ZPath, TaskState>>>);
 
 #[derive(Debug)]
 struct TaskState {
+    /// Rejects the fencing tokens of superseded attempts.
     guard: FencedResource,
+    /// Whether the task has taken effect.
     is_effective: bool,
 }
 

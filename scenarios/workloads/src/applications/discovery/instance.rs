@@ -1,5 +1,5 @@
-//! A service instance. It runs on the processes that the release selects, and receives calls while
-//! it is healthy.
+//! A service instance. The installed release determines which processes run one. An instance
+//! receives calls while it reports that it is ready.
 
 use super::{INSTANCES, POLL_INTERVAL, Process, unless_session_over};
 use crate::SessionOver;

@@ -87,6 +87,7 @@ struct Process {
     stopping: Stopping,
     /// The 1-based client number.
     number: u32,
+    /// The pause between two steps, as a range in microseconds.
     think_us: (u64, u64),
     /// The duration of an installation or of draining, as a range in microseconds.
     work_us: (u64, u64),
@@ -110,6 +111,7 @@ struct ProcessState {
 }
 
 impl Process {
+    /// Creates the state for one part of the process that `actor` runs, with its own random stream.
     fn of(actor: &mut Actor) -> Process {
         Process {
             client: actor.client.clone(),
@@ -143,7 +145,7 @@ impl Process {
 /// Repeatedly calls instances that are registered and ready.
 async fn call_instances(process: &mut Process) -> Result<(), SessionOver> {
     let mut instances = Group::new(&process.client, INSTANCES).members();
-    // The time up to which the view is known to be complete.
+    // The start time of the last successful refresh. The view includes every change before then.
     let mut seen: Option<Time> = None;
     loop {
         let now = process.client.now();

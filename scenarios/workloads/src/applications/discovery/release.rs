@@ -1,4 +1,5 @@
-//! Releases. One elected process publishes them, and every process installs them.
+//! Rollout of releases. One elected process publishes each release in a znode, and every process
+//! installs it.
 
 use super::{POLL_INTERVAL, Process, publish, unless_session_over};
 use crate::SessionOver;
@@ -117,7 +118,7 @@ pub(super) async fn install(process: &mut Process) -> Result<(), SessionOver> {
         };
         let release = Release::parse(node.data.as_deref().unwrap_or_default()).unwrap_or_default();
         let change = node.stat.mzxid;
-        // A new session reports the installed release again.
+        // Skip a release that is already installed. The view reports it again in each new session.
         if change <= process.state().installed {
             continue;
         }

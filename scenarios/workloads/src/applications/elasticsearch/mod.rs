@@ -50,7 +50,8 @@ const ROUTING: &str = "/elasticsearch/routing";
 /// The number of documents in each shard. It is small so that changes conflict.
 const DOCUMENTS_PER_SHARD: u64 = 3;
 
-/// The member data of a node that has stopped submitting changes.
+/// The data that a cluster node writes to its group membership znode once it has stopped submitting
+/// changes.
 const LEAVING: &str = "leaving";
 
 /// The word that marks a change as a deletion.
@@ -92,7 +93,9 @@ struct Node {
     stopping: Stopping,
     /// The 1-based client number, which identifies the node in the routing table.
     number: u32,
+    /// The number of shards in the index.
     shards: u32,
+    /// The pause between two steps, as a range in microseconds.
     think_us: (u64, u64),
     /// The time to apply one change, as a range in microseconds.
     work_us: (u64, u64),
@@ -103,6 +106,8 @@ struct Node {
 }
 
 impl Node {
+    /// Creates the state for one part of the cluster node that `actor` runs, with its own random
+    /// stream.
     fn of(actor: &mut Actor, routing: &Arc<Mutex<Routing>>) -> Node {
         Node {
             client: actor.client.clone(),

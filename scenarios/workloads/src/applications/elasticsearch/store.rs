@@ -15,6 +15,7 @@ pub(crate) struct Store(Arc<Mutex<Contents>>);
 struct Contents {
     /// The fencing state of each shard, keyed by the path of its lock.
     shards: BTreeMap<ZPath, FencedResource>,
+    /// The version of each document, which is the zxid of the last change applied to it.
     versions: BTreeMap<ZPath, Zxid>,
 }
 

@@ -180,7 +180,7 @@ impl Database {
         }
     }
 
-    /// Brings the tables up to date with the current tree.
+    /// Refreshes the view from ZooKeeper, and copies it to the tables.
     async fn refresh(&mut self) -> Result<(), SessionOver> {
         let view = TABLES_VIEW_ID;
         self.record(ROOT.into(), RecipeStep::ViewAsked { view });

@@ -98,8 +98,8 @@ impl Tables {
         Ok(())
     }
 
-    /// Updates the rows to match `nodes` in one transaction. Returns the changes since the last
-    /// call, in order.
+    /// Updates the rows to match `nodes` in one transaction. Rows of other nodes are deleted if
+    /// `drops_deleted` is set. Returns the changes since the last call, in order.
     pub(super) fn follow<'a>(
         &mut self,
         nodes: impl Iterator<Item = (&'a ZPath, &'a Node)>,
