@@ -13,11 +13,13 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Tracks the CPU wait time of one worker by sampling.
 pub(super) struct CpuWait {
+    /// The worker's PID.
     process: u32,
     sampled_at: Instant,
     /// The CPU time used at the last sample. `None` before the first sample, which most runs do not
     /// reach.
     cpu_time: Option<Duration>,
+    /// The estimated total time spent waiting for a CPU.
     waited: Duration,
     /// Whether the worker had child processes at the last sample.
     has_programs: bool,
@@ -92,7 +94,8 @@ fn take_sample(procfs: &Path, process: u32) -> Sample {
 }
 
 /// Parses the CPU time of exited children from `/proc/PID/stat`. Fields 16 and 17 (`cutime` and
-/// `cstime`) count hundredths of a second, and field 2 is the name.
+/// `cstime`) hold it, in hundredths of a second. Counting starts after field 2, the process name,
+/// which may contain spaces.
 fn exited_children_cpu_time(stat: &str) -> Duration {
     let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
     let ticks: u64 = fields.skip(13).take(2).flat_map(str::parse::<u64>).sum();

@@ -1,4 +1,5 @@
-//! Saves and shrinks the fastest run of each distinct failure at the end of a campaign.
+//! Saves and shrinks one run of each distinct failure at the end of a campaign. It selects the
+//! *fastest* run, which is the one with the fewest events.
 
 use super::files::{Directory, WHY, is_saved, write_summary};
 use super::pool;

@@ -19,7 +19,8 @@ pub struct HeaderIndex {
     pub scenarios: Vec<String>,
     /// The names of the marks.
     pub marks: Vec<Arc<str>>,
-    /// The hash of the corpus, if any. Only fully generated scenarios use the corpus.
+    /// The hash of the corpus, if any. Only fully generated scenarios, such as `swarm`, use the
+    /// corpus.
     pub(super) corpus: Option<String>,
     /// Whether each scenario is fully generated.
     pub(super) is_fully_generated: Vec<bool>,
@@ -31,6 +32,7 @@ pub struct HeaderIndex {
     pub commit: String,
     /// The [`CampaignSpec::identity`] of each scenario, in hexadecimal.
     pub(super) identities: Vec<String>,
+    /// The parts of each scenario that its runs are expected to exercise.
     pub(super) subjects: HeaderSubjects,
 }
 

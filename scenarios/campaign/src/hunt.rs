@@ -1,10 +1,12 @@
 //! Measures how many seeds of a scenario it takes to detect an injected bug.
 //!
-//! A hunt splits the seeds into nine consecutive ranges and searches each up to its first
-//! detection, called a catch. The bug counts as detected if five ranges catch it. The *median* is
-//! the number of seeds that the fifth fastest range needed. A range without a catch ranks last. The
-//! ranges advance in lockstep, so the hunt can stop at the fifth catch: later ones cannot change
-//! the median.
+//! A hunt splits the seeds into nine consecutive ranges. It searches each range until a run detects
+//! the bug, which is called a *catch*. The bug counts as detected if five ranges have a catch. The
+//! hunt reports the *median* over the nine ranges of the number of seeds needed, where a range
+//! without a catch ranks last.
+//!
+//! The ranges advance in lockstep, so the hunt can stop at the fifth catch. Later catches cannot
+//! change the median.
 //!
 //! Wherever possible, a hunt uses the ordinary `swarm` scenario, which is not tuned for the bug.
 //! Runs execute in campaign workers. Scheduling does not affect the result, because catches are
@@ -72,7 +74,7 @@ pub struct Catch {
 struct State {
     /// The number of the next run.
     next: u64,
-    /// For each range, its first catch.
+    /// The first catch of each range that has one, keyed by the range's index.
     caught: BTreeMap<u64, Catch>,
 }
 

@@ -291,6 +291,7 @@ fn normalize(path: &Path, bytes: u64) -> Result<(), String> {
 pub struct Journal {
     path: PathBuf,
     file: File,
+    /// The size of the complete lines in the file. A failed append truncates the file to this size.
     bytes: u64,
 }
 

@@ -1,8 +1,8 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! The fingerprints of a campaign older than schema 3 are recomputed. An old failure is called
-//! *coarse* if its fingerprint cannot be recomputed. A current failure that resembles a coarse one
-//! gets a note, but still counts as new.
+//! Campaigns older than schema 3 computed fingerprints differently, so this module recomputes
+//! theirs. An old failure whose fingerprint cannot be recomputed is called *coarse*. A current
+//! failure that resembles a coarse one gets a note, but still counts as new.
 
 use super::files::{SUMMARY, journal_in, write_summary_with};
 use super::journal::FailureLine;
@@ -61,6 +61,8 @@ impl Known {
         Ok((!campaigns.is_empty()).then_some(known))
     }
 
+    /// Adds a failure of an earlier campaign. If its fingerprint is outdated, tries to recompute
+    /// it, using the runs in `saved` if necessary.
     fn add(&mut self, failure: Failure, saved: &SavedRuns) {
         if !failure.is_coarse() {
             self.fingerprints.insert(failure.fingerprint);

@@ -218,6 +218,7 @@ struct Campaign {
     /// The snapshot of the corpus taken when the campaign started.
     corpus: Option<Corpus>,
     journal: Journal,
+    /// All runs of this shard, numbered from 0.
     items: Items,
     /// The numbers of the runs that were already in the journal when this process started.
     done: Intervals,
@@ -225,6 +226,7 @@ struct Campaign {
     header_index: HeaderIndex,
     /// The campaign time that elapsed before this process resumed it.
     before_ms: u64,
+    /// When this process started or resumed the campaign.
     started: Instant,
     /// The distinct warnings of the runs that this process executed. They are not journaled.
     warnings: Vec<String>,
@@ -307,10 +309,14 @@ impl Campaign {
         })
     }
 
+    /// Returns the campaign time, which is the wall-clock time that the campaign has run, including
+    /// the time before a resume.
     fn elapsed_ms(&self) -> u64 {
         self.before_ms + self.started.elapsed().as_millis() as u64
     }
 
+    /// Returns the time limit from `options`, or else the stored one. Returns `None` if there is no
+    /// limit.
     fn time_limit_ms(&self, options: &Wanted) -> Option<u64> {
         let requested_ms = options.duration.map(|d| d.as_millis() as u64);
         requested_ms.or(self.spec.for_ms)
@@ -427,6 +433,7 @@ impl Campaign {
         result.and_then(|()| self.journal.sync())
     }
 
+    /// Sets the run's finish time, appends the run to the journal and adds it to the totals.
     fn record_run(&mut self, mut line: RunLine) -> Result<(), String> {
         line.at_ms = self.elapsed_ms();
         let line = Line::Run(line);

@@ -125,6 +125,7 @@ fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
     Ok(journals.into_iter().map(|(_, path)| path).collect())
 }
 
+/// Hashes the contents of the file at `path`.
 fn hash_of(path: &Path) -> Result<u128, String> {
     let cannot = |error| {
         format!(
@@ -317,6 +318,7 @@ fn severity(run: &RunLine) -> usize {
 struct Merger<'a> {
     totals: Totals,
     resolved: &'a Resolved,
+    /// The runs that the input campaigns saved, which help to recompute outdated fingerprints.
     saved: SavedRuns,
     /// The seeds merged so far, by [`CampaignSpec::identity`].
     seen: BTreeMap<u64, Intervals>,
@@ -327,7 +329,7 @@ struct Merger<'a> {
     path: Option<PathBuf>,
 }
 
-/// The runs that follow one header.
+/// The part of an input journal that consists of one header and the runs that follow it.
 struct Section {
     spec: CampaignSpec,
     header_index: HeaderIndex,
@@ -394,6 +396,8 @@ impl<'a> Merger<'a> {
         }
     }
 
+    /// Counts a run and writes it to the merged journal, unless it is a duplicate. Uses the
+    /// resolved result if the journals disagree about the run.
     fn add_run(&mut self, mut run: RunLine, section: &mut Section) -> Result<(), String> {
         let identity = section.spec.identity(run.scenario);
         let identity = identity.ok_or("the run's scenario is not in the journal's header")?;
@@ -454,6 +458,8 @@ fn directories(within: &Path) -> Vec<PathBuf> {
     paths
 }
 
+/// Copies the regular files in the directory `from` to the directory `to`, which it creates. Skips
+/// subdirectories.
 fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
     let cannot = |error| {
         format!(

@@ -33,6 +33,7 @@ pub(super) struct Job {
 
 /// A message from a supervisor thread to [`run_all`].
 enum SupervisorEvent {
+    /// A run has finished, with this journal line and these warnings.
     Run(Box<RunLine>, Vec<Warning>),
     /// No worker could be started, or a worker violated the protocol.
     Fatal(String),
@@ -41,7 +42,8 @@ enum SupervisorEvent {
 /// Executes runs until `next` returns `None` or `stop` is set.
 ///
 /// `consume` receives each result in any order, and `None` as a periodic tick. If it fails, no new
-/// run starts. `observe` receives each result before its worker calls `next` again.
+/// run starts. `observe` receives each result before the same worker takes another job from `next`,
+/// so it can influence that job.
 pub(super) fn run_all(
     config: &WorkerConfig,
     stop: &Stop,

@@ -23,6 +23,7 @@ pub(super) struct Goal {
 /// A rate-limited progress reporter.
 pub(super) struct Progress<'a> {
     goal: Goal,
+    /// The progress bar, or `None` if stderr is not a terminal and progress goes to `log` instead.
     bar: Option<ProgressBar>,
     log: &'a mut dyn Write,
     reported_at: Instant,

@@ -56,11 +56,12 @@ impl FromStr for Shard {
     }
 }
 
-/// The numbered runs of one shard.
+/// The runs of one shard, numbered from 0 in order of seed and then of scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Items {
     seeds: Seeds,
     shard: Shard,
+    /// The number of scenarios, each of which runs with every seed.
     scenarios: u64,
 }
 

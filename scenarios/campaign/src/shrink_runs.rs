@@ -27,6 +27,8 @@ pub struct ShrinkRuns<'a> {
     config: WorkerConfig,
     stop: &'a Stop,
     deadline: Option<Instant>,
+    /// One slot per parallel run. A slot is `None` until its worker starts, and after the worker
+    /// fails.
     workers: Vec<Mutex<Option<Slot>>>,
     /// The error from starting a worker, if that failed.
     broken: OnceLock<String>,

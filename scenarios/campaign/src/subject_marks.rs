@@ -1,5 +1,6 @@
-//! Encodes the parts of a scenario ([`Subject`]s) that a run did not exercise. The run's journal
-//! line has the mark `not-exercised-N` if the run missed the subject with index N.
+//! Records in the journal which parts of a scenario a run did not exercise. Such a part, for
+//! example a fault or an operation, is called a [`Subject`]. If a run missed the subject with index
+//! N, its journal line has the pseudo coverage mark `not-exercised-N`.
 
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::Finished;

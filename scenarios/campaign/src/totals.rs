@@ -40,12 +40,13 @@ pub struct Totals {
     scenarios: BTreeMap<(String, Vec<String>), ScenarioTotals>,
     /// Keyed by fingerprint.
     failures: BTreeMap<String, FailureTotals>,
+    /// The parts of each scenario that no run has exercised.
     unexercised: Unexercised,
     /// How often each coverage mark was reached.
     marks: BTreeMap<Arc<str>, u64>,
     /// The pairs of distinct marks that some run reached together.
     pairs: BTreeSet<Pair>,
-    /// Pairs that the corpora reached before the campaign.
+    /// The pairs of marks that the corpus already covered before the campaign.
     known_pairs: BTreeSet<Pair>,
     /// For each new pair, the run to add to the corpus. Empty without a corpus.
     corpus_runs: BTreeMap<Pair, Arc<CorpusRun>>,
@@ -210,6 +211,7 @@ impl Totals {
         Ok(())
     }
 
+    /// Adds a run's throughput, election times, recovery times and assertion counts.
     fn add_measures(&mut self, line: &RunLine) {
         let Measures {
             ops,
@@ -276,6 +278,8 @@ impl Totals {
         Ok(())
     }
 
+    /// Counts a failed run under its fingerprint, and keeps it as an example if it is among the
+    /// smallest.
     fn add_failure(&mut self, run: FailedRun, line: &RunLine, failure: &FailureLine) {
         let failing = self
             .failures

@@ -33,8 +33,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// SIGTERM usually follows up with SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// After a termination signal kills a worker, how long the supervisor waits to receive the same
-/// signal.
+/// How long the supervisor waits for its own shutdown signal after such a signal has killed a
+/// worker. If none arrives, the worker's exit counts as a crash.
 const SIGNAL_WAIT: Duration = Duration::from_secs(1);
 
 /// The number of trailing bytes kept of a worker's stderr.
