@@ -1,4 +1,4 @@
-//! Which expectations a shrunk scenario keeps.
+//! Selects and removes the expectations of a scenario that is being shrunk.
 
 use crate::run::expectations::EXPECTATION;
 use crate::run::fingerprint::Fingerprint;
@@ -7,8 +7,9 @@ use zabsim_format::format::{Expect, FaultOutcome, Scenario};
 
 /// Drops the expectations that a smaller scenario need not meet.
 ///
-/// `held` stays because it can produce a violation. If the failure is itself a missed expectation,
-/// all expectations about results stay, and the search then removes the irrelevant ones.
+/// Keeps the `held` expectation, because it can produce a violation. If the failure is itself a
+/// missed expectation, keeps all expectations about results. The search then removes the irrelevant
+/// ones.
 pub(super) fn relevant(generated: &Scenario, failure: &Fingerprint) -> Scenario {
     let mut expect = Expect {
         outcomes: vec![Vec::new(); generated.plan.ops.len()],

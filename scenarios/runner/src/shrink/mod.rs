@@ -17,14 +17,15 @@
 //! # How the search works
 //!
 //! Each link, disk, client and fault has its own random stream, so removing one changes little
-//! else. It can still change which seed fails, which is why candidates get 16 seeds. Coarse rounds
-//! come first and divide a fixed number of runs among the candidates. Rounds with all seeds follow
-//! until one changes nothing.
+//! else. It can still change which seed fails, which is why candidates get 16 seeds.
+//!
+//! The search starts with *coarse* rounds, which divide a fixed number of runs among the
+//! candidates. *Fine* rounds follow, which try all 16 seeds, until a round changes nothing.
 //!
 //! - A [`Runner`] executes the runs, in threads if every run is known to terminate, and otherwise
 //!   in worker processes. A run that hangs or aborts counts only if that is the failure being
-//!   shrunk. Such a failure has no time and no history, so its workload stays unless it can be
-//!   removed entirely.
+//!   shrunk. Such a run reports no failure time and no history, so its workload cannot be converted
+//!   to explicit operations. It can only be removed entirely.
 //! - User programs stay because they are under test, but their number of copies is reduced.
 //! - Permission to lose data (`data_loss`) is removed first, because with it a few wiped disks can
 //!   imitate any bug. A setting only moves toward its default or decreases. The tick stays because
@@ -245,6 +246,7 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
+    /// Runs the whole search, and leaves the result in `self.best`.
     fn shrink(&mut self) {
         // Remove irrelevant expectations first, so that the search cannot drift to another one that
         // fails in a similar way.
@@ -345,6 +347,8 @@ impl Shrinker<'_> {
         });
     }
 
+    /// Tries to halve all scheduled times, each gap between them and each duration. Then tries to
+    /// round them.
     fn shorten_times(&mut self) {
         self.try_candidates(SEEDS, |best, at| {
             (at == 0).then(|| shorten::at_half_time(&best.scenario))
@@ -363,6 +367,7 @@ impl Shrinker<'_> {
         });
     }
 
+    /// Tries each simplification of a setting, fault, operation or workload.
     fn simplify_parts(&mut self) {
         // Cache the list of changes until the best scenario changes, because most attempts fail.
         let changes: RefCell<Option<(u64, Vec<Change>)>> = RefCell::new(None);

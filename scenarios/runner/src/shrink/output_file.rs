@@ -1,5 +1,5 @@
-//! The output file of a shrink. An existing file with the same failure is never replaced by a
-//! larger scenario.
+//! Writes the shrinker's best scenario to a file. It never replaces an existing file that
+//! reproduces the same failure with a larger scenario.
 
 use super::comments::{MINIMAL, UNFINISHED};
 use super::{Attempt, Runner, Shrunk, State, remarks, said_fingerprint, text};
@@ -9,8 +9,9 @@ use zabsim_format::format::{BYTES_MAX, Scenario};
 use zabsim_format::library::read_bounded;
 use zabsim_support::atomic_file::replace;
 
-/// The number of workloads, the number of other parts, and the duration in microseconds. Workloads
-/// come first because one workload outweighs any list of explicit operations.
+/// The size of a scenario, for comparison: the number of workloads, the number of other parts, and
+/// the duration in microseconds. Workloads come first because one workload outweighs any list of
+/// explicit operations.
 type Size = (usize, usize, u64);
 
 /// The file that holds the best shrunk scenario so far.

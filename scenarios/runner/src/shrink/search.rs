@@ -16,6 +16,7 @@ pub const SEEDS: u64 = 16;
 /// A search for one fingerprint within a budget of runs.
 pub(super) struct Search<'a> {
     runner: &'a dyn Runner,
+    /// The fingerprint that a candidate must fail with.
     wanted: Fingerprint,
     /// The first of the [`SEEDS`] consecutive seeds that candidates are tried with.
     first_seed: u64,
@@ -74,7 +75,9 @@ impl<'a> Search<'a> {
             .collect()
     }
 
-    /// Returns the first candidate that fails in the same way, trying `seeds` seeds for each.
+    /// Returns the first candidate that fails in the same way. Tries `seeds` seeds for each,
+    /// starting with `known_seed`, which failed before. Returns `None` if none fails within the
+    /// budget.
     pub(super) fn first(
         &mut self,
         candidates: &[Scenario],

@@ -1,5 +1,6 @@
-//! Candidates that shorten a scenario: its total duration, the gaps between events and the
-//! durations of faults. Each function returns `None` if it cannot shorten anything.
+//! Builds candidates that shorten a scenario: its total duration, the gaps between events and the
+//! durations of faults. A function that builds a candidate returns `None` if it cannot shorten
+//! anything.
 
 use zabsim_format::edit::remove::without_faults;
 use zabsim_format::edit::visit::{each_duration, each_time};
