@@ -1,11 +1,11 @@
 //! **No disruption without a fault**: while the ensemble is quiet, no server leaves its role, drops
 //! a learner, closes a client's connection or refuses a reconfiguration for lack of a quorum.
 //!
-//! A service that fails and recovers every few seconds satisfies all safety properties. So each
-//! disruption needs a cause within the failure detection timeout: the start or end of a fault, a
-//! crash or restart, or a change of role or configuration. If there was no recent cause and all
-//! servers are serving, the ensemble is *quiet*. The simulator determines this in
-//! `simulator/quiescence.rs`.
+//! A service that fails and recovers every few seconds satisfies all safety properties. This check
+//! therefore requires a cause for each disruption, within the failure detection timeout before it.
+//! A cause is the start or end of a fault, a crash or restart, or a change of role or
+//! configuration. If there was no recent cause and all servers are serving, the ensemble is
+//! *quiet*. The simulator determines this in `simulator/quiescence.rs`.
 //!
 //! A server may always close a client's connection if:
 //!
@@ -14,8 +14,9 @@
 //! - the client has already disconnected.
 //!
 //! The reference model cannot verify a `NewConfigNoQuorum` error. This check treats that error as a
-//! violation if all old and new voters are following, the ensemble was quiet and idle at the
-//! request, and nothing has happened since.
+//! violation if three conditions hold. All old and new voters are leading or following, the
+//! ensemble was quiet and had no work in flight when the request arrived, and no disturbance has
+//! occurred since.
 //!
 //! Source: ZOOKEEPER-4306, in which a whole ensemble fails without a fault.
 
@@ -43,8 +44,8 @@ pub enum Restless {
     RefusesMembers,
 }
 
-/// Whether `op` is a reconfig whose new voters are all leading or following. Returns false if it
-/// has an entry other than a plain `server.` or `group.` line.
+/// Whether `op` is a reconfig whose new voters are all leading or following. Returns false if one
+/// of its entries is not a plain `server.` or `group.` line.
 pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool {
     let Op::Reconfig {
         joining,

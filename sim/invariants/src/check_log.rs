@@ -30,6 +30,7 @@ struct CheckResult {
 
 /// The results of all checks in one run.
 pub(super) struct CheckLog {
+    /// The virtual time that new violations are stamped with.
     now: Time,
     results: [CheckResult; CHECKS],
     /// The run's first violation of any check.

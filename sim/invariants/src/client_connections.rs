@@ -34,8 +34,9 @@ pub(super) struct Connection {
     /// Whether the server may close the connection, because the client sent an unknown operation or
     /// its session may have moved.
     pub(super) may_close: bool,
-    /// The last reconfig whose new voters were all leading or following when it arrived: its xid,
-    /// and the time since which the ensemble had been quiet.
+    /// The last reconfig that had a quorum available when it arrived, because all of its new voters
+    /// were leading or following. Holds the request's xid and the time since which the ensemble had
+    /// been quiet. `None` if there was no such request.
     pub(super) reconfig_with_quorum: Option<(Xid, Time)>,
     /// Pending requests, oldest first.
     pub(super) pending: VecDeque<PendingRequest>,
@@ -48,8 +49,9 @@ pub(super) struct Connection {
 pub(super) struct ClientConnections {
     connections: BTreeMap<ConnId, Connection>,
     /// For each session, the number of reattach attempts whose connection ended without a reply.
-    /// Each of them may still reach the leader, and excuses exactly one session move. Attempts do
-    /// not expire, because the checks cannot tell whether one was dropped or is only delayed.
+    /// Each of them may still reach the leader and move the session, so each justifies closing one
+    /// connection. Attempts do not expire, because the checks cannot tell whether one was dropped
+    /// or is only delayed.
     abandoned_reattaches: Lookup<SessionId, u32>,
 }
 

@@ -36,7 +36,7 @@ pub enum AtClients<'a> {
 }
 
 impl Checks {
-    /// Starts a step of `server`, whose clock reads `clock`.
+    /// Records that `server` begins to process an input, and that its own clock reads `clock`.
     #[inline]
     pub fn steps(&mut self, server: ServerId, clock: zab::Time) {
         let server = self.ensemble.server_mut(server);
@@ -50,6 +50,8 @@ impl Checks {
         self.ensemble.server_mut(server).is_apply_scheduled = awaits;
     }
 
+    /// Updates the model of the client connections with `event`, and runs the checks that apply to
+    /// it.
     pub(super) fn on_client_event(&mut self, server: ServerId, event: &AtClients<'_>) {
         let (ensemble, check_log) = (&self.ensemble, &mut self.check_log);
         let timeout = &mut self.session_timeout;

@@ -13,6 +13,7 @@ use zab::Zxid;
 use zabsim_types::ServerId;
 
 impl Checks {
+    /// Records a transaction that `leader` broadcasts, and runs the checks of a proposal.
     pub(super) fn on_proposed(&mut self, leader: ServerId, txn: &Arc<zab::Txn>) {
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         let record = Record::of(txn);
@@ -37,6 +38,8 @@ impl Checks {
             .on_proposed(ensemble, check_log, leader, txn);
     }
 
+    /// Checks a leader that has established `epoch`, and commits its initial history, which ends at
+    /// the zxid `history`.
     pub(super) fn on_established(&mut self, leader: ServerId, epoch: zab::Epoch, history: Zxid) {
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         ensemble.server_mut(leader).established = Some(epoch);
@@ -72,7 +75,7 @@ impl Checks {
         }
     }
 
-    /// Handles a note from `server` that everything up to `zxid` is committed.
+    /// Handles a report from `server` that everything up to `zxid` is committed.
     #[inline]
     pub(super) fn on_committed(&mut self, server: ServerId, zxid: Zxid) {
         let s = self.ensemble.server_mut(server);
@@ -89,6 +92,7 @@ impl Checks {
         }
     }
 
+    /// Checks and advances the commit point of a follower or observer.
     fn on_learner_commit(&mut self, server: ServerId, zxid: Zxid) {
         commit_consistency::on_learned(&self.ensemble, &mut self.check_log, server, zxid);
         let s = self.ensemble.server_mut(server);

@@ -34,6 +34,8 @@ pub(super) fn on_loss(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, ser
     });
 }
 
+/// Checks that the last committed transaction is durable on a quorum. `describe_trigger` describes
+/// the event that prompted the check, for the violation's message.
 #[inline]
 fn check_quorum(
     ensemble: &ObservedEnsemble,

@@ -42,10 +42,12 @@ pub(super) const ABOUT: &str =
 /// The contents of a server's files, by name.
 pub type Files = BTreeMap<FileName, Payload>;
 
+/// The state that lets the check read each log byte only once between crashes.
 #[derive(Default)]
 pub(super) struct DiskOnlyRecovery {
     /// The number of bytes already compared in each log file, indexed by server ID.
     checked_len: Vec<Lookup<FileName, u64>>,
+    /// A reused buffer for decoded records.
     scratch: Vec<Record>,
 }
 
@@ -367,8 +369,8 @@ fn check_tail_after_crash(check_log: &mut CheckLog, server: &Server, last: Zxid)
     });
 }
 
-/// Checks that the log continues from the oldest snapshot. A segment's file name holds the last
-/// zxid before the segment, plus one.
+/// Checks that there is no gap between the oldest snapshot and the first log segment. A segment's
+/// file name holds the last zxid before the segment, plus one.
 fn check_oldest_snapshot(check_log: &mut CheckLog, server: &Server, files: &Files) {
     let current_generation = server.disk.history.generation();
     let oldest = files.keys().find_map(|name| match name {
@@ -393,6 +395,7 @@ fn check_oldest_snapshot(check_log: &mut CheckLog, server: &Server, files: &File
     });
 }
 
+/// Checks that no snapshot of the current generation is newer than the end of the log.
 fn check_no_snapshot_beyond_tail(check_log: &mut CheckLog, server: &Server) {
     let history = &server.disk.history;
     let beyond = (server.disk.snapshots.iter())

@@ -1,8 +1,9 @@
 //! **Durability before acknowledgment**: a message that promises durability is sent only after the
 //! data is durable.
 //!
-//! Durability is derived only from disk operations and their completions. A server's notes that
-//! claim durability are checked in the same way.
+//! The check derives durability only from disk operations and their completions. If a server emits
+//! a note (a report to the simulator) that claims durability, the check verifies it in the same
+//! way.
 //!
 //! | Event | Precondition |
 //! | --- | --- |
@@ -80,6 +81,8 @@ pub(super) fn on_sent(
     }
 }
 
+/// Checks that FOLLOWERINFO or OBSERVERINFO reports the acceptedEpoch and the eligibility to vote
+/// that are on disk. `blank` is the sender's claim that its disk is uninitialized.
 fn check_learner_info(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
@@ -107,6 +110,7 @@ fn check_learner_info(
     });
 }
 
+/// Checks that a leader has durably accepted `epoch` before it offers it in LEADERINFO.
 fn check_leader_info(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
@@ -125,6 +129,8 @@ fn check_leader_info(
     });
 }
 
+/// Checks that the sender of ACKEPOCH has durably accepted the offered epoch, and that the reported
+/// log tail `last` and currentEpoch `current` match its disk.
 fn check_ack_epoch(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
@@ -179,6 +185,8 @@ fn check_ack_epoch(
     });
 }
 
+/// Checks that the synchronized history and currentEpoch are durable when `from` acknowledges
+/// NEWLEADER.
 fn check_ack_new_leader(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
@@ -207,6 +215,7 @@ fn check_ack_new_leader(
     });
 }
 
+/// Checks that `zxid` is durable in the log of `from`, which acknowledges it.
 fn check_ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: ServerId, zxid: Zxid) {
     let history = &ensemble.server(from).disk.history;
     let tail = history.durable_tail();
@@ -223,6 +232,8 @@ fn check_ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: Server
     });
 }
 
+/// Checks that `zxid` is durable on a quorum when the leader `from` announces its commit. Skips
+/// commits that precede NEWLEADER, which only mark the initial history.
 #[inline]
 fn check_commit(
     ensemble: &ObservedEnsemble,

@@ -19,10 +19,12 @@ use zabsim_types::{SessionId, ZPath};
 pub(super) const NAME: &str = "ephemeral-owners";
 pub(super) const ABOUT: &str = "the owner of every ephemeral node is in the session table.";
 
+/// The sessions and ephemeral nodes that exist after all committed transactions.
 #[derive(Default)]
 pub(super) struct EphemeralOwners {
     /// The open sessions, each with the paths of its ephemeral nodes.
     sessions: Lookup<SessionId, BTreeSet<ZPath>>,
+    /// The owner of each ephemeral node.
     owners: BTreeMap<ZPath, SessionId>,
 }
 
@@ -41,6 +43,8 @@ impl EphemeralOwners {
         self.owners.iter()
     }
 
+    /// Checks the transaction `body`, which `session` issued, and applies it to the tracked
+    /// sessions and ephemeral nodes.
     fn check_and_apply(
         &mut self,
         check_log: &mut CheckLog,

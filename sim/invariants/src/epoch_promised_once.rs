@@ -32,11 +32,13 @@ pub(super) const ABOUT: &str =
 #[derive(Clone, Copy)]
 struct Promise {
     epoch: Epoch,
+    /// The leader that received the promise.
     to: ServerId,
     /// The leadership term in which a leader made the promise to itself. `None` for a learner.
     own_term: Option<u32>,
 }
 
+/// The highest promise of each server.
 #[derive(Default)]
 pub(super) struct EpochPromisedOnce {
     promised: Lookup<ServerId, Promise>,
@@ -78,6 +80,8 @@ impl EpochPromisedOnce {
         }
     }
 
+    /// Records a promise by `from`, and checks that its epoch is higher than any that `from`
+    /// promised before.
     fn on_promise(
         &mut self,
         ensemble: &ObservedEnsemble,

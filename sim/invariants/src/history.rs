@@ -33,7 +33,9 @@ struct Segment {
 /// A server's log: a snapshot base and the entries after it.
 #[derive(Clone, Default, Debug)]
 pub(super) struct History {
+    /// The last zxid that is stored only in a snapshot.
     base: Zxid,
+    /// The number of times that a SNAP has replaced the database.
     generation: u32,
     entries: Vec<Entry>,
     /// The number of leading entries that are durable.
@@ -65,7 +67,7 @@ impl History {
         self.before(self.durable)
     }
 
-    /// The zxid before the entry at `index`.
+    /// The zxid of the entry before `index`, or the base if `index` is 0.
     #[inline]
     pub(super) fn before(&self, index: usize) -> Zxid {
         match index {
@@ -187,9 +189,9 @@ impl History {
         let Some(at) = self.segments.iter().rposition(|s| s.file == file) else {
             return;
         };
-        // A purge deletes the oldest files, which a snapshot covers, so the base advances. A
-        // truncation deletes the newest. If the base ends up too high, disk-only recovery reports
-        // the missing transactions.
+        // If a purge deleted the oldest file, a snapshot covers its entries, so the base advances.
+        // If a truncation deleted the newest file, the base stays. A wrong purge makes the base too
+        // high, and the `disk-only-recovery` check then reports the missing transactions.
         let in_segment = |e: &Entry| e.segment as usize == at;
         let leading = self.entries.iter().take_while(|e| in_segment(e)).count();
         if leading > 0 && leading < self.entries.len() {

@@ -1,4 +1,4 @@
-//! Every transaction that any server has held, and the committed sequence.
+//! Records every transaction that any server has held, and the sequence of committed transactions.
 //!
 //! The first record seen with a zxid defines that zxid. Likewise, the first commit at a position
 //! defines the committed sequence there. A 64-bit hash verifies that later records match, so the
@@ -48,6 +48,7 @@ struct EpochTxns {
 pub(super) struct KnownTransactions {
     /// The transactions of each epoch, sorted by epoch. Most lookups are for the last epoch.
     epochs: Vec<EpochTxns>,
+    /// The committed sequence, oldest first.
     committed: Vec<Zxid>,
     /// Every configuration that was ever proposed.
     configs: BTreeMap<Zxid, Arc<Configuration>>,

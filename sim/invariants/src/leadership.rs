@@ -29,6 +29,7 @@ pub(super) const NAME: &str = "leadership";
 pub(super) const ABOUT: &str =
     "an epoch has at most one leader, which is elected once and acknowledged by a quorum.";
 
+/// The leader of each epoch, and the acknowledgments that each leader has collected.
 #[derive(Default)]
 pub(super) struct Leadership {
     /// The first server to lead each epoch, and its term at that time.
@@ -37,6 +38,7 @@ pub(super) struct Leadership {
     acks: Lookup<ServerId, Acks>,
 }
 
+/// The acknowledgments that one leader has received for one epoch in one leadership term.
 #[derive(Default)]
 struct Acks {
     term: u32,
@@ -117,8 +119,9 @@ impl Leadership {
         });
     }
 
-    /// The tally to which a reply from `from` belongs, or `None` if it responds to an earlier term.
-    /// That happens if LEADERINFO was delayed and the learner has not noticed the broken link.
+    /// Returns the leader's acknowledgments for `epoch`, to which the caller adds a reply from
+    /// `from`. Returns `None` if the reply belongs to an earlier term. That happens if LEADERINFO
+    /// was delayed and the learner has not noticed the broken link.
     fn acks_if_current(
         &mut self,
         ensemble: &ObservedEnsemble,
@@ -131,7 +134,8 @@ impl Leadership {
         is_current_term.then(|| self.acks(ensemble, leader, epoch))
     }
 
-    /// Returns the leader's tally, after resetting it if the term or epoch has changed.
+    /// Returns the leader's acknowledgments for `epoch`, after resetting them if the term or epoch
+    /// has changed.
     fn acks(&mut self, ensemble: &ObservedEnsemble, leader: ServerId, epoch: Epoch) -> &mut Acks {
         let term = ensemble.server(leader).term;
         let acks = self.acks.entry(leader).or_default();

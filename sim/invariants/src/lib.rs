@@ -2,10 +2,10 @@
 //! server.
 //!
 //! Each file checks one property, named as in the literature. All checks read one model of the
-//! ensemble (`observed_ensemble`), which is built from disk operations, their completions, messages
-//! and notes. A check takes O(1) or O(log n) time per event. Expensive work, such as rereading
-//! disks and rebuilding trees, runs in full at crashes and at the end, and incrementally at role
-//! changes.
+//! ensemble (`observed_ensemble`). The model is built from disk operations, their completions,
+//! messages and *notes*, which are the events that a server reports about its own progress. A check
+//! takes O(1) or O(log n) time per event. Expensive work, such as rereading disks and rebuilding
+//! trees, runs in full at crashes and at the end, and incrementally at role changes.
 //!
 //! # Terms
 //!
@@ -195,9 +195,9 @@ pub struct Facts {
 /// An action of a server, or an event that affects it.
 #[derive(Clone, Copy, Debug)]
 pub enum Observed<'a> {
-    /// The peer emitted a note.
+    /// The server's ZAB layer reported an event, such as a proposal or a commit.
     Zab(&'a zab::Note),
-    /// The service emitted a note.
+    /// The server's service layer reported an event, such as an applied transaction.
     Service(&'a zabsim_server::Note),
     /// The server changed its role or phase.
     Role(&'a zab::Role),

@@ -23,6 +23,7 @@ pub(super) const ABOUT: &str = "at the end of a run, a server lists exactly the 
 /// The nodes that exist before any transaction.
 const BUILT_IN: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 
+/// The tree that every up-to-date server must list at the end of the run.
 pub(super) struct Listings {
     /// The nodes that exist after all committed transactions.
     nodes: BTreeSet<ZPath>,
@@ -95,6 +96,8 @@ impl Listings {
     }
 }
 
+/// Checks that the entries that `server` has `listed` equal the `committed` ones. `listing` names
+/// the kind of entry, and `name` describes one entry for the violation's message.
 fn check_listing<T: Ord>(
     check_log: &mut CheckLog,
     server: ServerId,

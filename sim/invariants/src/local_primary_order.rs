@@ -18,6 +18,7 @@ pub(super) const NAME: &str = "local-primary-order";
 pub(super) const ABOUT: &str =
     "a leader's transactions are numbered without gaps and delivered in that order.";
 
+/// The state needed to check that each leader numbers its proposals consecutively.
 #[derive(Default)]
 pub(super) struct LocalPrimaryOrder {
     /// The last broadcast of each epoch. A deposed leader may still broadcast alongside the new

@@ -48,6 +48,7 @@ pub(super) fn on_illegal(
     });
 }
 
+/// Returns the stable name of `why` for a violation's cause.
 const fn reason_code(why: IllegalMessage) -> &'static str {
     match why {
         IllegalMessage::OtherEpoch => "other-epoch",
@@ -199,6 +200,7 @@ fn role_field(server: &Server, field: fn(Role) -> String) -> String {
     server.role.map_or_else(|| "none".to_owned(), field)
 }
 
+/// Returns the stable name of the operation's type for a violation's cause.
 const fn operation_code(op: &DiskOp) -> &'static str {
     match op {
         DiskOp::Append { .. } => "append",

@@ -17,6 +17,7 @@ enum Pending {
     Accepted(Option<Epoch>),
     /// A write of currentEpoch. `None` means that the bytes are malformed.
     Current(Option<Epoch>),
+    /// A write of the file that marks the disk as able to vote.
     Initialized,
     Renamed {
         to: FileName,
@@ -28,6 +29,7 @@ enum Pending {
     Deleted {
         file: FileName,
     },
+    /// A write of a file that the model does not track.
     Other,
 }
 
@@ -71,10 +73,13 @@ pub(super) struct Disk {
     /// Whether the disk is durably marked as able to vote. If not, the server counts toward no
     /// quorum.
     pub(super) is_initialized: bool,
+    /// The operations that were issued and have not completed, oldest first.
     pending: VecDeque<(Ticket, Pending)>,
 }
 
 impl Disk {
+    /// Returns the freshly formatted disk of an initial member, with this acceptedEpoch and an
+    /// empty snapshot.
     pub(super) fn new(accepted: Epoch) -> Disk {
         Disk {
             history: History::default(),

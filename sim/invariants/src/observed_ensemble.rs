@@ -1,5 +1,5 @@
-//! The checks' model of the ensemble, built only from the servers' disk operations, messages and
-//! notes.
+//! The checks' model of the ensemble, built only from the servers' disk operations, their messages
+//! and the events that they report.
 //!
 //! It tracks each server's log, durable state, epochs, role and applied zxid, and all transactions.
 //! Wherever possible it derives a fact independently instead of trusting the server's own report.
@@ -62,9 +62,11 @@ pub(super) struct Server {
     pub(super) clock: zab::Time,
     /// The number of steps that the server has taken.
     pub(super) steps: u64,
+    /// The server's role and phase, or `None` if it has not taken a role since it last started or
+    /// crashed.
     pub(super) role: Option<Role>,
-    /// Increases at each crash, start and election, so it distinguishes leadership terms even
-    /// within an epoch.
+    /// A counter that identifies the server's current leadership term, even within one epoch. It
+    /// increases at each crash, start and election.
     pub(super) term: u32,
     pub(super) disk: Disk,
     /// The durable state before each damage to the disk. This state still counts as durable until
@@ -193,6 +195,7 @@ pub(super) struct ObservedEnsemble {
     initial_config: Configuration,
     /// The initial content of `/zookeeper/config`, or `None` if reconfiguration is disabled.
     first_configuration: Option<Arc<str>>,
+    /// The bugs injected into the servers.
     pub(super) injected: zab::InjectedBugs,
     /// The number of pending requests above which a server may throttle.
     pub(super) outstanding_max: usize,
@@ -327,6 +330,7 @@ impl ObservedEnsemble {
         server.damaged_since_boot = false;
     }
 
+    /// Discards the server's volatile state, pending disk operations and unsynced log entries.
     pub(super) fn on_crash(&mut self, id: ServerId) {
         let server = self.server_mut(id);
         server.reset_volatile_state();
@@ -345,6 +349,7 @@ impl ObservedEnsemble {
         server.disk.history.drop_unsynced();
     }
 
+    /// Records damage to the server's disk, and saves what was durable before it.
     pub(super) fn on_damage(&mut self, id: ServerId, damage: Damage) {
         let server = self.server_mut(id);
         let mut history = server.disk.history.clone();
@@ -363,6 +368,8 @@ impl ObservedEnsemble {
         }
     }
 
+    /// Records that a leader has repaired the server's damaged disk, so its earlier contents no
+    /// longer count as durable.
     pub(super) fn on_resynchronized(&mut self, id: ServerId) {
         let server = self.server_mut(id);
         server.before_damage.clear();
@@ -480,8 +487,9 @@ impl ObservedEnsemble {
     }
 }
 
-/// Whether a transaction with predecessor `prev` may directly follow `position`. A position with
-/// counter 0 is the start of an epoch. It is not a transaction, and includes everything before it.
+/// Whether a transaction whose predecessor is `prev` may directly follow the zxid `position`.
+/// Normally the two must be equal. A `position` with counter 0 is not a transaction but the start
+/// of an epoch, so it stands for any earlier `prev`.
 #[inline]
 pub(super) fn follows(prev: Zxid, position: Zxid) -> bool {
     prev == position || position.counter() == 0 && prev < position && position != Zxid::ZERO

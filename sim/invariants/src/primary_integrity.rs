@@ -19,6 +19,8 @@ pub(super) const NAME: &str = "primary-integrity";
 pub(super) const ABOUT: &str =
     "a leader broadcasts only after it has applied every transaction delivered in earlier epochs.";
 
+/// The state needed to check late commits against what each leader had applied when it began to
+/// broadcast.
 #[derive(Default)]
 pub(super) struct PrimaryIntegrity {
     /// Each epoch's leader, and its applied zxid at the first broadcast.

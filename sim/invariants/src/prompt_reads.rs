@@ -48,7 +48,8 @@ pub(super) fn on_timer(
     }
 }
 
-/// Checks that `server` is over its limit when it leaves a new frame unread.
+/// Checks that `server` has more than `outstanding_max` pending requests when it throttles a
+/// client. The request that it leaves unread does not count.
 pub(super) fn on_reading_stopped(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,

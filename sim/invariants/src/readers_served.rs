@@ -20,10 +20,11 @@ pub(super) const NAME: &str = "readers-served";
 pub(super) const ABOUT: &str =
     "in read-only mode, a server without a leader accepts connections after a grace period.";
 
+/// Tracks which servers must be in read-only mode.
 #[derive(Default)]
 pub(super) struct ReadersServed {
-    /// The servers that must accept readers, each with the last step in which it had a valid reason
-    /// to close a connection.
+    /// The servers that must accept readers. Each value is the number of the last step in which the
+    /// server had a valid reason to close a connection, or `None` if it has had none.
     must_serve: Lookup<ServerId, Option<u64>>,
 }
 

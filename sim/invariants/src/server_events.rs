@@ -76,6 +76,8 @@ impl Checks {
         }
     }
 
+    /// Decodes the records in an append to a log file, checks them, and adds them to the server's
+    /// history.
     fn on_log_append(&mut self, server: ServerId, file: FileName, bytes: &Payload) {
         let (ensemble, check_log) = (&mut self.ensemble, &mut self.check_log);
         self.records.clear();
@@ -141,6 +143,8 @@ impl Checks {
 
 /// Roles and notes.
 impl Checks {
+    /// Records a change of role or phase. Checks the server's tree and commit point if it starts
+    /// serving.
     pub(super) fn on_role(&mut self, server: ServerId, role: &zab::Role) {
         let before = self.ensemble.on_role(server, role);
         self.session_timeout.on_role(&self.ensemble, server, role);
