@@ -5,7 +5,8 @@
 //! jumps.
 //!
 //! - A leader counts the timeout from the latest of these events: the start of its term, the
-//!   session's creation, a frame from the client, and a learner's touch or revalidation.
+//!   session's creation, a frame from the client, and a learner's report that the client was active
+//!   or has reconnected.
 //! - A learner that is not paused reports client activity every half tick. It is a violation if a
 //!   session expires while a learner has withheld its activity for a full tick.
 //! - A local session's timeout is counted on its own server. Learners' reports do not count,
@@ -82,6 +83,7 @@ struct Term {
     last_sweep: Time,
 }
 
+/// The timeout of each session, and the client activity that each server has seen.
 pub(super) struct SessionTimeout {
     tick_us: u64,
     sessions: Lookup<SessionId, NegotiatedTimeouts>,

@@ -50,6 +50,7 @@ struct Host {
     blank: bool,
 }
 
+/// Three scripted servers, whose actions are reported to `checks`.
 pub(super) struct TestEnsemble {
     pub(super) checks: Checks,
     hosts: BTreeMap<ServerId, Host>,
@@ -58,6 +59,7 @@ pub(super) struct TestEnsemble {
     pub(super) real_digests: bool,
 }
 
+/// The only log file of each server.
 pub(super) const LOG: FileName = FileName::Log {
     generation: 0,
     first: Zxid(1),
@@ -313,6 +315,7 @@ impl TestEnsemble {
         self.observe(id, Observed::Disk(&op));
     }
 
+    /// Makes the server's whole log durable.
     pub(super) fn sync(&mut self, id: ServerId) {
         let host = self.host(id);
         host.synced = host.bytes.len();
@@ -597,6 +600,7 @@ impl TestEnsemble {
         assert!(!report.ok, "{check} found nothing");
     }
 
+    /// Returns how often the check named `check` was evaluated.
     pub(super) fn evaluation_count(&self, check: &str) -> u64 {
         let reports = self.checks.reports();
         reports
@@ -613,6 +617,7 @@ pub(super) fn sample_payload() -> Vec<u8> {
     encode_txn(1, body)
 }
 
+/// Encodes a transaction that `session` issued.
 pub(super) fn encode_txn(session: i64, body: TxnBody) -> Vec<u8> {
     let txn = zabsim_server::Txn {
         session: SessionId(session),
@@ -625,6 +630,7 @@ pub(super) fn encode_txn(session: i64, body: TxnBody) -> Vec<u8> {
     txn.encode().to_vec()
 }
 
+/// Stores the CRC-32 of `bytes[8..]` in `bytes[4..8]`, as `zab`'s file headers do.
 fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     let sum = crc32(&bytes[8..]);
     bytes[4..8].copy_from_slice(&sum.to_le_bytes());

@@ -2,6 +2,7 @@
 
 use super::*;
 
+/// Replicates and commits a transaction with this `body` on the leader s1 and the follower s2.
 pub(super) fn commit_txn(ensemble: &mut TestEnsemble, zxid: Zxid, session: i64, body: TxnBody) {
     let txn = Arc::new(Txn::new(
         zxid,
