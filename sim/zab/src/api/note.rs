@@ -1,4 +1,4 @@
-//! Events that a peer reports to checks, probes and timelines.
+//! Events that a peer reports to the simulator, for invariant checks, coverage marks and timelines.
 
 use super::{Epoch, IllegalMessage, PeerId, Phase, StepDownReason, Txn, Zxid};
 use crate::api::membership::Configuration;
@@ -28,7 +28,8 @@ pub enum SyncSource {
     DiskLog,
 }
 
-/// An event for checks, probes and timelines, emitted in the step in which it happens.
+/// An event that a peer reports to the simulator. The peer emits it in the step in which it
+/// happens.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Note {
     /// The peer has loaded its state from disk.

@@ -251,7 +251,8 @@ pub enum Effect {
         /// The error that stopped the peer.
         reason: FatalReason,
     },
-    /// An event for checks, probes and timelines. Requires no action.
+    /// Report an event for invariant checks, coverage marks and timelines. The protocol requires no
+    /// action.
     Note(Note),
 }
 
