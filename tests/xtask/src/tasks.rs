@@ -187,6 +187,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "tests/clients/pytest",
                 "Test the pytest fixture from a built wheel",
             ),
+            task(
+                "pytest-simulate",
+                "tests/clients/simulate/run",
+                "Test the simulate decorator from a wheel or a source install",
+            ),
             task("junit", "tests/clients/junit", "Test the JUnit extension"),
         ],
     ),
@@ -240,7 +245,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             ),
             task(
                 "wheel",
-                "sim/integrations/python/make-wheel",
+                "tests/xtask/scripts/wheel",
                 "Build the Python wheel",
             ),
             task("book", "docs/book.py", "Build the manual as an mdBook"),

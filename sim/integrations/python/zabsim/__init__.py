@@ -1,5 +1,7 @@
 """A simulated ZooKeeper ensemble for tests: real clients connect to it, it breaks on command, and it judges what they were told."""
 
+from __future__ import annotations
+
 import json
 import os
 import re
@@ -11,8 +13,12 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+from typing import Any
 
-__all__ = ["Ensemble", "Refused", "Violation", "command"]
+from .host import Host
+from .simulation import simulate
+
+__all__ = ["Ensemble", "Host", "Refused", "Violation", "command", "simulate"]
 
 # The shell outlives whoever is killed, and removes what the program saved.
 START = """trap : INT TERM
@@ -30,7 +36,7 @@ class Violation(AssertionError):
     """A test that did not pass: clients were told what ZooKeeper never says, or two held at once what they claimed."""
 
 
-def command():
+def command() -> str:
     """Where the program `zabsim` is: $ZABSIM, the one that came with this package, or one on the PATH."""
     named = os.environ.get("ZABSIM")
     beside = os.path.join(sysconfig.get_path("scripts"), "zabsim")
@@ -41,7 +47,7 @@ def command():
     return found
 
 
-def seconds(span):
+def seconds(span: str) -> float:
     """`200ms`, `5s` or `1m` as a number."""
     found = re.fullmatch(r"(\d+)(ms|s|m)", span)
     if not found:
@@ -55,7 +61,9 @@ class Ensemble:
     `connect` is what clients take: `KazooClient(ensemble.connect)`.
     """
 
-    def __init__(self, *options):
+    connect: str
+
+    def __init__(self, *options: str) -> None:
         words = ["sh", "-c", START, "sh", command(), "serve", "--port", "0", "--json", "--until-stdin-closes", *options]
         self._errors = tempfile.TemporaryFile("w+")
         # Ctrl-C is for the tests: they still ask for verdicts after it.
@@ -70,7 +78,7 @@ class Ensemble:
         self._has_test = self._has_failed = False
         self.connect, self.servers, self._control = ready["connect"], ready["servers"], ready["control"]
 
-    def control(self, *lines):
+    def control(self, *lines: str) -> Any:
         """Asks for a fault, or whatever `zabsim control` can: `control('crash = "leader"', 'for = "5s"')`."""
         request = urllib.request.Request(
             f"http://{self._control}/", "\n".join(lines).encode(),
@@ -83,11 +91,11 @@ class Ensemble:
         except urllib.error.HTTPError as error:
             raise Refused(json.load(error).get("error", str(error))) from None
 
-    def claim(self, what, who):
+    def claim(self, what: str, who: str) -> None:
         """From now on `who` holds `what`. Two at once are a violation."""
         self.control(f"claim {what} {who}")
 
-    def release(self, what, who):
+    def release(self, what: str, who: str) -> None:
         """`who` holds it no longer."""
         try:
             self.control(f"release {what} {who}")
@@ -96,11 +104,11 @@ class Ensemble:
             if self._has_test:
                 raise
 
-    def wait(self, span):
+    def wait(self, span: str) -> None:
         """Lets time pass: `wait("200ms")`."""
         time.sleep(seconds(span))
 
-    def begin(self, test):
+    def begin(self, test: str) -> None:
         """A test begins with an empty tree, without faults, sessions and claims."""
         self.close()
         self.control("reset")
@@ -108,19 +116,19 @@ class Ensemble:
         self.control(f"begin {test}")
         self._has_test = True
 
-    def end(self):
+    def end(self) -> None:
         """The test ends, if there is one; raises `Violation` unless everything was right that clients were told and claimed."""
         if self._has_test:
             self._has_test = False
             self._judge(self.control("end"))
 
-    def close(self):
+    def close(self) -> None:
         """Ends a test whose verdict nobody wants."""
         if self._has_test:
             self._has_test = False
             self.control("end")
 
-    def stop(self):
+    def stop(self) -> Any:
         """Ends the ensemble. What it says of the whole run, as `run.json` has it."""
         with self._process, self._errors:
             if self._process.poll() is None:
@@ -130,20 +138,20 @@ class Ensemble:
                 raise RuntimeError(f"zabsim serve ended without a verdict: {self._complaints()}")
             return json.loads(report)
 
-    def _judge(self, told, where=""):
+    def _judge(self, told: Any, where: str = "") -> None:
         if told["verdict"] != "pass":
             self._has_failed = True
             why = told.get("violation") or {"check": told["verdict"], "message": told.get("why", "")}
             raise Violation(f"{where}{why['check']}: {why['message']}")
 
-    def _complaints(self):
+    def _complaints(self) -> str:
         self._errors.seek(0)
         return self._errors.read().strip()
 
-    def __enter__(self):
+    def __enter__(self) -> Ensemble:
         return self
 
-    def __exit__(self, kind, *_):
+    def __exit__(self, kind: object, *_: object) -> None:
         report = self.stop()
         # No test has told what was wrong outside of them.
         if kind is None and not self._has_failed:

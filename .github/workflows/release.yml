@@ -1,0 +1,56 @@
+# Builds and tests the wheels, archives and container images. For a version tag, attaches them to a
+# draft release. A maintainer publishes the draft and uploads the wheels to PyPI.
+name: release
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  build:
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, arch: x86_64 }
+          - { runner: ubuntu-24.04-arm, arch: aarch64 }
+    runs-on: ${{ matrix.runner }}
+    # The binaries need at most this image's glibc, 2.36. The seccomp option is as in ci.yml.
+    container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
+    steps:
+      - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
+      - uses: actions/checkout@v4
+      - uses: dtolnay/rust-toolchain@stable
+        with:
+          components: llvm-tools
+      - run: cargo xtask dist target/dist
+      - name: Check that the tag matches the version
+        if: github.ref_type == 'tag'
+        run: ls target/dist/zabsim-"${GITHUB_REF_NAME#v}"-*-linux.tar.gz
+      # Only x86-64 can run unmodified programs.
+      - if: matrix.arch == 'x86_64'
+        run: cargo xtask pytest-simulate --zabsim target/night/zabsim --seeds 50
+      - name: Add the architecture to the image's file name
+        run: for file in target/dist/*-image.tar.gz; do mv "$file" "${file%-image.tar.gz}-${{ matrix.arch }}-image.tar.gz"; done
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist-${{ matrix.arch }}
+          path: target/dist
+          if-no-files-found: error
+
+  draft:
+    if: github.ref_type == 'tag'
+    needs: build
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: dist-*
+          merge-multiple: true
+      - run: sha256sum zabsim-* > SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag zabsim-* SHA256SUMS
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}

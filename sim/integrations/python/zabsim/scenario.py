@@ -1,0 +1,99 @@
+"""Translates a simulated test into a scenario file."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import pickle
+import sys
+from collections.abc import Mapping
+
+import pytest
+
+from . import host
+from .simulation import Simulation
+
+
+class SetupError(Exception):
+    """The test cannot run as written. The message has the problem and a hint."""
+
+
+def _string(text: str) -> str:
+    return json.dumps(text, ensure_ascii=False).replace("\x7f", "\\u007f")
+
+
+def _literal(text: str) -> str:
+    """Quote text in which zabsim must not expand placeholders."""
+    return _string(text.replace("{", "{lbrace}"))
+
+
+def _describe(item: pytest.Function, arguments: Mapping[str, object]) -> str:
+    """Encode what a host needs to find the test function and call it."""
+    parameters = item.callspec.params if hasattr(item, "callspec") else {}
+    for name, value in arguments.items():
+        if name not in parameters:
+            raise SetupError(
+                f'a simulated test cannot use the fixture "{name}", because it runs in another '
+                "process\nhint: create the value in the test, or pass it with parametrize"
+            )
+        try:
+            pickle.dumps(value)
+        except (pickle.PicklingError, TypeError, AttributeError) as error:
+            raise SetupError(
+                f'cannot send the parameter "{name}" to the hosts: {error}\n'
+                "hint: use a value that pickle supports, such as a module-level function"
+            ) from None
+    test = {
+        "module": item.module.__name__,
+        "file": item.module.__file__,
+        "classes": [node.name for node in item.listchain() if isinstance(node, pytest.Class)],
+        "function": item.originalname,
+        # Unpickled after the import, because a value's class may be defined in the test's module.
+        "parameters": pickle.dumps(dict(sorted(arguments.items()))),
+    }
+    return base64.b64encode(pickle.dumps(test)).decode()
+
+
+def render(
+    name: str, simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
+) -> str:
+    """Return the scenario's TOML."""
+    # The run must not depend on how pytest was started. `python -m pytest` adds the working
+    # directory to the path, and the `pytest` script adds its own directory.
+    scripts = os.path.dirname(sys.executable)
+    paths = dict.fromkeys(os.path.abspath(path) for path in sys.path if path != scripts)
+    environment = {
+        "PATH": f"{scripts}:/usr/local/bin:/usr/bin:/bin",
+        "PYTHONPATH": os.pathsep.join(paths),
+        "ZABSIM_TEST": _describe(item, arguments),
+        **simulation.environment,
+    }
+    variables = ", ".join(f"{_string(k)} = {_literal(v)}" for k, v in environment.items())
+    lines = [
+        f"name = {_string(name)}",
+        f"servers = {simulation.servers}",
+        f"duration = {_string(str(simulation.duration))}",
+        simulation.scenario,
+        "[random]",
+        f"profile = {_string(simulation.faults)}",
+    ]
+    for program, (_, copies) in simulation.programs.items():
+        command = [sys.executable, "-c", "import zabsim.host; zabsim.host.main()", program]
+        lines += [
+            "[[program]]",
+            f"name = {_string(program)}",
+            f"copies = {copies}",
+            f'run = [{", ".join(map(_literal, command))}, "{{name}}", "{{servers}}"]',
+            f"environment = {{ {variables} }}",
+            # A test that blocks before its assertions must not pass.
+            'kind = "job"' if program == "host" and not simulation.endless else "",
+            "[[program.claims]]",
+            f"from = '{host.CLAIM} (?<what>.+)$'",
+            f"until = '{host.RELEASE} (?<what>.+)$'",
+            "[[program.claims]]",
+            f"from = '{host.SESSION_CLAIM} (?<what>.+)$'",
+            f"until = '{host.SESSION_RELEASE} (?<what>.+)$'",
+            "with_session = true",
+        ]
+    return "\n".join(lines) + "\n"

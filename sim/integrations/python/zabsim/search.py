@@ -1,0 +1,148 @@
+"""Runs the seeds of a simulated test in parallel, and reports the first one that fails."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+import time
+from collections import deque
+from collections.abc import Generator, Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from . import command
+from .failure import describe
+from .scenario import SetupError, render
+from .simulation import Simulation
+
+SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
+
+
+def choose_seeds(own: Iterable[int]) -> Iterator[str]:
+    """Yield the seeds that the environment selects, or else the test's `own`."""
+    if seed := os.environ.get("ZABSIM_SEED"):
+        yield seed
+        return
+    seeds, limit = os.environ.get("ZABSIM_SEEDS"), os.environ.get("ZABSIM_FOR")
+    deadline = float("inf")
+    if limit:
+        if not (found := re.fullmatch(r"([1-9]\d*)(ms|s|m|h)", limit)):
+            raise SetupError(f"ZABSIM_FOR: invalid duration {limit!r}\nhint: add a unit, as in 90s")
+        deadline = time.monotonic() + int(found[1]) * SECONDS[found[2]]
+        own = range(1, 2**64)
+    if seeds:
+        if not (found := re.fullmatch(r"(\d+)\.\.(\d+)", seeds)):
+            raise SetupError(f"ZABSIM_SEEDS: invalid range {seeds!r}\nhint: write it as in 1..100")
+        own = range(int(found[1]), int(found[2]) + 1)
+    if not own:
+        raise SetupError("no seeds: the test would pass without running\nhint: pass at least one")
+    for number in own:
+        yield str(number)
+        if time.monotonic() >= deadline:
+            return
+
+
+class Run:
+    """One `zabsim run` process, which saves its run below `scratch`."""
+
+    def __init__(self, scenario: Path, seed: str, scratch: str, cwd: Path) -> None:
+        self.seed = seed
+        self.directory = Path(tempfile.mkdtemp(dir=scratch))
+        self.out = self.directory / "run"
+        self.log = self.directory / "stderr"
+        arguments = ["run", str(scenario), f"--seed={seed}", "--out", str(self.out)]
+        with self.log.open("wb") as log:
+            self.process = subprocess.Popen(
+                [os.path.abspath(command()), *arguments],
+                cwd=cwd, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=log,
+            )
+
+    def wait(self) -> dict[str, Any]:
+        """Return the run's report."""
+        code = self.process.wait()
+        if not (self.out / "run.json").exists():
+            message = self.log.read_text(errors="replace").strip()
+            raise SetupError(f"zabsim exited with code {code} for seed {self.seed}:\n{message}")
+        report: dict[str, Any] = json.loads((self.out / "run.json").read_bytes())
+        return report
+
+
+def _runs(
+    scenario: Path, seeds: Iterator[str], scratch: str, cwd: Path
+) -> Generator[Run, None, None]:
+    """Yield the runs in seed order, while later ones execute. Closing kills those."""
+    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+    jobs = max(1, (os.cpu_count() or 1) // workers)
+    pending: deque[Run] = deque()
+    try:
+        while True:
+            while len(pending) < jobs and (seed := next(seeds, None)) is not None:
+                pending.append(Run(scenario, seed, scratch, cwd))
+            if not pending:
+                return
+            yield pending[0]
+            shutil.rmtree(pending.popleft().directory)
+    finally:
+        for run in pending:
+            run.process.terminate()
+        for run in pending:
+            run.process.wait()
+
+
+def _search(
+    simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
+) -> str | None:
+    """Return the message for the first failing seed, or `None` if all pass."""
+    root = item.config.rootpath
+    # xdist's `loadgroup` mode appends to the node ID, so build the ID from its parts.
+    names = [n.name for n in item.listchain() if isinstance(n, (pytest.Class, pytest.Function))]
+    identity = "::".join([os.path.relpath(item.path, root), *names])
+    name = re.sub(r"[^a-z0-9]+", "-", item.name.lower())[:40].strip("-")
+    text = render(name, simulation, item, arguments)
+    directory = root / ".zabsim" / f"{name}-{hashlib.sha256(identity.encode()).hexdigest()[:8]}"
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory.parent / ".gitignore").write_text("*\n")
+    scenario = directory / "scenario.toml"
+    scenario.write_text(text, encoding="utf-8")
+    with tempfile.TemporaryDirectory(dir=directory) as scratch:
+        runs = _runs(scenario, choose_seeds(simulation.seeds), scratch, root)
+        try:
+            for run in runs:
+                report = run.wait()
+                if run.process.returncode == 0:
+                    continue
+                saved = directory / f"seed-{run.seed}"
+                shutil.rmtree(saved, ignore_errors=True)
+                run.out.rename(saved)
+                here = item.config.invocation_params.dir
+                test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
+                location = shlex.quote(os.path.relpath(saved, here))
+                return (
+                    f"seed {run.seed}: {describe(report, saved)}\n\n"
+                    f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
+                    f"explain with: zabsim explain {location}\n"
+                    f"HTML report: zabsim report {location}"
+                )
+        finally:
+            runs.close()
+    return None
+
+
+def run_test(
+    simulation: Simulation, request: pytest.FixtureRequest, arguments: Mapping[str, object]
+) -> None:
+    """Run a simulated test, and fail it if a seed fails or the test is invalid."""
+    try:
+        failure = _search(simulation, request.node, arguments)
+    except SetupError as error:
+        failure = f"error: {error}"
+    if failure:
+        pytest.fail(failure, pytrace=False)

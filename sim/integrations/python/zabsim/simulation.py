@@ -1,0 +1,127 @@
+"""The `simulate` decorator. Hosts import this module too, so it does not import pytest."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple, overload
+
+
+class Program(NamedTuple):
+    """A function, and the number of hosts that run it."""
+
+    function: Callable[..., object]
+    copies: int
+
+
+class Simulation(NamedTuple):
+    """The options of one simulated test. The first program is the test function."""
+
+    programs: dict[str, Program]
+    endless: bool
+    seeds: Iterable[int]
+    servers: int
+    duration: str
+    faults: str
+    environment: Mapping[str, str]
+    scenario: str
+
+
+@overload
+def simulate(test: Callable[..., object], /) -> Callable[..., None]: ...
+
+
+@overload
+def simulate(
+    *,
+    copies: int = ...,
+    endless: bool = ...,
+    hosts: Mapping[Callable[..., object], int] | None = ...,
+    seeds: int | Iterable[int] = ...,
+    servers: int = ...,
+    duration: str = ...,
+    faults: str = ...,
+    environment: Mapping[str, str] | None = ...,
+    scenario: str = ...,
+) -> Callable[[Callable[..., object]], Callable[..., None]]: ...
+
+
+def simulate(
+    test: Callable[..., object] | None = None,
+    /,
+    *,
+    copies: int = 1,
+    endless: bool = False,
+    hosts: Mapping[Callable[..., object], int] | None = None,
+    seeds: int | Iterable[int] = 20,
+    servers: int = 3,
+    duration: str = "60s",
+    faults: str = "standard",
+    environment: Mapping[str, str] | None = None,
+    scenario: str = "",
+) -> Any:
+    """Run a pytest test inside the simulation, once for each seed.
+
+    Each function may be async, and may take a `host` argument (a `Host`) and the values of
+    `pytest.mark.parametrize`. It cannot use fixtures, because it runs in another process.
+
+    Args:
+        copies: The number of hosts that run the test function, under the name `host`.
+        endless: Whether the test function may still be running when the run ends.
+        hosts: Other functions, which need not return, each with its number of hosts.
+        seeds: The seeds, or their number. ZABSIM_SEED, ZABSIM_SEEDS and ZABSIM_FOR override it.
+        servers: The size of the ensemble.
+        duration: The length of the fault period, in virtual time.
+        faults: A fault profile (`zabsim list profiles`).
+        environment: Variables for the hosts, which do not inherit those of pytest.
+        scenario: TOML to add to the scenario, such as settings and `[[fault]]` tables.
+    """
+    if test is not None and not callable(test):
+        raise TypeError("simulate takes only keyword options\nhint: write simulate(copies=3)")
+    if isinstance(seeds, int):
+        seeds = range(1, seeds + 1)
+    chosen = seeds if isinstance(seeds, range) else list(seeds)
+
+    def decorate(function: Callable[..., object]) -> Callable[..., None]:
+        programs = {"host": Program(function, copies)}
+        for other, count in (hosts or {}).items():
+            name = other.__name__.strip("_<>").replace("_", "-").lower()
+            if name in programs:
+                raise ValueError(f'duplicate host name "{name}"\nhint: rename the function')
+            programs[name] = Program(other, count)
+        wanted: dict[str, inspect.Parameter] = {}
+        for program in programs.values():
+            body = program.function
+            if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
+                raise TypeError(f"{body.__name__} is a generator, so its body would never run")
+            for name, parameter in inspect.signature(body).parameters.items():
+                is_variadic = parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
+                if name != "host" and parameter.default is parameter.empty and not is_variadic:
+                    wanted[name] = inspect.Parameter(name, parameter.POSITIONAL_OR_KEYWORD)
+        simulation = Simulation(
+            programs, endless, chosen, servers, duration, faults, environment or {}, scenario
+        )
+
+        @functools.wraps(function)
+        def run(*_: object, **arguments: Any) -> None:
+            __tracebackhide__ = True
+            if "request" not in arguments:
+                raise TypeError(
+                    "only pytest can call a simulated test\n"
+                    "hint: use a plain function or class, not unittest.TestCase"
+                )
+            from .search import run_test
+
+            request = arguments["request"]
+            run_test(simulation, request, {n: v for n, v in arguments.items() if n in wanted})
+
+        # pytest passes the arguments that this signature lists.
+        request = inspect.Parameter("request", inspect.Parameter.POSITIONAL_OR_KEYWORD)
+        vars(run).update(
+            __signature__=inspect.Signature(list({**wanted, "request": request}.values())),
+            zabsim_functions={name: program.function for name, program in programs.items()},
+        )
+        return run
+
+    return decorate if test is None else decorate(test)
