@@ -1,6 +1,7 @@
 """Tests aiozk's requests, lock, watches and session across a restart of the servers."""
 
 import asyncio
+import contextlib
 import subprocess
 import sys
 
@@ -23,6 +24,11 @@ async def main(servers: str, *restart: str) -> None:
     assert await client.get_children("/lock") == []
 
     subprocess.run(restart, check=True)
+    # aiozk lets requests on a closed connection time out until it notices the disconnect.
+    for _ in range(5):
+        with contextlib.suppress(exc.TimeoutError):
+            await client.exists("/member")
+            break
     assert await client.get_data("/member") == b"one"
     assert client.session.session_id == session
     changed = client.wait_for_events([WatchEvent.DATA_CHANGED], "/member")
