@@ -45,8 +45,7 @@ public final class ZabsimCluster implements AutoCloseable {
 
     /** Starts an ensemble: of three servers, unless {@code options} of {@code zabsim serve} say otherwise. */
     public ZabsimCluster(String... options) throws IOException {
-        String named = System.getProperty("ZABSIM", System.getenv("ZABSIM"));
-        String program = named == null ? "zabsim" : named;
+        String program = Binary.find();
         List<String> words = new ArrayList<>(List.of("sh", "-c", START, "sh", program, "serve", "--port", "0", "--json", "--until-stdin-closes"));
         words.addAll(List.of(options));
         process = new ProcessBuilder(words).redirectErrorStream(true).start();

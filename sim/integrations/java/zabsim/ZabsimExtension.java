@@ -7,40 +7,24 @@ import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
 
 /**
- * Gives tests of JUnit 5 a {@link ZabsimCluster}: {@code @ExtendWith(ZabsimExtension.class)}, and a parameter of that type. One ensemble serves all
- * tests; each finds it empty and without faults, and fails if its clients are told, or claim, what cannot be.
+ * Provides a {@link ZabsimCluster} parameter to the tests of a class that has {@code
+ * @ExtendWith(ZabsimExtension.class)}. Each test starts with an empty tree and no faults, and fails
+ * if a response violates ZooKeeper's guarantees or if claims overlap.
+ *
+ * <p>Consecutive tests reuse one ensemble, and concurrent tests get separate ones. If a constructor
+ * or a {@code @BeforeAll} method takes the ensemble, the class's tests use it one at a time.
  */
-public final class ZabsimExtension implements BeforeEachCallback, AfterTestExecutionCallback, ParameterResolver {
-    /** Closed by JUnit at its end. */
-    private record Shared(ZabsimCluster cluster) implements ExtensionContext.Store.CloseableResource {
-        @Override
-        public void close() throws Exception {
-            cluster.close();
-        }
-    }
-
-    private static ZabsimCluster cluster(ExtensionContext context) {
-        ExtensionContext.Store store = context.getRoot().getStore(ExtensionContext.Namespace.create(ZabsimExtension.class));
-        return store.getOrComputeIfAbsent("cluster", key -> start(), Shared.class).cluster();
-    }
-
-    private static Shared start() {
-        try {
-            return new Shared(new ZabsimCluster());
-        } catch (java.io.IOException error) {
-            throw new IllegalStateException(error.getMessage(), error);
-        }
-    }
-
+public final class ZabsimExtension
+        implements BeforeEachCallback, AfterTestExecutionCallback, ParameterResolver {
     @Override
     public void beforeEach(ExtensionContext context) {
-        cluster(context).begin(context.getDisplayName());
+        ClusterPool.leaseForTest(context).begin(context.getDisplayName());
     }
 
     @Override
     public void afterTestExecution(ExtensionContext context) {
-        // JUnit tells it beside the test's own failure, if there is one.
-        cluster(context).end();
+        // JUnit reports a violation in addition to the test's own failure.
+        ClusterPool.lease(context).end();
     }
 
     @Override
@@ -50,6 +34,6 @@ public final class ZabsimExtension implements BeforeEachCallback, AfterTestExecu
 
     @Override
     public Object resolveParameter(ParameterContext parameter, ExtensionContext context) {
-        return cluster(context);
+        return ClusterPool.lease(context);
     }
 }

@@ -1,0 +1,104 @@
+package zabsim;
+
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.ObjectOutputStream;
+import java.io.PrintStream;
+import java.lang.annotation.Annotation;
+import java.lang.reflect.Constructor;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Arrays;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.platform.commons.support.AnnotationSupport;
+import org.junit.platform.commons.support.HierarchyTraversalMode;
+import org.junit.platform.commons.support.ReflectionSupport;
+
+/** The entry point of each JVM in the simulation. Runs one test method. */
+final class HostMain {
+    /** The original stdout, because a test may replace {@code System.out}. */
+    private static final PrintStream STDOUT = System.out;
+
+    private HostMain() {}
+
+    static void report(String line) {
+        STDOUT.println(line);
+        STDOUT.flush();
+    }
+
+    /** Takes the class, method, parameter types, connection string, index and exception file. */
+    public static void main(String[] arguments) throws IOException {
+        Path exceptionFile = Path.of(arguments[5]);
+        try {
+            Class<?> type = Class.forName(arguments[0]);
+            Method test = ReflectionSupport.findMethod(type, arguments[1], arguments[2]).get();
+            run(type, test, new Host(arguments[3], Integer.parseInt(arguments[4])));
+        } catch (Throwable thrown) {
+            Throwable error =
+                thrown instanceof InvocationTargetException ? thrown.getCause() : thrown;
+            error.printStackTrace();
+            try {
+                save(error, exceptionFile);
+            } finally {
+                System.exit(1);
+            }
+        }
+        // Client libraries can leave non-daemon threads running.
+        System.exit(0);
+    }
+
+    private static void run(Class<?> type, Method test, Host host) throws Exception {
+        Constructor<?> constructor = type.getDeclaredConstructor();
+        constructor.setAccessible(true);
+        callAll(type, BeforeAll.class, null, host);
+        Object instance = constructor.newInstance();
+        callAll(type, BeforeEach.class, instance, host);
+        call(test, instance, host);
+        callAll(type, AfterEach.class, instance, host);
+        callAll(type, AfterAll.class, null, host);
+    }
+
+    private static void callAll(
+            Class<?> type, Class<? extends Annotation> phase, Object instance, Host host)
+            throws Exception {
+        HierarchyTraversalMode order = phase == BeforeAll.class || phase == BeforeEach.class
+            ? HierarchyTraversalMode.TOP_DOWN : HierarchyTraversalMode.BOTTOM_UP;
+        for (Method method : AnnotationSupport.findAnnotatedMethods(type, phase, order)) {
+            call(method, instance, host);
+        }
+    }
+
+    private static void call(Method method, Object instance, Host host) throws Exception {
+        if (!Arrays.stream(method.getParameterTypes()).allMatch(Host.class::equals)) {
+            throw new IllegalArgumentException("error: unsupported parameter of " + method
+                + "\nhint: in the simulation, a method can take only a zabsim.Host");
+        }
+        Object[] arguments = new Object[method.getParameterCount()];
+        Arrays.fill(arguments, host);
+        method.setAccessible(true);
+        method.invoke(instance, arguments);
+    }
+
+    /** Saves the exception for the JVM that runs JUnit. */
+    private static void save(Throwable error, Path file) throws IOException {
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        try (ObjectOutputStream out = new ObjectOutputStream(bytes)) {
+            out.writeObject(serializableCopy(error, 20));
+        }
+        Files.write(file, bytes.toByteArray());
+    }
+
+    /** Copies the text and stack traces, because an exception's fields may not be serializable. */
+    private static Throwable serializableCopy(Throwable error, int depth) {
+        Throwable cause = error.getCause();
+        Throwable copy = new Throwable(error.toString(),
+            cause == null || depth == 0 ? null : serializableCopy(cause, depth - 1));
+        copy.setStackTrace(error.getStackTrace());
+        return copy;
+    }
+}

@@ -1,0 +1,50 @@
+package zabsim;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/**
+ * Runs a test method in the deterministic simulation, once for each seed. Requires x86-64 Linux.
+ *
+ * <p>Each host is a separate JVM that creates the test class and calls the method, with its
+ * lifecycle methods. These methods can take a {@link Host}. Other JUnit extensions do not run on
+ * the hosts. The test fails if a host throws, if claims overlap, or if any other check fails.
+ *
+ * <p>The system properties or environment variables {@code ZABSIM_SEED} (one seed) and {@code
+ * ZABSIM_SEEDS} (a range such as {@code 1..500}) override {@link #seeds}.
+ */
+@Documented
+@Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
+@Retention(RetentionPolicy.RUNTIME)
+@Test
+@ExtendWith(SimulationExtension.class)
+public @interface ZabsimTest {
+    /** The number of runs, whose seeds start at 1. */
+    int seeds() default 20;
+
+    /** The number of hosts that run the method concurrently. */
+    int hosts() default 2;
+
+    /** The number of ZooKeeper servers. */
+    int servers() default 3;
+
+    /** The profile of random faults: calm, standard, swarm or any. */
+    String faults() default "standard";
+
+    /** The length of the fault period in virtual time. Hosts get 30 more seconds to finish. */
+    String duration() default "60s";
+
+    /** Whether every host must return from the method. Use false for an endless loop. */
+    boolean mustFinish() default true;
+
+    /** Additional JVM options for the hosts, which inherit no system properties. */
+    String[] jvmOptions() default {};
+
+    /** Additional lines for the scenario file: top-level keys, then tables such as faults. */
+    String scenario() default "";
+}
