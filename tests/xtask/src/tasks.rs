@@ -188,6 +188,16 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Test the pytest fixture from a built wheel",
             ),
             task("junit", "tests/clients/junit", "Test the JUnit extension"),
+            task(
+                "maven",
+                "tests/clients/maven/run",
+                "Test the Maven artifact in an example project",
+            ),
+            task(
+                "curator-suite",
+                "tests/clients/curator-suite/run",
+                "Run Curator's recipe tests on zabsim and a real server",
+            ),
         ],
     ),
     (

@@ -1,0 +1,74 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.net.ConnectException;
+import java.net.Socket;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.TimeUnit;
+import org.apache.curator.framework.CuratorFramework;
+import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.retry.RetryNTimes;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
+import zabsim.Host;
+import zabsim.ZabsimCluster;
+import zabsim.ZabsimExtension;
+import zabsim.ZabsimTest;
+import zabsim.curator.TestingServer;
+
+/** Tests of the Maven artifact. Only {@code throwsOnItsHost} must fail. */
+class IntegrationTest {
+    private static final CyclicBarrier BOTH_RUNNING = new CyclicBarrier(2);
+    private static final Set<String> ENSEMBLES = ConcurrentHashMap.newKeySet();
+
+    private String state = "not prepared";
+
+    @BeforeEach
+    void prepare() {
+        state = "prepared";
+    }
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
+    void throwsOnItsHost(Host host) {
+        throw new IllegalStateException("host " + host.getIndex() + " is " + state);
+    }
+
+    @RepeatedTest(2)
+    @Execution(ExecutionMode.CONCURRENT)
+    @ExtendWith(ZabsimExtension.class)
+    void concurrentTestsGetSeparateEnsembles(ZabsimCluster cluster) throws Exception {
+        assertTrue(ENSEMBLES.add(cluster.getConnectString()));
+        BOTH_RUNNING.await(120, TimeUnit.SECONDS);
+    }
+
+    @Test
+    void aServerKeepsItsDataUntilItIsClosed() throws Exception {
+        int port;
+        try (var server = new TestingServer(); var client = connect(server)) {
+            port = server.getPort();
+            client.create().forPath("/kept", new byte[] {7});
+            server.stop();
+            assertThrows(ConnectException.class, () -> new Socket("127.0.0.1", port).close());
+            server.restart();
+            assertEquals(7, client.getData().forPath("/kept")[0]);
+        }
+        try (var server = new TestingServer(port); var client = connect(server)) {
+            assertNull(client.checkExists().forPath("/kept"));
+        }
+    }
+
+    private static CuratorFramework connect(TestingServer server) {
+        var retry = new RetryNTimes(10, 200);
+        var client = CuratorFrameworkFactory.newClient(server.getConnectString(), retry);
+        client.start();
+        return client;
+    }
+}
