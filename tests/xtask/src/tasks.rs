@@ -193,6 +193,16 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Test the simulate decorator from a wheel or a source install",
             ),
             task("junit", "tests/clients/junit", "Test the JUnit extension"),
+            task(
+                "maven",
+                "tests/clients/maven/run",
+                "Test the Maven artifact in an example project",
+            ),
+            task(
+                "curator-suite",
+                "tests/clients/curator-suite/run",
+                "Run Curator's recipe tests on zabsim and a real server",
+            ),
         ],
     ),
     (
