@@ -3,6 +3,7 @@
 
 pub mod browser;
 pub mod readers;
+pub mod security;
 pub mod wire;
 
 use std::ffi::OsString;

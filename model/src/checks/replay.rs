@@ -31,6 +31,7 @@ mod index;
 pub(crate) mod node_lifetimes;
 pub(crate) mod permissions;
 pub(crate) mod prefetch;
+mod providers;
 mod writes;
 
 use crate::committed_log::{CommittedLog, CommittedTxn};

@@ -572,8 +572,10 @@ impl TestEnsemble {
                     as_of: None,
                 };
                 let result = match &first.op {
-                    Op::AddAuth { auth, .. } => {
-                        own.ids.push(Id::new("digest", &digest(auth)));
+                    Op::AddAuth { scheme, auth } => {
+                        let id = zabsim_types::authentication::verified_identity(scheme, auth);
+                        own.ids
+                            .push(id.unwrap_or_else(|| Id::new("digest", &digest(auth))));
                         Ok(Reply::AuthAdded)
                     }
                     Op::RemoveWatches { path, kind } => {

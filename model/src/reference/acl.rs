@@ -1,13 +1,17 @@
 //! Authentication schemes, permission checks and ACL validation.
 //!
 //! Source: ZooKeeper 3.9 `ZooKeeperServer.checkACL`, `PrepRequestProcessor.fixupACL`,
-//! `DigestAuthenticationProvider`, `IPAuthenticationProvider`.
+//! `DigestAuthenticationProvider`, `IPAuthenticationProvider`, `SASLAuthenticationProvider`,
+//! `X509AuthenticationProvider`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha1::{Digest, Sha1};
 use std::net::IpAddr;
 use zabsim_collections::CompactSort;
+use zabsim_types::authentication::{
+    SASL, X509, is_distinguished_name, is_principal, verified_identity,
+};
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms, Zxid};
 
 /// The context in which a request's permissions are checked.
@@ -40,6 +44,31 @@ pub(crate) fn grants(acl: &Acl, wanted: Perms, ids: &[Id]) -> bool {
 
 const SUPER: &str = "super";
 
+/// The scheme of the identities that [`missing_provider`] returns.
+const MISSING_PROVIDER: &str = "missing-provider";
+
+/// Returns the pseudo-identity of a connection to a server that has no provider for `scheme`. Such
+/// a connection cannot set an ACL with that scheme.
+pub(crate) fn missing_provider(scheme: &str) -> Id {
+    Id::new(MISSING_PROVIDER, scheme)
+}
+
+fn has_provider(scheme: &str, ids: &[Id]) -> bool {
+    !(ids.iter()).any(|id| (&*id.scheme, &*id.id) == (MISSING_PROVIDER, scheme))
+}
+
+/// Returns the optional providers that `acl` needs, or none if it may be invalid even with them.
+pub(crate) fn needed_providers(acl: &Acl) -> Vec<&'static str> {
+    let ids = || acl.entries().iter().map(|entry| &entry.id);
+    let is_needed = |scheme: &&str| ids().all(is_valid) && ids().any(|id| *id.scheme == **scheme);
+    [SASL, X509].into_iter().filter(is_needed).collect()
+}
+
+/// Whether the client proved this identity, so that `auth:` expands to it.
+fn is_proven(id: &Id) -> bool {
+    matches!(&*id.scheme, "digest" | SASL | X509)
+}
+
 fn is_anyone(id: &Id) -> bool {
     (&*id.scheme, &*id.id) == ("world", "anyone")
 }
@@ -48,13 +77,14 @@ fn is_anyone(id: &Id) -> bool {
 fn id_matches(id: &Id, listed: &Id) -> bool {
     id.scheme == listed.scheme
         && match &*id.scheme {
-            "digest" => id.id == listed.id,
+            "digest" | X509 => id.id == listed.id,
+            SASL => id.id == listed.id || &*id.id == SUPER,
             "ip" => in_network(&id.id, &listed.id),
             _ => false,
         }
 }
 
-/// Validates a requested ACL, removes duplicates and expands `auth:` to the connection's digest
+/// Validates a requested ACL, removes duplicates and expands `auth:` to the connection's proven
 /// identities.
 pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
     if asked.is_open() {
@@ -75,7 +105,8 @@ pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
             "auth" => {
                 let before = fixed.len();
                 // An IP address does not count as authenticated.
-                let proven = ids.iter().filter(|id| &*id.scheme == "digest");
+                let proven =
+                    (ids.iter()).filter(|id| is_proven(id) && has_provider(&id.scheme, ids));
                 fixed.extend(proven.map(|id| AclEntry {
                     perms: entry.perms,
                     id: id.clone(),
@@ -84,7 +115,7 @@ pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
                     return Err(ErrorCode::InvalidACL);
                 }
             }
-            _ if is_valid(&entry.id) => fixed.push(entry.clone()),
+            scheme if is_valid(&entry.id) && has_provider(scheme, ids) => fixed.push(entry.clone()),
             _ => return Err(ErrorCode::InvalidACL),
         }
     }
@@ -96,11 +127,10 @@ pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
 pub(super) fn is_same(one: &Acl, other: &Acl) -> bool {
     let in_order = |acl: &Acl| {
         let mut entries = acl.entries().to_vec();
-        let is_proven = |entry: &AclEntry| &*entry.id.scheme == "digest";
         let of_one =
-            |a: &AclEntry, b: &AclEntry| a.perms == b.perms && is_proven(a) && is_proven(b);
+            |a: &AclEntry, b: &AclEntry| a.perms == b.perms && is_proven(&a.id) && is_proven(&b.id);
         for identities in entries.chunk_by_mut(of_one) {
-            identities.compact_sort_by(|a, b| a.id.id.cmp(&b.id.id));
+            identities.compact_sort_by(|a, b| a.id.cmp(&b.id));
         }
         entries
     };
@@ -113,6 +143,8 @@ fn is_valid(id: &Id) -> bool {
         // As in Java's `split`, trailing empty fields are ignored.
         "digest" => id.id.trim_end_matches(':').split(':').count() == 2,
         "ip" => parse_network(&id.id).is_some(),
+        SASL => is_principal(&id.id),
+        X509 => is_distinguished_name(&id.id),
         _ => false,
     }
 }
@@ -134,18 +166,33 @@ fn user_of(id: &str) -> &str {
     id.split(':').next().unwrap_or(id)
 }
 
-/// An identity as `whoAmI` returns it, without a password hash.
-pub(super) fn without_password_hash(id: &Id) -> Id {
-    match &*id.scheme {
-        "digest" => Id::new("digest", user_of(&id.id)),
-        _ => id.clone(),
-    }
+/// The identities as `whoAmI` returns them, without password hashes.
+pub(super) fn who_am_i(ids: &[Id]) -> Vec<Id> {
+    let shown = |id: &Id| match &*id.scheme {
+        MISSING_PROVIDER => None,
+        "digest" => Some(Id::new("digest", user_of(&id.id))),
+        _ => Some(id.clone()),
+    };
+    ids.iter().filter_map(shown).collect()
 }
 
-/// The identities that `addAuth` adds. An error also closes the connection.
+/// Whether two `whoAmI` responses are equal. With a SASL or X.509 identity, the order is ignored:
+/// ZooKeeper keeps identities in a hash set, and lists these before or after the address.
+pub(super) fn is_same_identities(expected: &[Id], observed: &[Id]) -> bool {
+    let sorted = |ids: &[Id]| {
+        let mut ids = ids.to_vec();
+        ids.compact_sort_by(Id::cmp);
+        ids
+    };
+    let is_unordered = expected.iter().any(|id| matches!(&*id.scheme, SASL | X509));
+    expected == observed || is_unordered && sorted(expected) == sorted(observed)
+}
+
+/// The identities that `addAuth` adds to `ids`. An error also closes the connection.
 pub(super) fn authenticate(
     scheme: &str,
     auth: &str,
+    ids: &[Id],
     super_digest: Option<&str>,
 ) -> Result<Vec<Id>, ErrorCode> {
     match scheme {
@@ -160,7 +207,10 @@ pub(super) fn authenticate(
         }
         // The credential is ignored, because the connection already has its address.
         "ip" => Ok(vec![]),
-        _ => Err(ErrorCode::AuthFailed),
+        X509 if ids.iter().any(|id| &*id.scheme == X509) => Ok(vec![]),
+        _ => verified_identity(scheme, auth)
+            .map(|id| vec![id])
+            .ok_or(ErrorCode::AuthFailed),
     }
 }
 

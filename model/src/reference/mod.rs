@@ -22,8 +22,8 @@ mod tests;
 mod tree;
 mod watches;
 
-pub(crate) use acl::grants;
 pub use acl::{Rights, digest};
+pub(crate) use acl::{grants, missing_provider, needed_providers};
 pub(crate) use model::Mark;
 pub use model::{Model, Stamp, Trigger, WatchList};
 pub use rewind::rewind_acl;

@@ -411,7 +411,7 @@ impl Model {
                 Ok(Reply::MultiRead { results })
             }
             Op::WhoAmI => {
-                let ids = rights.ids.iter().map(acl::without_password_hash).collect();
+                let ids = acl::who_am_i(rights.ids);
                 Ok(Reply::Identities { ids })
             }
             Op::AddWatch { .. } => Ok(Reply::WatchAdded),
@@ -489,6 +489,9 @@ impl Model {
                     }),
                     Ok(Reply::Acl { acl: given, stat }),
                 ) => acl::is_same(&expected, given) && expected_stat == *stat,
+                (Ok(Reply::Identities { ids: expected }), Ok(Reply::Identities { ids })) => {
+                    acl::is_same_identities(&expected, ids)
+                }
                 (Ok(expected), Ok(observed)) => expected == *observed,
                 (Err(expected), Err(observed)) => expected == observed,
                 _ => false,

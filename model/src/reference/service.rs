@@ -298,7 +298,8 @@ impl Service {
 
     fn authenticate(&mut self, session: SessionId, scheme: &str, auth: &str) -> Served {
         let super_digest = self.model.settings().super_digest.as_deref();
-        let result = acl::authenticate(scheme, auth, super_digest).map(|added| {
+        let known = self.ids.get(&session).map_or(&[][..], Vec::as_slice);
+        let result = acl::authenticate(scheme, auth, known, super_digest).map(|added| {
             let ids = self.ids.entry(session).or_default();
             for id in added {
                 if !ids.contains(&id) {

@@ -7,6 +7,7 @@
 //! Source: Apache ZooKeeper 3.9 (`zookeeper.jute`, `ZooDefs`, `KeeperException`, `Watcher.Event`).
 
 mod acl;
+pub mod authentication;
 pub mod campaign;
 pub mod cause;
 mod claim;

@@ -6,16 +6,17 @@ use socket2::SockRef;
 use std::io::{self, ErrorKind};
 use std::net::Shutdown;
 use std::time::{Duration, Instant};
+use zabsim_security::Connection;
 use zabsim_simulator::ConnectionId;
 use zabsim_support::{clock, nonblocking};
 use zabsim_types::ServerId;
-use zabsim_wire::{Ending, ServerConnection};
+use zabsim_wire::Ending;
 
 /// The state of one external client's TCP connection.
 pub(super) struct Client {
     pub(super) server: ServerId,
     pub(super) socket: TcpStream,
-    pub(super) wire: ServerConnection,
+    pub(super) wire: Connection,
     pub(super) statistics: ConnectionStatistics,
     /// The simulated connection. `None` before the handshake and after either side closes.
     pub(super) id: Option<ConnectionId>,
@@ -34,7 +35,7 @@ pub(super) struct Client {
 impl Client {
     /// Whether the socket should be read.
     pub(super) fn wants_bytes(&self) -> bool {
-        self.wire.wants_bytes() || self.is_shut_down
+        self.wire.codec.wants_bytes() || self.is_shut_down
     }
 
     /// Reads once if the socket is readable and input is wanted. Fails if the client has closed or
@@ -54,7 +55,7 @@ impl Client {
     /// Writes as much output as the socket accepts, and starts closing it if the connection has
     /// ended. Fails if the socket should be dropped.
     pub(super) fn write(&mut self) -> io::Result<()> {
-        if self.wire.ending() == Some(Ending::Reset) {
+        if self.wire.codec.ending() == Some(Ending::Reset) {
             let _ = SockRef::from(&self.socket).set_linger(Some(Duration::ZERO));
             return Err(ErrorKind::ConnectionReset.into());
         }
@@ -71,7 +72,7 @@ impl Client {
                 made_progress = true;
             }
         }
-        if self.wire.ending() != Some(Ending::Orderly) || self.is_shut_down {
+        if self.wire.codec.ending() != Some(Ending::Orderly) || self.is_shut_down {
             return Ok(());
         }
         if made_progress || self.closing_since.is_none() {

@@ -25,10 +25,11 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use zabsim_security::Security;
 use zabsim_simulator::{ConnectionId, ExternalInput, ExternalOutput, Live};
 use zabsim_support::clock;
 use zabsim_types::ServerId;
-use zabsim_wire::{Event, Limits, ServerConnection, Word};
+use zabsim_wire::{Event, Limits, Word};
 
 /// The maximum number of bytes that a connection reads per turn.
 const READ_BYTES: usize = 64 * 1024;
@@ -42,6 +43,9 @@ const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The maximum poll timeout while a control command is pending.
 const COMMAND_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The maximum number of distinct warnings about failed authentication.
+const WARNINGS_MAX: usize = 20;
 
 /// The token of the waker, which only interrupts the poll.
 const WAKER: Token = Token(usize::MAX - 1);
@@ -76,6 +80,11 @@ pub struct Sockets {
     pub session_timeout_ms: (u32, u32),
     /// The stepped clock, or `None` if virtual time follows the wall clock.
     steps: Option<Arc<Steps>>,
+    /// The SASL accounts and TLS certificates of the client ports.
+    pub security: Security,
+    /// Called once with each distinct warning about a failed authentication.
+    pub on_auth_warning: Box<dyn Fn(String) + Send>,
+    auth_warnings: BTreeSet<String>,
 }
 
 impl Sockets {
@@ -97,6 +106,9 @@ impl Sockets {
             tick_ms: 0,
             session_timeout_ms: (0, 0),
             steps: None,
+            security: Security::default(),
+            on_auth_warning: Box::new(drop),
+            auth_warnings: BTreeSet::new(),
         };
         for (server, address) in (1..).map(ServerId).zip(addresses) {
             let listen_error = |error: io::Error| match error.kind() {
@@ -263,7 +275,7 @@ impl Sockets {
             let client = Client {
                 server,
                 socket,
-                wire: ServerConnection::new(limits),
+                wire: self.security.accept(limits),
                 statistics: ConnectionStatistics::new(peer, clock::unix_time().as_millis() as u64),
                 id: None,
                 accepted_at: clock::now(),
@@ -301,7 +313,14 @@ impl Sockets {
         let Some(client) = self.clients.get_mut(&token) else {
             return false;
         };
-        match client.wire.poll_event() {
+        let event = client.wire.poll_event();
+        if let Some(problem) = client.wire.take_problem()
+            && self.auth_warnings.len() < WARNINGS_MAX
+            && self.auth_warnings.insert(problem.to_string())
+        {
+            (self.on_auth_warning)(problem.to_string());
+        }
+        match event {
             None => {
                 let had_output = !client.wire.output().is_empty();
                 if client.write().is_err() {
@@ -367,7 +386,7 @@ impl Sockets {
                 .clients
                 .get_mut(&token)
                 .expect("the client is registered");
-            client.wire.answer(&text);
+            client.wire.codec.answer(&text);
             responded.push(token);
         }
         responded
@@ -380,7 +399,8 @@ impl Sockets {
     }
 
     fn traffic(&self, server: ServerId, live: &mut Live<'_>, pace: &Pace) -> Traffic<'_> {
-        let is_open = |client: &&Client| client.server == server && client.wire.ending().is_none();
+        let is_open =
+            |client: &&Client| client.server == server && client.wire.codec.ending().is_none();
         let open = self.clients.values().filter(is_open);
         let endpoint = &self.endpoints[usize::from(server.0) - 1];
         Traffic {
@@ -423,15 +443,15 @@ impl Sockets {
                 ExternalOutput::Frame(_, frame) => {
                     let totals = &mut self.endpoints[usize::from(client.server.0) - 1].totals;
                     client.statistics.send(&frame, pace.now(), totals);
-                    client.wire.send(frame);
+                    client.wire.codec.send(frame);
                 }
                 ExternalOutput::Closed(_) => {
-                    client.wire.close();
+                    client.wire.codec.close();
                     client.id = None;
                     self.token_by_connection.remove(&id);
                 }
                 ExternalOutput::Broken(_) => {
-                    client.wire.reset();
+                    client.wire.codec.reset();
                     client.id = None;
                     self.token_by_connection.remove(&id);
                 }
@@ -455,7 +475,9 @@ impl Sockets {
         } = self.bounds;
         let late = |client: &Client| match client.closing_since {
             Some(since) => since.elapsed() >= closing,
-            None => client.wire.awaits_handshake() && client.accepted_at.elapsed() >= handshake,
+            None => {
+                client.wire.codec.awaits_handshake() && client.accepted_at.elapsed() >= handshake
+            }
         };
         let late = self.clients.iter().filter(|(_, client)| late(client));
         let late: Vec<usize> = late.map(|(token, _)| *token).collect();

@@ -19,6 +19,7 @@ use zabsim_campaign::stop::Stop;
 use zabsim_format::format::Scenario;
 use zabsim_reports::{Detail, RECORD, in_words, obstacle, render};
 use zabsim_runner::run::{Finished, How, Outside, run_as, shell_word};
+use zabsim_security::{Requirement, Security, Settings};
 use zabsim_serve::limits::ConnectionLimits;
 use zabsim_serve::setup::{self, Overrides, Setup};
 use zabsim_serve::sockets::Sockets;
@@ -61,6 +62,15 @@ pub(super) struct Arguments {
     /// Create the initial znodes from this TOML file, with one `"/path" = "data"` line each
     #[arg(long, value_name = "FILE")]
     tree: Option<PathBuf>,
+    /// Accept SASL DIGEST-MD5 logins of the users in this JAAS file's `Server` section
+    #[arg(long, value_name = "FILE")]
+    jaas: Option<String>,
+    /// Also accept TLS, with ca.pem and server.pem from this directory (see `zabsim certs`)
+    #[arg(long, value_name = "DIR")]
+    tls: Option<String>,
+    /// Reject clients that do not use these: sasl, tls, or x509 (TLS with a client certificate)
+    #[arg(long, value_name = "METHOD,…", value_delimiter = ',', value_parser = requirement)]
+    require: Vec<Requirement>,
     /// Use this seed: decimal, 0x… or a 40-digit git commit hash [default: the scenario's seed,
     /// else 1]
     #[arg(long, value_name = "N")]
@@ -93,6 +103,19 @@ pub(super) struct Arguments {
     /// Overwrite the files in --out even if they do not belong to this run
     #[arg(long, requires = "out")]
     force: bool,
+}
+
+fn requirement(name: &str) -> Result<Requirement, &'static str> {
+    let found = Requirement::NAMES.iter().find(|(known, _)| *known == name);
+    found.map(|(_, one)| *one).ok_or("use sasl, tls or x509")
+}
+
+fn load_security(arguments: &Arguments) -> Result<Security, String> {
+    let mut settings = Settings::default();
+    settings.jaas.clone_from(&arguments.jaas);
+    settings.tls.clone_from(&arguments.tls);
+    settings.require.clone_from(&arguments.require);
+    Security::load(&settings).map_err(|error| error.to_string())
 }
 
 /// The scenario being served and the directory that its run is saved to.
@@ -170,6 +193,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     let control = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), control);
     let requested = options::listen_addresses(arguments.listen, arguments.port, servers as usize)?;
     let mut sockets = Sockets::open(&requested, control)?;
+    sockets.security = load_security(arguments)?;
     sockets.tick_ms = scenario.plan.ensemble.tick_ms;
     sockets.session_timeout_ms = SESSION_TIMEOUT_MS;
     let addresses = sockets.addresses()?;
@@ -191,6 +215,10 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     sockets.on_too_many = Some(Box::new(move |reason| {
         let _ = rejections.send(ServeEvent::Warning(reason));
     }));
+    let failures = sender.clone();
+    sockets.on_auth_warning = Box::new(move |reason| {
+        let _ = failures.send(ServeEvent::Warning(reason));
+    });
     let full = sender.clone();
     let drive = move |live: &mut Live<'_>| {
         live.outlive_record(move |recorded| {

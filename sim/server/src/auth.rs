@@ -4,9 +4,10 @@
 //! each request to the leader, which authorizes updates. A client has the loopback address unless
 //! the driver specifies another one.
 //!
-//! Two schemes are supported. `digest` grants the identity `user:base64(SHA1(user:password))`, and
-//! super user rights if that is the configured digest. `ip` succeeds but adds nothing, because a
-//! connection already has its address.
+//! The scheme `digest` grants the identity `user:base64(SHA1(user:password))`, and super user
+//! rights if that is the configured digest. `ip` succeeds but adds nothing, because a connection
+//! already has its address. The connection layer verifies SASL logins and TLS certificates, and
+//! reports them with the schemes in [`zabsim_types::authentication`].
 //!
 //! Source: ZooKeeper 3.9 `ServerCnxn.getAuthInfo`, `DigestAuthenticationProvider`,
 //! `IPAuthenticationProvider`.
@@ -15,6 +16,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha1::{Digest, Sha1};
 use std::sync::{Arc, LazyLock};
+use zabsim_types::authentication::{X509, verified_identity};
 use zabsim_types::{ErrorCode, Id};
 
 /// The scheme of the super user, who bypasses all ACLs. It is invalid in ACLs and in `addAuth`.
@@ -85,7 +87,12 @@ impl Identities {
             }
             // The credential is ignored, because the connection already has its address.
             "ip" => Ok(()),
-            _ => Err(ErrorCode::AuthFailed),
+            // The same applies to a connection that has a client certificate.
+            X509 if self.iter().any(|id| &*id.scheme == X509) => Ok(()),
+            _ => {
+                self.add(verified_identity(scheme, auth).ok_or(ErrorCode::AuthFailed)?);
+                Ok(())
+            }
         }
     }
 
@@ -147,7 +154,7 @@ mod tests {
         };
         assert!(is_super_with("root:123"));
         assert!(!is_super_with("root:124"));
-        for scheme in ["super", "world", "auth", "sasl", ""] {
+        for scheme in ["super", "world", "auth", "sasl", "x509", "sasl-token", ""] {
             let refused = Identities::default().authenticate(scheme, "", None);
             assert_eq!(refused, Err(ErrorCode::AuthFailed), "{scheme}");
         }

@@ -30,6 +30,7 @@ pub use host_target::HostTarget;
 pub use settings::Environment as Climate;
 pub use settings::{Ensemble, Environment};
 pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewOf};
+pub use zabsim_security::{Requirement, Settings as SecuritySettings};
 
 use std::collections::{BTreeMap, BTreeSet};
 use zab::{QuorumConfig, QuorumRule};

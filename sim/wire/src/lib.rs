@@ -4,6 +4,7 @@
 //!   `zabsim-types`.
 //! - [`ClientConnection`] is the client's end, for testing servers.
 //! - [`Tap`] decodes both directions of a connection without changing them.
+//! - [`sasl`] verifies, relays and observes DIGEST-MD5 logins.
 //! - [`QuorumStream`] and [`Txn`] decode the traffic between servers.
 //!
 //! No input causes a panic. A connection allocates only for bytes that have arrived, up to the
@@ -93,6 +94,7 @@ mod opcode;
 mod quorum;
 mod reply;
 mod request;
+pub mod sasl;
 mod server;
 mod tap;
 mod txn;

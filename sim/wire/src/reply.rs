@@ -9,7 +9,9 @@ use crate::jute::{Reader, Writer};
 use crate::opcode::*;
 use crate::request::write_multi_header;
 use std::sync::Arc;
-use zabsim_types::{ErrorCode, Id, OpResult, Reply, ServerFrame, WatchEvent, WatchKind, Xid, Zxid};
+use zabsim_types::{
+    ErrorCode, Id, OpResult, Reply, ServerFrame, Stat, WatchEvent, WatchKind, Xid, Zxid,
+};
 
 /// The `SyncConnected` state, which servers send in every event. Clients generate the other states
 /// locally.
@@ -34,6 +36,14 @@ impl Header {
         }
         w.end()
             .expect("a reply of at most 20 bytes fits in a frame");
+    }
+
+    /// Appends a reply with this header and a SASL token.
+    pub(crate) fn write_token(self, token: &[u8], out: &mut Vec<u8>) -> Result<(), EncodeError> {
+        let mut w = Writer::begin(out);
+        self.write_fields(&mut w);
+        w.buffer(Some(token));
+        w.end().map_err(|bytes| EncodeError::TooLong { bytes })
     }
 
     fn write_fields(self, w: &mut Writer<'_>) {
@@ -302,6 +312,10 @@ fn read_body(mut r: Reader<'_>, opcode: i32) -> Result<Reply, DecodeError> {
         CHECK_WATCHES => Reply::WatchesChecked,
         REMOVE_WATCHES => Reply::WatchesRemoved,
         AUTH => Reply::AuthAdded,
+        SASL => Reply::Data {
+            data: r.data("token")?,
+            stat: Stat::default(),
+        },
         GET_EPHEMERALS => Reply::Ephemerals {
             paths: r.texts("ephemerals")?,
         },

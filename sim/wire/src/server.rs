@@ -4,11 +4,13 @@ use crate::error::DecodeError;
 use crate::four_letter_word::Word;
 use crate::frames::{BadLength, Frames};
 use crate::handshake;
-use crate::opcode::{CHECK, XID_PING};
+use crate::opcode::{AUTH, CHECK, SASL, XID_PING};
 use crate::reply::{self, Header};
 use crate::request::{self, Refusal, Request, RequestBody};
+use crate::sasl::{Login, Sasl, SaslProblem, Step};
 use std::collections::VecDeque;
 use std::fmt;
+use zabsim_types::authentication::certificate_login;
 use zabsim_types::{
     ClientFrame, ConnectReply, ErrorCode, FRAME_BYTES_MAX, Op, OpResult, Reply, ServerFrame,
     SyncMode, WatchEvent, Xid, ZPath, Zxid,
@@ -16,6 +18,9 @@ use zabsim_types::{
 
 /// [`ServerConnection::output`] stops encoding frames once this many bytes are ready.
 const OUTPUT_BYTES: usize = 64 * 1024;
+
+/// The xid of the request that reports a client certificate. Clients use it for `addAuth`.
+const XID_CERTIFICATE: Xid = Xid(-4);
 
 /// The time limit for a client's handshake in milliseconds, after which the driver closes the
 /// connection.
@@ -127,6 +132,9 @@ pub struct ServerConnection {
     /// The reason for a close that `poll_event` has yet to report.
     closed: Option<Closed>,
     ending: Option<Ending>,
+    login: Login,
+    /// The request that reports the client's certificate, until it is passed to the server.
+    certificate: Option<Op>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -149,7 +157,7 @@ enum Phase {
 }
 
 /// A request that the server has not answered.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 struct PendingRequest {
     xid: Xid,
     expected: Expected,
@@ -158,18 +166,30 @@ struct PendingRequest {
 }
 
 /// The response expected from the server, which determines how it is encoded.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 enum Expected {
     Reply {
         opcode: i32,
     },
     /// The reply to a `sync` whose path was null.
     SyncOfNull,
+    /// The reply to a reported certificate, which the client does not receive.
+    Certificate,
+    /// The reply to a reported SASL login. The client receives this token instead.
+    Login(Vec<u8>),
+    /// The reply to a relayed SASL token.
+    Relayed,
     WatchesSet,
     Pong,
     // SASL and rejected requests reach the server as pings. That keeps their replies in order,
     // gives them the last applied zxid, and keeps the session alive.
-    Sasl,
+    /// A SASL token for the client, where `None` is the null token.
+    Sasl(Option<Vec<u8>>),
+    /// The rejection of a failed SASL login, or of a request before a required one.
+    Denied {
+        error: ErrorCode,
+        is_sasl: bool,
+    },
     Refused(Refusal),
 }
 
@@ -184,9 +204,18 @@ enum Unsent {
     Header(Header),
     /// A reply whose body is null.
     Null(Header),
+    /// A reply whose body is a SASL token.
+    Token(Header, Vec<u8>),
 }
 
 impl Unsent {
+    /// Returns the reply to a SASL request. It has a token even after an error.
+    fn sasl(xid: Xid, error: i32, token: Option<Vec<u8>>) -> Unsent {
+        let zxid = Zxid::ZERO;
+        let header = Header { xid, zxid, error };
+        token.map_or(Unsent::Null(header), |token| Unsent::Token(header, token))
+    }
+
     /// Returns the size of the frame's data, names and paths in bytes.
     fn bytes(&self) -> usize {
         match self {
@@ -211,7 +240,26 @@ impl ServerConnection {
             written: 0,
             closed: None,
             ending: None,
+            login: Login::default(),
+            certificate: None,
         }
+    }
+
+    /// Sets how SASL requests are handled. The default is [`Sasl::Off`].
+    pub fn with_sasl(mut self, sasl: Sasl) -> ServerConnection {
+        self.login = Login::new(sasl);
+        self
+    }
+
+    /// Gives the client the `x509` identity of its verified TLS certificate. Call this before the
+    /// first [`receive`](Self::receive).
+    pub fn set_certificate_subject(&mut self, subject: &str) {
+        self.certificate = Some(certificate_login(subject));
+    }
+
+    /// Takes the reason for which the client did not get a SASL identity, for a warning.
+    pub fn take_sasl_problem(&mut self) -> Option<SaslProblem> {
+        self.login.problem.take()
     }
 
     /// Whether the driver should read from the socket. Leaving the bytes unread applies
@@ -284,6 +332,15 @@ impl ServerConnection {
     }
 
     fn next_request(&mut self) -> Option<Event> {
+        if let Some(op) = self.certificate.take() {
+            let (xid, expected, bytes) = (XID_CERTIFICATE, Expected::Certificate, 0);
+            self.pending.push_back(PendingRequest {
+                xid,
+                expected,
+                bytes,
+            });
+            return Some(Event::Frame(ClientFrame::Request { xid, op }));
+        }
         if self.is_throttled() {
             return None;
         }
@@ -298,6 +355,10 @@ impl ServerConnection {
             decoded,
         } = request::decode(frame);
         let (expected, frame) = match decoded {
+            _ if self.login.is_awaited() && !matches!(opcode, AUTH | SASL) => {
+                self.login.problem = Some(SaslProblem::Required);
+                self.deny(ErrorCode::SessionClosedRequireSaslAuth, false)
+            }
             RequestBody::Frame(frame) => {
                 let expected = match frame {
                     ClientFrame::Ping => Expected::Pong,
@@ -311,7 +372,14 @@ impl ServerConnection {
                 let op = Op::Sync { path, mode };
                 (Expected::SyncOfNull, ClientFrame::Request { xid, op })
             }
-            RequestBody::Sasl => (Expected::Sasl, ClientFrame::Ping),
+            RequestBody::Sasl(token) => match self.login.step(&token) {
+                Step::Respond(token) => (Expected::Sasl(token), ClientFrame::Ping),
+                Step::Accept(op, token) => {
+                    (Expected::Login(token), ClientFrame::Request { xid, op })
+                }
+                Step::Relay(op) => (Expected::Relayed, ClientFrame::Request { xid, op }),
+                Step::Deny(error) => self.deny(error, true),
+            },
             RequestBody::Refused(Refusal::Closed, _) => {
                 return self.close_with_reason(Closed::Refused(Refusal::Closed));
             }
@@ -330,6 +398,13 @@ impl ServerConnection {
         });
         self.bytes += bytes;
         Some(Event::Frame(frame))
+    }
+
+    /// Stops reading requests, and prepares to reply with `error` and close the connection.
+    fn deny(&mut self, error: ErrorCode, is_sasl: bool) -> (Expected, ClientFrame) {
+        self.phase = Phase::Rejecting;
+        self.input.clear();
+        (Expected::Denied { error, is_sasl }, ClientFrame::Ping)
     }
 
     fn is_throttled(&self) -> bool {
@@ -360,7 +435,10 @@ impl ServerConnection {
         let unsent = match frame {
             ServerFrame::Connected(reply) => self.on_connect_response(reply),
             ServerFrame::Event { zxid, event } => Unsent::Event(zxid, event),
-            ServerFrame::Reply { xid, zxid, result } => self.on_reply(xid, zxid, result),
+            ServerFrame::Reply { xid, zxid, result } => match self.on_reply(xid, zxid, result) {
+                Some(unsent) => unsent,
+                None => return,
+            },
             ServerFrame::WatchesSet { zxid } => {
                 let decoded = self.take_pending(|pending| pending.expected == Expected::WatchesSet);
                 let (xid, error) = (decoded.xid, 0);
@@ -390,24 +468,36 @@ impl ServerConnection {
         Unsent::Connected(reply, has_read_only)
     }
 
-    fn on_reply(&mut self, xid: Xid, mut zxid: Zxid, result: OpResult) -> Unsent {
+    /// Returns the frame for a reply, or `None` if the client did not send the request.
+    fn on_reply(&mut self, xid: Xid, mut zxid: Zxid, result: OpResult) -> Option<Unsent> {
         let is_match = |pending: &PendingRequest| {
             let is_request = matches!(
                 pending.expected,
-                Expected::Reply { .. } | Expected::SyncOfNull
+                Expected::Reply { .. }
+                    | Expected::SyncOfNull
+                    | Expected::Certificate
+                    | Expected::Login(_)
+                    | Expected::Relayed
             );
             is_request && pending.xid == xid
         };
         let PendingRequest { expected, .. } = self.take_pending(is_match);
-        if expected == Expected::SyncOfNull && matches!(result, Ok(Reply::Synced { .. })) {
-            let error = 0;
-            return Unsent::Null(Header { xid, zxid, error });
-        }
-        if expected == (Expected::Reply { opcode: CHECK }) && result.is_err() {
+        match (expected, &result) {
+            (Expected::Certificate, _) => return None,
+            (Expected::Login(token), Ok(_)) => return Some(Unsent::sasl(xid, 0, Some(token))),
+            (Expected::Relayed, Ok(Reply::Data { data, .. })) => {
+                return Some(Unsent::sasl(xid, 0, data.as_deref().map(Vec::from)));
+            }
+            (Expected::Relayed, Err(error)) => return Some(Unsent::sasl(xid, error.code(), None)),
+            (Expected::SyncOfNull, Ok(Reply::Synced { .. })) => {
+                let error = 0;
+                return Some(Unsent::Null(Header { xid, zxid, error }));
+            }
             // Outside a multi, `check` is an unknown operation, whose reply has zxid −1.
-            zxid = Zxid::NO_STATE;
+            (Expected::Reply { opcode: CHECK }, Err(_)) => zxid = Zxid::NO_STATE,
+            _ => {}
         }
-        Unsent::Reply(xid, zxid, result)
+        Some(Unsent::Reply(xid, zxid, result))
     }
 
     /// Converts a pong to the reply for the request that was sent to the server as a ping.
@@ -415,14 +505,19 @@ impl ServerConnection {
         let is_ping = |pending: &PendingRequest| {
             matches!(
                 pending.expected,
-                Expected::Pong | Expected::Sasl | Expected::Refused(_)
+                Expected::Pong | Expected::Sasl(_) | Expected::Denied { .. } | Expected::Refused(_)
             )
         };
         let PendingRequest { xid, expected, .. } = self.take_pending(is_ping);
         let (zxid, error) = match expected {
-            Expected::Sasl => {
-                let (zxid, error) = (Zxid::ZERO, 0);
-                return Unsent::Null(Header { xid, zxid, error });
+            Expected::Sasl(token) => return Unsent::sasl(xid, 0, token),
+            Expected::Denied { error, is_sasl } => {
+                self.closed = Some(Closed::Refused(Refusal::NoProof));
+                self.close();
+                if is_sasl {
+                    return Unsent::sasl(xid, error.code(), None);
+                }
+                (Zxid::ZERO, error)
             }
             Expected::Refused(Refusal::Unreadable) => (zxid, ErrorCode::MarshallingError),
             Expected::Refused(refusal) => {
@@ -510,6 +605,7 @@ impl ServerConnection {
                 header.write(true, out);
                 Ok(())
             }
+            Unsent::Token(header, token) => header.write_token(&token, out),
         };
         // The frame exceeds 2 GiB. Skipping it would desynchronize the client, so reset.
         if encoded.is_err() {

@@ -3,8 +3,9 @@
 use crate::error::DecodeError;
 use crate::four_letter_word::Word;
 use crate::frames::Frames;
-use crate::opcode::XID_EVENT;
+use crate::opcode::{SASL, XID_EVENT};
 use crate::request::{self, RequestBody};
+use crate::sasl::{self, SaslProblem};
 use crate::{handshake, reply};
 use std::collections::VecDeque;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, SyncMode, Xid, ZPath};
@@ -27,7 +28,7 @@ pub enum Heard {
 ///
 /// It tracks the pending requests, because a reply does not identify its operation. It reports an
 /// undecodable frame and continues. It ignores the rest of a stream that has no frames, such as a
-/// four-letter word or TLS.
+/// four-letter word or TLS. It reports a SASL login as one `addAuth` request.
 #[derive(Debug)]
 pub struct Tap {
     server: ServerId,
@@ -110,7 +111,14 @@ impl Tap {
                     let frame = ClientFrame::Request { xid, op };
                     events.push(Heard::Asked(index, frame));
                 }
-                RequestBody::Sasl => {}
+                RequestBody::Sasl(token) if sasl::is_kerberos(&token) => {
+                    events.push(Heard::Unreadable(SaslProblem::Kerberos.to_string()));
+                }
+                RequestBody::Sasl(token) => {
+                    if let Some(op) = sasl::attempted_login(&token) {
+                        events.push(Heard::Asked(index, ClientFrame::Request { xid, op }));
+                    }
+                }
                 RequestBody::Refused(refusal, error) => {
                     let reason =
                         error.map_or_else(|| refusal.to_string(), |error| error.to_string());
@@ -176,7 +184,11 @@ fn decode_reply(
     let Some((_, opcode, index)) = at.and_then(|at| pending.remove(at)) else {
         return Err(reply::unknown_xid_error(header.xid));
     };
-    Ok((Some(index), reply::read_reply(header, reader, opcode)?))
+    let mut frame = reply::read_reply(header, reader, opcode)?;
+    if let (SASL, ServerFrame::Reply { result, .. }) = (opcode, &mut frame) {
+        *result = sasl::login_result(result);
+    }
+    Ok((Some(index), frame))
 }
 
 fn unreadable_event(error: &DecodeError, frame: &[u8]) -> Heard {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const ACYCLIC_CRATES: [&str; 26] = [
+const ACYCLIC_CRATES: [&str; 27] = [
     "model",
     "model/properties",
     "model/collections",
@@ -30,6 +30,7 @@ const ACYCLIC_CRATES: [&str; 26] = [
     "sim/client",
     "sim/invariants",
     "sim/programs",
+    "sim/security",
     "sim/server",
     "sim/simulator",
     "sim/wire",

@@ -2,10 +2,12 @@
 
 pub(crate) use super::call::{At, Call, NEVER, Outcome, StatSummary};
 use super::index::{ById, Clients};
+use super::providers::missing_providers;
 use crate::reference::digest;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_types::authentication::verified_identity;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::{
@@ -153,6 +155,7 @@ impl<'a> History<'a> {
             })?;
         }
         history.fill_sessions();
+        history.given.extend(missing_providers(&history.calls));
         history.fill_addresses();
         history.fill_identities(super_digest);
         Ok(history)
@@ -421,7 +424,7 @@ impl<'a> History<'a> {
         &self.common
     }
 
-    /// The identities that were passed to [`History::new`].
+    /// The identities that were passed to [`History::new`], and those that mark missing providers.
     pub fn given_identities(&self) -> &[Id] {
         &self.given
     }
@@ -511,9 +514,13 @@ impl<'a> History<'a> {
                 continue;
             };
             let is_answered = call.is_ok();
-            if &**scheme != "digest" || !is_answered && !call.is_unknown() {
+            let id = match &**scheme {
+                "digest" => Some(Id::new("digest", &digest(auth))),
+                _ => verified_identity(scheme, auth),
+            };
+            let Some(id) = id.filter(|_| is_answered || call.is_unknown()) else {
                 continue;
-            }
+            };
             while let Some((client, valid_from)) =
                 external_connects.next_if(|(_, at)| *at < call.invoked)
             {
@@ -529,10 +536,9 @@ impl<'a> History<'a> {
                 },
             };
             next.valid_from = call.invoked;
-            let id = Id::new("digest", &digest(auth));
             let add = |ids: &mut Vec<Id>| {
                 if !ids.contains(&id) {
-                    if Some(&*id.id) == super_digest {
+                    if &*id.scheme == "digest" && Some(&*id.id) == super_digest {
                         ids.push(Id::new("super", ""));
                     }
                     ids.push(id.clone());

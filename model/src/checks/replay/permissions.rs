@@ -241,6 +241,25 @@ mod tests {
     }
 
     #[test]
+    fn a_sasl_acl_admits_only_its_user() {
+        let ensemble = || {
+            let mut ensemble = TestEnsemble::new(2, 1);
+            let acl = Acl::one(Perms::ALL, "sasl", "app");
+            ensemble.execute(1, zabsim_types::authentication::sasl_login("app"));
+            ensemble.execute(1, create_with("/m", CreateMode::Persistent, acl));
+            ensemble.execute(1, set("/m", "1"));
+            ensemble
+        };
+        let mut denied = ensemble();
+        denied.execute(2, set("/m", "2"));
+        assert_accepted(&denied.finish());
+        let mut admitted = ensemble();
+        admitted.grant_identity(2, "super");
+        admitted.execute(2, set("/m", "2"));
+        assert!(has_violation(&admitted.finish()));
+    }
+
+    #[test]
     fn a_response_without_permission_is_found() {
         let mut run = ensemble_with_private_node().finish();
         let shown = run

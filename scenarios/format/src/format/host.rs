@@ -3,7 +3,9 @@
 use super::reader::{FormatError, Table, Value};
 use super::{duration_text, hints, properties, quoted};
 use zabsim_simulator::plan::limits::PatternBudget;
-use zabsim_simulator::plan::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
+use zabsim_simulator::plan::{
+    FileSource, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
+};
 
 const POLICIES: [(&str, RestartPolicy); 4] = [
     ("failure", RestartPolicy::Failure),
@@ -72,6 +74,11 @@ pub(super) fn read(
         .transpose()?;
     host.watchdog_us = timeout("watchdog")?;
     host.logs = strings("logs")?;
+    host.security.jaas = table.get("jaas").as_ref().map(string).transpose()?;
+    host.security.tls = table.get("tls").as_ref().map(string).transpose()?;
+    for value in super::optional_list(table, "require")? {
+        host.security.require.push(value.word(&Requirement::NAMES)?);
+    }
     properties::read(table, &mut host)?;
     Ok(host)
 }
@@ -130,6 +137,9 @@ pub(super) fn write(host: &HostOptions) -> String {
         .iter()
         .find(|(_, policy)| *policy == host.restart_on);
     let kind = KINDS.iter().find(|(_, kind)| Some(*kind) == host.kind);
+    let name = |one: &Requirement| Requirement::NAMES.iter().find(|(_, known)| known == one);
+    let require = host.security.require.iter().filter_map(name);
+    let require: Vec<String> = require.map(|(name, _)| name.to_string()).collect();
     let keys = [
         ("setup", list(&host.setup)),
         ("after", list(&host.after)),
@@ -146,6 +156,9 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("memory_mib", host.memory_mib.map(|mib| mib.to_string())),
         ("watchdog", time(host.watchdog_us)),
         ("logs", list(&host.logs)),
+        ("jaas", host.security.jaas.as_deref().map(quoted)),
+        ("tls", host.security.tls.as_deref().map(quoted)),
+        ("require", list(&require)),
         (
             "history",
             host.history.as_ref().map(properties::write_history),
@@ -220,6 +233,9 @@ mod tests {
         user = 0
         memory_mib = 512
         watchdog = "9s"
+        jaas = "jaas.conf"
+        tls = "certs"
+        require = ["x509", "sasl"]
     "#;
 
     /// Parsing also rejects any fault that a protected program or the lack of servers rules out.

@@ -8,6 +8,7 @@
 
 use crate::auth::{Identities, user};
 use std::net::IpAddr;
+use zabsim_types::authentication::{SASL, X509, is_distinguished_name, is_principal};
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms};
 
 /// Whether `acl` grants at least one of the permissions in `need` to `ids`.
@@ -38,7 +39,9 @@ fn is_anyone(id: &Id) -> bool {
 /// Whether a client's identity `id` matches the identity `listed` in an ACL entry.
 fn matches_entry(id: &Id, listed: &Id) -> bool {
     match &*listed.scheme {
-        "digest" => id == listed,
+        "digest" | X509 => id == listed,
+        // The SASL user `super` matches every `sasl` entry.
+        SASL => &*id.scheme == SASL && (id.id == listed.id || &*id.id == "super"),
         "ip" => {
             &*id.scheme == "ip" && Network::parse(&listed.id).is_some_and(|n| n.contains(&id.id))
         }
@@ -63,12 +66,11 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
             normalized.push(entry.clone());
             continue;
         }
-        // Only digest identities count. An address is not authenticated, and the super user never
-        // appears in an ACL.
+        // An address is not authenticated, and the super user never appears in an ACL.
         let mut authenticated = ids
             .authenticated()
             .iter()
-            .filter(|id| &*id.scheme == "digest");
+            .filter(|id| matches!(&*id.scheme, "digest" | SASL | X509));
         let first = authenticated.next().ok_or(ErrorCode::InvalidACL)?;
         normalized.extend(
             std::iter::once(first)
@@ -91,6 +93,8 @@ fn is_valid(id: &Id) -> bool {
         // Require exactly one colon. Trailing colons are ignored, as by Java's `split`.
         "digest" => id.id.trim_end_matches(':').matches(':').count() == 1,
         "ip" => Network::parse(&id.id).is_some(),
+        SASL => is_principal(&id.id),
+        X509 => is_distinguished_name(&id.id),
         _ => false,
     }
 }

@@ -50,6 +50,9 @@ pub struct HostOptions {
     pub history: Option<HistorySpec>,
     /// The options of the program's claims, in the same order. Missing entries are the default.
     pub claims: Vec<ClaimOptions>,
+    /// The SASL accounts and TLS certificates with which the servers receive this program.
+    #[serde(default)]
+    pub security: super::SecuritySettings,
 }
 
 /// The contents of a file on a host. Relative paths start where zabsim was started.

@@ -130,7 +130,7 @@ impl ProgramSpec {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         for program in programs {
             use crate::hosts::directory::RunDirectory;
-            use crate::hosts::programs::{Placeholders, check_files};
+            use crate::hosts::programs::{Placeholders, check_files, load_security};
             let (owner, host) = (format!("the program {}", program.name), program.host());
             let (variables, names) = (program.variables(), program.names());
             for (index, name) in (1..).zip(&names) {
@@ -149,6 +149,7 @@ impl ProgramSpec {
                 }
                 check_files(&owner, &host, &placeholders)?;
             }
+            load_security(&host)?;
             let hint = "set TMPDIR to a writable directory";
             RunDirectory::take().map_err(|why| SetupError::new(format!("{owner} {why}"), hint))?;
         }

@@ -91,6 +91,8 @@ enum PendingFrame {
         call: Option<CallId>,
         /// Whether the request is a `closeSession`.
         closes: bool,
+        /// Whether the request relays a SASL token to a real server.
+        is_sasl: bool,
     },
     Ping,
     SetWatches {

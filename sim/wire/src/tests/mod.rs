@@ -4,6 +4,7 @@ mod invalid_requests;
 mod lifecycle;
 mod recorded;
 mod round_trips;
+mod sasl;
 mod tap;
 
 use crate::{Event, Limits, ServerConnection};

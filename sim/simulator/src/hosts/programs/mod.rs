@@ -5,12 +5,14 @@ mod files;
 mod launch;
 mod line_buffers;
 mod placeholders;
+mod security;
 mod taps;
 mod traffic;
 
 pub(crate) use files::{check_files, placed_executable, provision};
 pub(crate) use launch::{configure, program_host};
 pub(crate) use placeholders::Placeholders;
+pub(crate) use security::load_security;
 pub(crate) use taps::{Tap, add_pollers, log_streams, tap_files};
 
 use super::network::HostId;
@@ -113,6 +115,8 @@ pub(crate) struct Unit {
     pub(crate) claims: claims::ClaimReader,
     /// Its connections to the ensemble, by socket number.
     pub(crate) connections: BTreeMap<u32, EnsembleConnection>,
+    /// The accounts and certificates for those connections.
+    pub(crate) security: zabsim_security::Security,
     pub(crate) traffic: traffic::Traffic,
     /// The warnings that were already reported.
     pub(crate) warnings: BTreeSet<String>,
@@ -163,6 +167,7 @@ impl Programs {
                 line_buffers: line_buffers::LineBuffers::default(),
                 claims: claims::ClaimReader::new(&spec.claims, options, &overlapping),
                 connections: BTreeMap::new(),
+                security: zabsim_security::Security::default(),
                 traffic: traffic::Traffic::default(),
                 warnings: BTreeSet::new(),
                 ready_line: match &options.ready {

@@ -4,8 +4,9 @@
 use crate::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
 use crate::environment::server_status::ServerStatus;
 use zabsim_programs::{Input, WINDOW};
+use zabsim_security::Connection;
 use zabsim_types::{ClientFrame, ServerFrame, ServerId};
-use zabsim_wire::{Ending, Event, Limits, ServerConnection, Word};
+use zabsim_wire::{Ending, Event, Word};
 
 /// Maximum number of bytes passed to the codec at a time.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -24,7 +25,7 @@ pub(crate) struct EnsembleConnection {
     is_rejected: bool,
     /// A four-letter word that the server has not answered yet.
     word: Option<Word>,
-    codec: ServerConnection,
+    pub(crate) wire: Connection,
     /// Bytes from the program that the codec is not ready for yet.
     backlog: Vec<u8>,
     /// Number of bytes delivered to the program that it has not read.
@@ -39,7 +40,7 @@ impl EnsembleConnection {
         number: u32,
         id: ConnectionId,
         server: ServerId,
-        frame_bytes: usize,
+        wire: Connection,
     ) -> EnsembleConnection {
         EnsembleConnection {
             number,
@@ -48,10 +49,7 @@ impl EnsembleConnection {
             is_accepted: false,
             is_rejected: false,
             word: None,
-            codec: ServerConnection::new(Limits {
-                frame_bytes,
-                ..Limits::default()
-            }),
+            wire,
             backlog: Vec::new(),
             unread: 0,
             has_reported_end: false,
@@ -82,12 +80,12 @@ impl EnsembleConnection {
     /// Handles a frame, close or reset from the simulator.
     pub(crate) fn receive(&mut self, output: ExternalOutput, is_server_up: bool) {
         match output {
-            ExternalOutput::Frame(_, frame) => return self.codec.send(frame),
-            ExternalOutput::Closed(_) if self.codec.awaits_handshake() && is_server_up => {
+            ExternalOutput::Frame(_, frame) => return self.wire.codec.send(frame),
+            ExternalOutput::Closed(_) if self.wire.codec.awaits_handshake() && is_server_up => {
                 self.is_rejected = true;
             }
-            ExternalOutput::Closed(_) => self.codec.close(),
-            ExternalOutput::Broken(_) => self.codec.reset(),
+            ExternalOutput::Closed(_) => self.wire.codec.close(),
+            ExternalOutput::Broken(_) => self.wire.codec.reset(),
         }
         self.id = None;
     }
@@ -100,34 +98,34 @@ impl EnsembleConnection {
         while std::mem::take(&mut has_progressed) {
             // After the connection ends, bytes are still consumed but are discarded.
             if !self.backlog.is_empty()
-                && (self.codec.ending().is_some() || self.codec.wants_bytes())
+                && (self.wire.codec.ending().is_some() || self.wire.codec.wants_bytes())
             {
                 let length = self.backlog.len().min(CHUNK_BYTES);
-                self.codec.receive(self.backlog.drain(..length).as_slice());
+                self.wire.receive(self.backlog.drain(..length).as_slice());
                 inputs.push(Input::Taken {
                     connection,
                     bytes: length as u32,
                 });
                 has_progressed = true;
             }
-            while let Some(event) = self.codec.poll_event() {
+            while let Some(event) = self.wire.poll_event() {
                 requests.extend(self.handle_codec_event(event));
                 has_progressed = true;
             }
-            let output = self.codec.output();
+            let output = self.wire.output();
             let length = output.len().min(WINDOW.saturating_sub(self.unread));
             if length > 0 {
                 inputs.push(Input::Received {
                     connection,
                     bytes: output[..length].to_vec(),
                 });
-                self.codec.wrote(length);
+                self.wire.wrote(length);
                 self.unread += length;
                 has_progressed = true;
             }
         }
-        if let Some(ending) = self.codec.ending()
-            && self.codec.output().is_empty()
+        if let Some(ending) = self.wire.codec.ending()
+            && self.wire.output().is_empty()
             && !std::mem::replace(&mut self.has_reported_end, true)
         {
             inputs.push(match ending {
@@ -147,7 +145,7 @@ impl EnsembleConnection {
     pub(crate) fn respond_to_word(&mut self, status: &ServerStatus) {
         let Some(word) = self.word.take() else { return };
         // ZooKeeper allows these two without `4lw.commands.whitelist`, and clients depend on them.
-        self.codec.answer(&match word {
+        self.wire.codec.answer(&match word {
             _ if !status.is_up => String::new(),
             Word::Srvr => status.srvr(None),
             Word::Isro => status.isro().to_string(),
@@ -158,7 +156,7 @@ impl EnsembleConnection {
     /// Handles a decoded event, and returns the resulting input for the simulator, if any.
     fn handle_codec_event(&mut self, event: Event) -> Option<ExternalInput> {
         match event {
-            Event::Opened if self.is_rejected => self.codec.close(),
+            Event::Opened if self.is_rejected => self.wire.codec.close(),
             // The connection is already open, because a program sees the accept before it sends.
             Event::Opened => {}
             Event::Word(word) => self.word = Some(word),

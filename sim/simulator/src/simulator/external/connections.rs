@@ -20,6 +20,7 @@ use zabsim_types::{
     CallId, ClientFrame, ConnectReply, ConnectRequest, ErrorCode, HistoryKind, NamedWatches, Op,
     OpResult, ProgramId, Reply, ServerFrame, ServerId, SessionChange, SessionId, Xid, Zxid,
 };
+use zabsim_wire::sasl;
 
 impl Simulator {
     /// Opens a connection to `server`, for a reused client without a session or for a new client.
@@ -176,6 +177,7 @@ impl Simulator {
                     server_xid,
                     call: None,
                     closes,
+                    is_sasl: false,
                 };
                 (pending, ClientFrame::Request { xid, op })
             }
@@ -223,10 +225,18 @@ impl Simulator {
         external.requests += 1;
         let call = CallId(u64::from(external.requests));
         let server_xid = Xid(external.requests as i32);
-        let id = process.history_id(call);
-        process.open_calls.push(id);
-        let request = op.clone();
-        self.record_history(client, HistoryKind::Invoke { id, request });
+        // Of a SASL exchange, the history contains only the token that names the user.
+        let token = sasl::relayed_token(&op);
+        let request = match &token {
+            Some(token) => sasl::attempted_login(token),
+            None => Some(op.clone()),
+        };
+        let is_recorded = request.is_some();
+        if let Some(request) = request {
+            let id = process.history_id(call);
+            process.open_calls.push(id);
+            self.record_history(client, HistoryKind::Invoke { id, request });
+        }
         let submit = Input::Submit { call, op };
         self.record_external(client, &Entry::ClientInput(&submit));
         let Input::Submit { op, .. } = submit else {
@@ -235,7 +245,8 @@ impl Simulator {
         let pending = PendingFrame::Request {
             client_xid,
             server_xid,
-            call: Some(call),
+            call: is_recorded.then_some(call),
+            is_sasl: token.is_some(),
             closes: matches!(op, Op::CloseSession),
         };
         (
@@ -460,13 +471,17 @@ impl Simulator {
             server_xid,
             call,
             closes,
+            is_sasl,
         }) = at.and_then(|at| connection.pending.remove(at))
         else {
             panic!("a server replied to unknown request {}", xid.0);
         };
         if let Some(call) = call {
             self.add_to_record(record_size::of_result(&result));
-            let mut normalized = result.clone();
+            let mut normalized = match is_sasl {
+                true => sasl::login_result(&result),
+                false => result.clone(),
+            };
             self.backend.normalize_result(&mut normalized);
             let outcome = Outcome::Replied {
                 xid: server_xid,

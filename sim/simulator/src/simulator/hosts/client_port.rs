@@ -9,6 +9,8 @@ use crate::simulator::Simulator;
 use zabsim_programs::{Input, Output};
 use zabsim_types::text::duration;
 use zabsim_types::{ServerId, Time};
+use zabsim_wire::Limits;
+use zabsim_wire::sasl::Sasl;
 
 impl Simulator {
     /// Handles `output` if it concerns a connection to the client port, and returns whether it did.
@@ -53,7 +55,18 @@ impl Simulator {
             self.plan.ensemble.rules.frame_bytes_max,
         );
         self.hosts().programs.sockets.insert(id, (host, number));
-        let connection = EnsembleConnection::new(number, id, server, frame_bytes);
+        let is_real = self.plan.ensemble.foreign.is_some();
+        let security = &self.unit(host).security;
+        let sasl = match is_real {
+            true => Sasl::Relay,
+            false => security.sasl(id.0.into()),
+        };
+        let limits = Limits {
+            frame_bytes,
+            ..Limits::default()
+        };
+        let connection =
+            EnsembleConnection::new(number, id, server, security.accept_with(limits, sasl));
         self.unit(host).connections.insert(number, connection);
     }
 
@@ -155,6 +168,9 @@ impl Simulator {
             connection.server,
             connection.has_pending_word(),
         );
+        if let Some(problem) = connection.wire.take_problem() {
+            self.warn(host, problem.to_string());
+        }
         inputs
             .into_iter()
             .for_each(|input| self.host(host).deliver(input));

@@ -30,7 +30,11 @@ impl Simulator {
             none => none.insert(Box::new(Hosts::new(&self.plan, self.seed)?)),
         };
         let names = ProgramSpec::all_names(&specs);
-        let programs = Programs::new(specs, self.seed);
+        let mut programs = Programs::new(specs, self.seed);
+        for unit in &mut programs.units {
+            unit.security = crate::hosts::programs::load_security(&unit.options)
+                .map_err(|error| format!("cannot be started: {}", error.problem))?;
+        }
         for (number, (name, unit)) in (0_u32..).zip(names.into_iter().zip(&programs.units)) {
             let root = hosts.directory.path();
             let machine = program_host(

@@ -1,0 +1,176 @@
+//! The server's end of a connection that may use TLS.
+
+use crate::jaas::KERBEROS_HINT;
+use crate::subject;
+use rustls::ServerConfig;
+use std::io::{Read, Write};
+use std::sync::Arc;
+use zabsim_wire::sasl::SaslProblem;
+use zabsim_wire::{Closed, Ending, Event, Refusal, ServerConnection};
+
+/// The first byte of a TLS handshake. No valid frame or four-letter word starts with it.
+const TLS_HANDSHAKE: u8 = 0x16;
+
+/// Why a client's authentication failed. It displays as one line that includes the fix.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Problem {
+    /// The client did not get a SASL identity.
+    #[error("SASL login failed: {0}{hint}", hint = sasl_hint(.0))]
+    Sasl(SaslProblem),
+    /// The TLS session failed with this error.
+    #[error("TLS failed: {0}; check the client's key store and trust store")]
+    Tls(String),
+    /// The client uses TLS, but the port has no certificates.
+    #[error(
+        "a client uses TLS, but the servers have no certificates; set --tls, or `tls` in [[program]]"
+    )]
+    NoCertificates,
+    /// The client uses plaintext, but the port requires TLS.
+    #[error("a client uses plaintext, but the servers require TLS; enable TLS in the client")]
+    Plaintext,
+}
+
+fn sasl_hint(problem: &SaslProblem) -> String {
+    match problem {
+        SaslProblem::Kerberos => format!("; {KERBEROS_HINT}"),
+        SaslProblem::NoAccounts => "; set --jaas, or `jaas` in [[program]]".to_string(),
+        _ => String::new(),
+    }
+}
+
+/// A [`ServerConnection`] with an optional TLS layer. Drive it in the same way, but pass bytes and
+/// take events only through the methods of this type.
+#[derive(Debug)]
+pub struct Connection {
+    /// The codec for the plaintext.
+    pub codec: ServerConnection,
+    config: Option<Arc<ServerConfig>>,
+    requires_tls: bool,
+    /// Whether a client certificate has yet to be passed to the codec.
+    reports_certificate: bool,
+    has_received: bool,
+    tls: Option<Box<rustls::ServerConnection>>,
+    /// Whether the TLS session failed, and whether that is still to be reported as an event.
+    has_failed: bool,
+    owes_event: bool,
+    /// TLS records that the driver has not written yet.
+    records: Vec<u8>,
+    problem: Option<Problem>,
+}
+
+impl Connection {
+    pub(crate) fn new(
+        codec: ServerConnection,
+        config: Option<Arc<ServerConfig>>,
+        requires_tls: bool,
+        reports_certificate: bool,
+    ) -> Connection {
+        Connection {
+            codec,
+            config,
+            requires_tls,
+            reports_certificate,
+            has_received: false,
+            tls: None,
+            has_failed: false,
+            owes_event: false,
+            records: Vec::new(),
+            problem: None,
+        }
+    }
+
+    /// Handles bytes from the socket.
+    pub fn receive(&mut self, bytes: &[u8]) {
+        if let Some(first) = bytes.first()
+            && !std::mem::replace(&mut self.has_received, true)
+        {
+            match (*first == TLS_HANDSHAKE, self.config.take()) {
+                (true, Some(config)) => match rustls::ServerConnection::new(config) {
+                    Ok(tls) => self.tls = Some(Box::new(tls)),
+                    Err(error) => self.fail(Problem::Tls(error.to_string())),
+                },
+                (true, None) => self.problem = Some(Problem::NoCertificates),
+                (false, _) if self.requires_tls => self.fail(Problem::Plaintext),
+                (false, _) => {}
+            }
+        }
+        if !self.has_failed
+            && let Err(error) = self.decrypt(bytes)
+        {
+            self.fail(Problem::Tls(error.to_string()));
+        }
+    }
+
+    fn decrypt(&mut self, mut bytes: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
+        let Some(tls) = &mut self.tls else {
+            self.codec.receive(bytes);
+            return Ok(());
+        };
+        // `read_tls` returns 0 after the client's `close_notify`.
+        while !bytes.is_empty() && tls.read_tls(&mut bytes)? > 0 {
+            let mut plaintext = vec![0; tls.process_new_packets()?.plaintext_bytes_to_read()];
+            tls.reader().read_exact(&mut plaintext)?;
+            if !tls.is_handshaking()
+                && std::mem::take(&mut self.reports_certificate)
+                && let Some([certificate, ..]) = tls.peer_certificates()
+            {
+                let subject =
+                    subject::of(certificate).ok_or("the client's subject is malformed")?;
+                self.codec.set_certificate_subject(&subject);
+            }
+            self.codec.receive(&plaintext);
+        }
+        Ok(())
+    }
+
+    fn fail(&mut self, problem: Problem) {
+        self.owes_event = self.codec.ending().is_none();
+        self.has_failed = true;
+        self.problem = Some(problem);
+        self.codec.close();
+    }
+
+    /// Returns the next event, if any.
+    pub fn poll_event(&mut self) -> Option<Event> {
+        match std::mem::take(&mut self.owes_event) {
+            true => Some(Event::Closed(Closed::Refused(Refusal::Closed))),
+            false => self.codec.poll_event(),
+        }
+    }
+
+    /// Takes the latest authentication problem, for a warning.
+    pub fn take_problem(&mut self) -> Option<Problem> {
+        let problem = self.problem.take();
+        problem.or_else(|| self.codec.take_sasl_problem().map(Problem::Sasl))
+    }
+
+    /// Returns the bytes to write to the socket. Report the number written with
+    /// [`wrote`](Self::wrote).
+    pub fn output(&mut self) -> &[u8] {
+        let Some(tls) = &mut self.tls else {
+            return self.codec.output();
+        };
+        if self.codec.ending() == Some(Ending::Reset) {
+            self.records.clear();
+        } else if self.records.is_empty() {
+            if !self.has_failed {
+                let taken = tls.writer().write(self.codec.output()).unwrap_or(0);
+                self.codec.wrote(taken);
+                if self.codec.ending().is_some() && self.codec.output().is_empty() {
+                    tls.send_close_notify();
+                }
+            }
+            while tls.wants_write() && tls.write_tls(&mut self.records).is_ok() {}
+        }
+        &self.records
+    }
+
+    /// Consumes the first `bytes` bytes of [`output`](Self::output).
+    pub fn wrote(&mut self, bytes: usize) {
+        match self.tls {
+            Some(_) => drop(self.records.drain(..bytes)),
+            None => self.codec.wrote(bytes),
+        }
+    }
+}

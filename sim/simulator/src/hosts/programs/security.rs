@@ -1,0 +1,14 @@
+//! Loads the accounts and certificates with which the servers receive a program.
+
+use crate::environment::external::WALL_CLOCK_START_US;
+use crate::environment::setup_error::SetupError;
+use crate::plan::HostOptions;
+use std::time::Duration;
+use zabsim_security::Security;
+
+/// Loads the program's security settings. Relative paths start where zabsim runs.
+pub(crate) fn load_security(options: &HostOptions) -> Result<Security, SetupError> {
+    let start = Duration::from_micros(WALL_CLOCK_START_US);
+    Security::load_simulated(&options.security, start)
+        .map_err(|error| SetupError::new(error.problem, error.hint))
+}
