@@ -62,6 +62,7 @@ impl Security {
     /// # Errors
     /// Fails if a file is unusable, or if a requirement lacks its file.
     pub fn load(settings: &Settings) -> Result<Security, Error> {
+        #[allow(deprecated, reason = "tests need no post-quantum key exchange")]
         let provider = rustls::crypto::ring::default_provider();
         Security::load_with(settings, provider, Arc::new(DefaultTimeProvider))
     }
