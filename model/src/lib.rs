@@ -57,5 +57,6 @@ pub use committed_log::{CommittedLog, CommittedTxn, TxnKind};
 #[doc(hidden)]
 pub use committed_log::CommittedLog as Witness;
 pub use reference::{
-    Life, Model, Rights, Service, Settings, Stamp, Trigger, WatchList, WatchesToSet,
+    InitialNode, InitialTree, InvalidTree, Life, Model, Rights, Service, Settings, Stamp, Trigger,
+    WatchList, WatchesToSet,
 };

@@ -22,7 +22,7 @@ use zabsim_types::run::RunReport;
 pub type Reader = (&'static str, fn(&[u8]) -> bool);
 
 /// All parsers. Each returns whether it accepted the input.
-pub const ALL: [Reader; 11] = [
+pub const ALL: [Reader; 14] = [
     ("scenario", scenario),
     ("saved_run", saved_run),
     ("znodes", znodes),
@@ -34,7 +34,36 @@ pub const ALL: [Reader; 11] = [
     ("replies", replies),
     ("assertions", assertions),
     ("program_history", program_history),
+    ("snapshot", snapshot),
+    ("txn_log", txn_log),
+    ("zoo_cfg", zoo_cfg),
 ];
+
+/// Recovers and inspects a data directory that consists of one file.
+fn data_file(name: &str, bytes: &[u8]) -> bool {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join(name), bytes).expect("a writable directory");
+    let directory = zabsim_datadir::Directory::open(dir.path()).expect("the name is valid");
+    let is_recovered = zabsim_datadir::recover(&directory).is_ok();
+    let report = zabsim_datadir::inspect::inspect(&[directory.clone(), directory], None);
+    report.is_ok() && is_recovered
+}
+
+/// Parses a plain or compressed ZooKeeper snapshot.
+pub fn snapshot(bytes: &[u8]) -> bool {
+    data_file("snapshot.0", bytes)
+}
+
+/// Parses and replays a ZooKeeper transaction log.
+pub fn txn_log(bytes: &[u8]) -> bool {
+    data_file("log.1", bytes)
+}
+
+/// Parses a `zoo.cfg`.
+pub fn zoo_cfg(bytes: &[u8]) -> bool {
+    let text = std::str::from_utf8(bytes);
+    text.is_ok_and(|text| zabsim_format::format::parse_zoo_cfg(text).is_ok())
+}
 
 /// Parses a scenario file.
 pub fn scenario(bytes: &[u8]) -> bool {

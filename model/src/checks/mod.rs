@@ -33,7 +33,7 @@ pub use pieces::Pieces;
 pub use recipes::one_holder::excused_overlaps;
 
 use crate::committed_log::{CommittedLog, TxnKind};
-use crate::reference::{Model, Settings};
+use crate::reference::{InitialTree, Model, Settings};
 use replay::Replay;
 use replay::history::{At, History};
 use serde::{Deserialize, Serialize};
@@ -217,7 +217,18 @@ pub fn diagnose_all(
     witness: Option<&CommittedLog>,
     options: &Options,
 ) -> Vec<Diagnosed> {
-    let evidence = match Evidence::new(history, witness, options) {
+    diagnose_from(None, history, witness, options)
+}
+
+/// Like [`diagnose_all`], for servers that started from `tree`. `None` is an empty database.
+pub fn diagnose_from(
+    tree: Option<&InitialTree>,
+    history: &[HistoryEvent],
+    witness: Option<&CommittedLog>,
+    options: &Options,
+) -> Vec<Diagnosed> {
+    let tree = tree.map(|tree| Model::with_tree(options.settings.clone(), tree));
+    let evidence = match Evidence::from_tree(history, witness, options, tree, Time::ZERO) {
         Ok(evidence) => evidence,
         Err(finding) => return vec![service::well_formed::CHECK.diagnose(*finding)],
     };
@@ -302,9 +313,14 @@ struct Evidence<'a> {
     /// Violations before this time are ignored. After such a violation, the checks resume from the
     /// state that the clients observed and the log contains.
     since: Time,
+    /// The last transaction of the initial tree, or zero if the servers started empty.
+    initial_zxid: Zxid,
+    /// The sessions of the initial tree that are open when the history starts.
+    initial_sessions: Vec<SessionId>,
 }
 
 impl<'a> Evidence<'a> {
+    #[cfg(test)]
     fn new(
         events: &'a [HistoryEvent],
         witness: Option<&'a CommittedLog>,
@@ -313,7 +329,8 @@ impl<'a> Evidence<'a> {
         Evidence::from_tree(events, witness, options, None, Time::ZERO)
     }
 
-    /// Like `new`, but starts from `tree`, if given, and ignores violations before `since`.
+    /// Indexes the history and replays its log from `tree`, or from an empty database for `None`.
+    /// Violations before `since` are ignored.
     fn from_tree(
         events: &'a [HistoryEvent],
         witness: Option<&'a CommittedLog>,
@@ -356,6 +373,8 @@ impl<'a> Evidence<'a> {
             Some(made) => made.contains(&session),
             None => !options.settings.local_sessions,
         });
+        let initial_zxid = tree.as_ref().map_or(Zxid::ZERO, Model::initial_zxid);
+        let initial_sessions = tree.as_ref().map_or(Vec::new(), Model::initial_sessions);
         let replay = witness.map(|witness| {
             let tree = tree.unwrap_or_else(|| Replay::tree_with(&options.settings, &[]));
             Replay::new(&history, witness, tree, since)
@@ -365,6 +384,8 @@ impl<'a> Evidence<'a> {
             replay,
             options,
             since,
+            initial_zxid,
+            initial_sessions,
         })
     }
 }

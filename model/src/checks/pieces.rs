@@ -12,7 +12,8 @@
 use super::service::well_formed;
 use super::{ALL, Evidence, Options, Report};
 use crate::committed_log::CommittedLog;
-use crate::reference::Model;
+use crate::reference::{InitialTree, Model};
+use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_types::{HistoryEvent, Time};
 
@@ -23,11 +24,21 @@ pub struct Pieces {
     finished_txns: usize,
     /// The model after the last finished piece, or `None` if no piece has finished.
     tree: Option<Model>,
+    /// The tree before the first piece, or `None` for an empty database.
+    initial: Option<Arc<InitialTree>>,
     /// How much of the current piece each check had examined at the previous call.
     examined: Lookup<&'static str, u64>,
 }
 
 impl Pieces {
+    /// Prepares to check a history that starts from `initial`. `None` is an empty database.
+    pub fn starting_from(initial: Option<Arc<InitialTree>>) -> Pieces {
+        Pieces {
+            initial,
+            ..Pieces::default()
+        }
+    }
+
     /// Runs every check on the events after the last finished piece. Violations before `since` are
     /// ignored, and `examined` counts only what is new since the previous call. Set `ends` if a
     /// piece may end here.
@@ -60,7 +71,10 @@ impl Pieces {
         let events = &history[self.finished_events..];
         let txns = log.txns[self.finished_txns..].to_vec();
         let witness = CommittedLog { txns };
-        let tree = self.tree.clone();
+        let tree = self.tree.clone().or_else(|| {
+            let initial = self.initial.as_ref()?;
+            Some(Model::with_tree(options.settings.clone(), initial))
+        });
         let evidence = match Evidence::from_tree(events, Some(&witness), options, tree, since) {
             Ok(evidence) => evidence,
             Err(finding) => return (vec![well_formed::CHECK.diagnose(*finding)], false),

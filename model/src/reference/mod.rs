@@ -11,6 +11,7 @@ mod acl;
 mod change;
 mod config;
 mod digest;
+mod initial_tree;
 mod model;
 mod quota;
 mod rewind;
@@ -24,6 +25,7 @@ mod watches;
 
 pub(crate) use acl::grants;
 pub use acl::{Rights, digest};
+pub use initial_tree::{InitialNode, InitialTree, InvalidTree};
 pub(crate) use model::Mark;
 pub use model::{Model, Stamp, Trigger, WatchList};
 pub use rewind::rewind_acl;

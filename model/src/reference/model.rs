@@ -63,6 +63,10 @@ pub struct Model {
     /// The previous usage counts of each quota that the current transaction has changed.
     pub(super) counts_before: Lookup<ZPath, Data>,
     pub(super) last_zxid: Zxid,
+    /// The last transaction of the initial tree, or zero if the model started empty.
+    pub(super) initial_zxid: Zxid,
+    /// The sessions that were open in the initial tree.
+    pub(super) initial_sessions: Vec<SessionId>,
     /// The watch triggers of the last transaction.
     pub(super) triggers: Vec<Trigger>,
     /// Whether any ACL was replaced or any session's end deleted a node. Until then,
@@ -167,6 +171,8 @@ impl Model {
             limited: BTreeSet::new(),
             counts_before: Lookup::new(),
             last_zxid: Zxid::ZERO,
+            initial_zxid: Zxid::ZERO,
+            initial_sessions: Vec::new(),
             triggers: Vec::new(),
             has_former_states: false,
             undo: Vec::new(),

@@ -64,6 +64,12 @@ fn split_quota_path(path: &str) -> Option<(&str, &str)> {
     (!subject.is_empty()).then_some((subject, name))
 }
 
+/// For a limits node, the path that it limits. `None` for any other node.
+pub(super) fn limited_path(path: &str) -> Option<&str> {
+    let (subject, name) = split_quota_path(path)?;
+    (name == LIMITS).then_some(subject)
+}
+
 impl Model {
     /// The nearest path at or above `path` that has limits, if any.
     fn quota_root(&self, path: &str) -> Option<ZPath> {

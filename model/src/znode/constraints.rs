@@ -1,12 +1,14 @@
 //! Derives constraints on the transaction log before the search: the zxids in replies, the changes
 //! observed at each zxid, their times, and the range of zxids for each update with unknown outcome.
 
+mod initial;
 pub(super) mod local_sessions;
 mod pinned;
 
 use crate::checks::replay::history::{Call, History, Outcome};
 use crate::checks::stat_of;
 use crate::reference::Settings;
+pub(super) use initial::Reach;
 use local_sessions::SessionLifetime;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
@@ -73,6 +75,10 @@ pub(super) struct Constraints {
     pub unanswered: Vec<UnansweredUpdate>,
     /// The sessions, ordered by the deadline for their creation.
     pub lifetimes: Vec<SessionLifetime>,
+    /// The number of sessions at the start of `lifetimes` that come from the initial tree.
+    pub initial_sessions: usize,
+    /// The part of the initial tree that the history can observe.
+    pub reach: Reach,
     /// One entry for each observation of a zxid, in zxid order. The first number after the zxid is
     /// the history position of the latest invocation among the updates up to that zxid. The second
     /// is the position at which a client first observed that zxid or a later zxid.
@@ -98,6 +104,8 @@ impl Constraints {
             times: Lookup::new(),
             unanswered: Vec::new(),
             lifetimes: Vec::new(),
+            initial_sessions: 0,
+            reach: Reach::of(history),
             without_session: Vec::new(),
             spans: Vec::new(),
         };
@@ -114,9 +122,11 @@ impl Constraints {
         constraints.notified.retain(|change| is_known(change.zxid));
         constraints.notified.compact_sort();
         constraints.notified.dedup();
+        let initial_zxid = history.initial_zxid();
+        let is_initial = |zxid| history.initial.is_some() && zxid <= initial_zxid;
         constraints
             .gap_changes
-            .retain(|change| !is_known(change.zxid));
+            .retain(|change| !is_known(change.zxid) && !is_initial(change.zxid));
         constraints.gap_changes.compact_sort();
         constraints.gap_changes.dedup();
         constraints.fill_spans(history);
@@ -124,6 +134,7 @@ impl Constraints {
             constraints.note_ephemerals(call.op(), call.session);
         }
         constraints.collect_lifetimes(history, settings);
+        initial::add_sessions(&mut constraints, history);
         constraints.collect_unanswered(history);
         pinned::pin(&mut constraints, history);
         constraints.link_unanswered(history);

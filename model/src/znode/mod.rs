@@ -51,8 +51,8 @@ pub use conflict::{Conflict, Operation};
 use verdict::{Case, WRITE_ORDER};
 
 pub use fill::{Filled, SearchResult};
-pub use read::native_format::{Recorded, Writer, write};
-pub use read::{CLOCK_SLACK_MS, Format, Recording, begins, read};
+pub use read::native_format::{Recorded, Writer, write, write_from};
+pub use read::{CLOCK_SLACK_MS, Format, Recording, begins, read, read_initial_tree};
 // The name under which this type was first released.
 #[doc(hidden)]
 pub use fill::SearchResult as Fill;
@@ -251,6 +251,7 @@ pub fn judge_telling(
     let super_digest = options.settings.super_digest.as_deref();
     let mut history = History::new(events, &options.identities, super_digest)
         .map_err(|(_, what)| Fault::new(0, what.message))?;
+    history.initial = recording.initial_tree();
     if options.settings.local_sessions {
         constraints::local_sessions::mark_closes(&mut history);
     }

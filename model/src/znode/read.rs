@@ -20,18 +20,20 @@ pub(super) mod native_format;
 mod operations;
 mod recorded_format;
 mod reorder;
+mod tree_lines;
 
 use crate::committed_log::CommittedLog;
 use crate::intake::json_lines::is_around;
 use crate::intake::source::Source;
 use crate::intake::{Fault, json, said_of_json};
-use crate::reference::Settings;
+use crate::reference::{InitialTree, Settings};
 use fields::Fields;
 use native_format::{END, End, Metadata, SETTINGS, TXN};
 use reorder::restore_receive_order;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
+use tree_lines::{PartialTree, TREE};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId};
 
@@ -80,6 +82,29 @@ pub struct Recording {
     pub(super) line_of_event: Vec<u64>,
     /// The metadata about the end of a simulated run.
     pub(super) end: End,
+    initial_tree: Option<InitialTree>,
+}
+
+impl Recording {
+    /// The nodes and sessions that existed before the history, or `None` if the servers were empty.
+    pub fn initial_tree(&self) -> Option<&InitialTree> {
+        self.initial_tree.as_ref()
+    }
+}
+
+/// Reads only the initial tree of a history. Returns `None` if the servers were empty.
+pub fn read_initial_tree(input: impl Read) -> Result<Option<InitialTree>, Fault> {
+    let (mut source, mut reader) = (Source::of_json_lines(input)?, Reader::default());
+    // The tree starts on the second line, after the settings.
+    while reader.lines < 2 || reader.partial_tree.is_some() {
+        source.skip_while(|byte| byte.is_ascii_whitespace())?;
+        reader.line = source.line();
+        let Some(text) = source.take_line()? else {
+            return reader.fault("the file is truncated");
+        };
+        reader.parse_line(&text)?;
+    }
+    Ok(reader.initial_tree)
 }
 
 /// Whether `line` can start a ZooKeeper history, judging by its timestamp field.
@@ -165,6 +190,9 @@ struct Reader {
     clock: Option<(u64, u64)>,
     /// Whether the end marker has been read.
     ended: bool,
+    /// The initial tree while its nodes are being read.
+    partial_tree: Option<PartialTree>,
+    initial_tree: Option<InitialTree>,
 }
 
 impl Reader {
@@ -174,6 +202,10 @@ impl Reader {
 
     fn parse_line(&mut self, text: &str) -> Result<(), Fault> {
         self.lines += 1;
+        if let Some(mut tree) = self.partial_tree.take() {
+            let done = tree.add(text).and_then(|()| self.continue_tree(tree));
+            return done.map_err(|what| Fault::new(self.line, what));
+        }
         // Fast path: nearly every line of a zabsim history is an event.
         let expects_native_event =
             self.format == Some(Format::Own) && !self.metadata.is_after_events() && !self.ended;
@@ -233,6 +265,15 @@ impl Reader {
         }
     }
 
+    /// Finishes `tree` if it is complete, and otherwise expects another node line.
+    fn continue_tree(&mut self, tree: PartialTree) -> Result<(), String> {
+        match tree.is_complete() {
+            true => self.initial_tree = Some(tree.finish()?),
+            false => self.partial_tree = Some(tree),
+        }
+        Ok(())
+    }
+
     /// Advances the clock to the timestamp `at`, and returns the time since the first line. Both
     /// have `per_ms` units per millisecond. Fails if the clock goes back by more than
     /// `tolerance_ms`.
@@ -263,6 +304,13 @@ impl Reader {
         let _ = fields.u64("time_us")?;
         let done = match fields.get("type").and_then(Value::as_str) {
             Some(SETTINGS) => self.metadata.read_settings(text, self.lines == 1),
+            Some(TREE) if self.lines == 2 && self.events.is_empty() => {
+                PartialTree::begin(text).and_then(|tree| self.continue_tree(tree))
+            }
+            Some(TREE) => Err(
+                "misplaced `tree` line\nhint: put the initial tree directly after the settings"
+                    .to_owned(),
+            ),
             Some(TXN) => self.metadata.read_txn(text),
             Some(END) => {
                 self.ended = true;
@@ -409,6 +457,7 @@ impl Reader {
             events,
             line_of_event,
             end: self.metadata.end,
+            initial_tree: self.initial_tree,
             notes: self.notes,
             lines: self.lines,
             server: self.server.or(server),

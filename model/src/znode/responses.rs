@@ -33,10 +33,14 @@ impl ConflictContext<'_, '_> {
     ///
     /// A history does not record which session was requested. It shows that a client's session
     /// changed, or that the resumed session was never opened. The latter is a violation because a
-    /// history starts with an empty database and includes all clients.
+    /// history includes all clients, and its initial tree lists the earlier sessions.
     pub fn wrong_session(self) -> Option<DiagnosedConflict> {
         let history = self.history;
-        let mut opened: LookupSet<SessionId> = LookupSet::new();
+        let initial = history
+            .initial
+            .iter()
+            .flat_map(|tree| tree.sessions().keys());
+        let mut opened: LookupSet<SessionId> = initial.copied().collect();
         // Each client's session, and the event at which it last connected.
         let mut current: Lookup<ProcessId, (SessionId, u32)> = Lookup::new();
         for (at, event) in (0u32..).zip(history.events) {

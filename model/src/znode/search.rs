@@ -216,14 +216,14 @@ impl<'h, 'a> Search<'h, 'a> {
         self.ended.clear();
         self.choices.clear();
         State {
-            at: Zxid::ZERO,
+            at: self.history.initial_zxid(),
             update: 0,
             read: 0,
             // In a subtree, all sessions exist from the start.
             sessions_created: if self.constraints.is_subtree {
                 self.constraints.lifetimes.len()
             } else {
-                0
+                self.constraints.initial_sessions
             },
             sweepable: Zxid::ZERO,
             unobserved_tail: 0,
@@ -704,7 +704,10 @@ impl<'h, 'a> Search<'h, 'a> {
 
 /// The model before the first transaction, including the sessions that have no creation in the log.
 fn initial_model(history: &History<'_>, constraints: &Constraints, settings: &Settings) -> Model {
-    let mut model = Model::with(settings.clone());
+    let mut model = match history.initial {
+        Some(tree) => Model::with_tree(settings.clone(), tree),
+        None => Model::with(settings.clone()),
+    };
     if constraints.is_subtree {
         for session in sessions(history, constraints) {
             model.create_session(Stamp {

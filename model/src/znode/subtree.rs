@@ -88,8 +88,9 @@ impl WholeHistory<'_, '_> {
         limit: u64,
         check: Option<(&str, &Options)>,
     ) -> (SubtreeResult, u64) {
-        // With quotas, writes depend on nodes outside the subtree.
-        let part = match self.settings.enforce_quota {
+        // With quotas, writes depend on nodes outside the subtree. The projection also assumes that
+        // the history creates all nodes.
+        let part = match self.settings.enforce_quota || self.history.initial.is_some() {
             true => None,
             false => Subtree::of(self.history, root),
         };

@@ -3,7 +3,7 @@
 use super::conflict::{ConflictContext, DiagnosedConflict};
 use super::fill::{self, Filled, OtherLogs, Proof, SearchOptions, SearchResult};
 use super::{Judged, Understood, search};
-use crate::checks::{Diagnosed, Options, Report, diagnose_all};
+use crate::checks::{Diagnosed, Options, Report, diagnose_from};
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use std::cell::OnceCell;
 use zabsim_types::cause::Cause;
@@ -53,7 +53,7 @@ impl Case<'_, '_> {
             };
         let has_response_conflict = || {
             let found = || {
-                let reports = diagnose_all(events, None, options);
+                let reports = diagnose_from(context.history.initial, events, None, options);
                 first_report(&reports).and_then(|report| context.describe_report(report))
             };
             response_conflict.get_or_init(found).is_some()
@@ -84,7 +84,8 @@ impl Case<'_, '_> {
             } else {
                 let accepts = |txns: &[CommittedTxn]| {
                     let txns = txns.to_vec();
-                    let reports = diagnose_all(events, Some(&CommittedLog { txns }), options);
+                    let (initial, log) = (context.history.initial, CommittedLog { txns });
+                    let reports = diagnose_from(initial, events, Some(&log), options);
                     first_report(&reports).is_none()
                 };
                 match fill::search_other_logs(context.history, search_options, &accepts) {
@@ -116,7 +117,8 @@ impl Case<'_, '_> {
             cause: None,
         }];
         let events = &self.context.recording.events;
-        reports.extend(diagnose_all(events, Some(&filled.witness), self.options));
+        let (initial, log) = (self.context.history.initial, Some(&filled.witness));
+        reports.extend(diagnose_from(initial, events, log, self.options));
         reports
     }
 

@@ -51,7 +51,13 @@ pub fn find_named(name: &OsStr) -> Result<Scenario, FormatError> {
 /// Returns the display name and the text of a scenario file.
 fn read_file(path: &Path) -> Result<(String, String), FormatError> {
     let file = path.to_string_lossy().into_owned();
-    match read_bounded(path, BYTES_MAX, "scenario") {
+    let text = match zabsim_datadir::is_server_data(path) {
+        true => Err("this is a ZooKeeper server's data, not a scenario\n\
+             hint: examine it with `zabsim inspect`, or name it in a scenario's `tree` key"
+            .to_owned()),
+        false => read_bounded(path, BYTES_MAX, "scenario"),
+    };
+    match text {
         Ok(text) => Ok((file, text)),
         Err(message) => Err(FormatError {
             file,

@@ -7,8 +7,14 @@
 //! A single thread alternates between passing input and timers to the sessions and polling the
 //! programs that they woke.
 
+mod chroot;
 mod driver;
+mod existing_tree;
 mod link;
+mod session;
+
+pub use chroot::{Chroot, chroot_if_used};
+pub use existing_tree::read_tree;
 
 use driver::Driver;
 use link::Link;
@@ -55,6 +61,8 @@ struct Shared<'a> {
     registry: Registry,
     began: Instant,
     next_token: usize,
+    /// The node that the clients see as the root, or `None` for the servers' own root.
+    root: Option<zabsim_types::ZPath>,
     history: Option<History>,
     /// The first error from writing the history, if any.
     write_error: Option<io::Error>,
@@ -69,7 +77,9 @@ impl Shared<'_> {
     fn connect(&mut self, server: ServerId) -> Link {
         self.next_token += 1;
         let address = self.servers[usize::from(server.0) - 1];
-        Link::open(&self.registry, Token(self.next_token), server, address)
+        let mut link = Link::open(&self.registry, Token(self.next_token), server, address);
+        link.root.clone_from(&self.root);
+        link
     }
 
     fn record(&mut self, process: ProcessId, session: SessionId, kind: HistoryKind) {
@@ -115,6 +125,7 @@ fn begin<'a>(setup: &Setup<'a>, history: Option<History>) -> Result<(Poller, Sha
         registry,
         began: clock::now(),
         next_token: 0,
+        root: None,
         history,
         write_error: None,
         load: Statistics::default(),
@@ -130,7 +141,23 @@ pub fn run(
     history: Option<History>,
     is_over: &dyn Fn() -> bool,
 ) -> Result<Statistics, String> {
+    run_in(None, setup, programs, history, is_over)
+}
+
+/// Like [`run`], but confines the programs to `chroot`, if given.
+pub fn run_in(
+    chroot: Option<&Chroot>,
+    setup: &Setup<'_>,
+    programs: Vec<Program>,
+    mut history: Option<History>,
+    is_over: &dyn Fn() -> bool,
+) -> Result<Statistics, String> {
+    if let (Some(chroot), Some(history)) = (chroot, &mut history) {
+        let written = history.initial_tree(&chroot.tree);
+        written.map_err(|error| format!("cannot write the history: {error}"))?;
+    }
     let (mut poller, mut shared) = begin(setup, history)?;
+    shared.root = chroot.map(|chroot| chroot.path.clone());
     let began = shared.began.elapsed();
     let stopping = Stopping::default();
     let mut drivers: Vec<Driver> = Vec::new();

@@ -14,6 +14,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// A socket and the protocol state of its connection.
 pub(super) struct Link {
     pub(super) token: Token,
+    /// The node that the client sees as the root, or `None` for the server's own root.
+    pub(super) root: Option<zabsim_types::ZPath>,
     /// `None` once the connection has failed or closed.
     socket: Option<TcpStream>,
     wire: ClientConnection,
@@ -46,6 +48,7 @@ impl Link {
         });
         Link {
             token,
+            root: None,
             socket: socket.ok(),
             wire: ClientConnection::new(server),
             is_up: false,
@@ -60,7 +63,11 @@ impl Link {
     }
 
     pub(super) fn send(&mut self, frame: &ClientFrame) {
-        let encoded = self.wire.send(frame);
+        let mut frame = std::borrow::Cow::Borrowed(frame);
+        if let Some(root) = &self.root {
+            crate::chroot::enter(root, frame.to_mut());
+        }
+        let encoded = self.wire.send(&frame);
         encoded.expect("workloads issue only standard ZooKeeper requests");
         self.unsent.extend(self.wire.take_output());
         self.write();
@@ -96,7 +103,12 @@ impl Link {
         let mut buffer = [0; 16 * 1024];
         loop {
             match self.wire.poll_frame() {
-                Ok(Some(frame)) => return Some(LinkEvent::Frame(frame)),
+                Ok(Some(mut frame)) => {
+                    if let Some(root) = &self.root {
+                        crate::chroot::leave(root, &mut frame);
+                    }
+                    return Some(LinkEvent::Frame(frame));
+                }
                 Ok(None) if !self.is_ready => {
                     self.write();
                     return None;

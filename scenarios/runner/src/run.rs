@@ -67,9 +67,13 @@ impl Finished {
     /// Saves the run to `dir`, including its trace if one was kept.
     pub fn save(&self, dir: &Path) -> Result<(), SaveError> {
         let trace = self.trace.as_ref().map(|trace| trace.to_string());
+        let loaded = self.drawn.load_tree().ok().flatten();
+        let tree = loaded.as_ref().map(|loaded| &**loaded.start.tree());
         let saved = Saved {
             report: &self.report,
-            history: &|out| znode::write(out, &self.options, &self.history, self.log.as_ref()),
+            history: &|out| {
+                znode::write_from(tree, out, &self.options, &self.history, self.log.as_ref())
+            },
             scenario: &self.drawn.to_toml(),
             trace: trace.as_deref(),
             left: &self.left,
@@ -134,6 +138,9 @@ pub struct How<'a> {
 }
 
 /// Like [`run_scenario`], with options.
+///
+/// # Panics
+/// Panics if [`Scenario::load_tree`] fails.
 pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>) -> Finished {
     let How {
         keep_trace,
@@ -146,6 +153,8 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>)
         Some(corpus) => corpus.draw(scenario, seed),
         None => scenario.draw(seed),
     };
+    let loaded = (scenario.load_tree()).unwrap_or_else(|reason| panic!("{reason}"));
+    generated.take_tree_source();
     generated.plan = workload::allowed(&generated.workloads, generated.plan);
     let (mut clients, script) = workload::scripted_programs(
         &generated.workloads,
@@ -164,7 +173,7 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>)
         runtime: Runtime::Bare,
     };
     let plan = &generated.plan;
-    let mut outcome = match outside {
+    let simulate = || match outside {
         None | Some(Outside::Programs) if generated.programs.is_empty() => {
             zabsim_simulator::run(plan, seed, clients, options)
         }
@@ -179,7 +188,14 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>)
             zabsim_simulator::run_live(plan, seed, clients, options, settings, drive)
         }
     };
+    let mut outcome = match &loaded {
+        Some(loaded) => loaded.start.during(simulate),
+        None => simulate(),
+    };
     expectations::evaluate(scenario, &generated, &script, &mut outcome);
+    if let Some(path) = scenario.tree_source() {
+        generated.set_tree_source(path);
+    }
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();
@@ -206,7 +222,8 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>)
     {
         let (history, log) = (&outcome.history, outcome.log.as_ref());
         contradiction::add_evidence(recording, &|out| {
-            znode::write(out, &outcome.options, history, log)
+            let tree = loaded.as_ref().map(|loaded| &**loaded.start.tree());
+            znode::write_from(tree, out, &outcome.options, history, log)
         });
     }
     let mut left = script.left.take();

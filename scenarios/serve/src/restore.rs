@@ -1,12 +1,14 @@
 //! Brings the servers' tree to the state that `--tree` describes, at startup and on `reset`.
 //!
 //! Only nodes that differ are changed. Afterward every node has its initial data, ACL, versions and
-//! sequence counter. Zxids and timestamps are not restored.
+//! sequence counter. Zxids and timestamps are not restored. A tree from a data directory gets
+//! back only its data and ACLs, without its ephemeral nodes.
 
 use super::admin::Admin;
 use super::tree::{Nodes, SYSTEM};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::reference::{frame_len, rewind_acl};
+use zabsim_model::{InitialTree, Life};
 use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_types::{Acl, CONFIG_NODE, CreateMode, Op, Perms, ServerId, ZPath, parent_of};
 
@@ -50,6 +52,9 @@ pub(crate) fn load(live: &mut Live<'_>, nodes: &Nodes) -> Result<(), String> {
 
 /// The requests that turn the tree of `server` into `wanted`, in order.
 pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec<Op> {
+    if let Some(tree) = live.initial_tree() {
+        return requests_for_tree(live, server, tree);
+    }
     let version = -1;
     let (mut deleted, mut kept) = (BTreeSet::<ZPath>::new(), BTreeMap::new());
     for node in live.nodes(server) {
@@ -126,6 +131,51 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
     let batch_bytes = BATCH_BYTES.min(live.ensemble().rules.frame_bytes_max);
     ops.extend(group_into_multis(creates, batch_bytes));
     ops.extend(acls);
+    ops
+}
+
+/// The requests that give `server` the data and ACLs of `tree`, in order.
+fn requests_for_tree(live: &Live<'_>, server: ServerId, tree: &InitialTree) -> Vec<Op> {
+    let (version, mut kept) = (-1, BTreeSet::new());
+    let (mut ops, mut updates) = (Vec::new(), Vec::new());
+    for node in live.nodes(server) {
+        let path = node.path;
+        match tree.node(&path) {
+            Some(wanted) if wanted.owner.0 == 0 => {
+                // The servers maintain the usage counts of quotas.
+                let is_usage = path.starts_with(QUOTAS) && path.ends_with("/zookeeper_stats");
+                if node.data != wanted.data && !is_usage {
+                    let (path, data) = (path.clone(), wanted.data.clone());
+                    updates.push(Op::SetData {
+                        path,
+                        data,
+                        version,
+                    });
+                }
+                if node.acl != wanted.acl {
+                    let (path, acl) = (path.clone(), wanted.acl.clone());
+                    updates.push(Op::SetAcl { path, acl, version });
+                }
+                kept.insert(path);
+            }
+            _ if SYSTEM.contains(&&*path) => {}
+            _ => ops.push(Op::Delete { path, version }),
+        }
+    }
+    ops.reverse();
+    let missing = (tree.nodes().iter()).filter(|it| it.owner.0 == 0 && !kept.contains(&it.path));
+    ops.extend(missing.map(|node| Op::Create {
+        path: node.path.clone(),
+        data: node.data.clone(),
+        mode: match node.life {
+            Life::Container => CreateMode::Container,
+            Life::Ttl(ttl_ms) => CreateMode::PersistentWithTtl { ttl_ms },
+            Life::Unbound => CreateMode::Persistent,
+        },
+        with_stat: false,
+        acl: node.acl.clone(),
+    }));
+    ops.extend(updates);
     ops
 }
 

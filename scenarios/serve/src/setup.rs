@@ -101,6 +101,9 @@ fn apply_defaults(table: &mut Table, original: &Scenario, overrides: Overrides) 
             }
             text => Value::String(text.to_string()),
         };
+        if *key == "read_only_mode" && table.contains_key("zoo_cfg") {
+            continue;
+        }
         let table = match section {
             None => &mut *table,
             Some(section) => {

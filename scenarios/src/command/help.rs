@@ -14,7 +14,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
     (
         "Test external clients and live ensembles",
-        &["serve", "control", "load", "record", "check"],
+        &["serve", "control", "load", "record", "check", "inspect"],
     ),
     ("Test a server implementation", &["compare", "conform"]),
     ("Maintainer tools", &["adopt", "bugs"]),

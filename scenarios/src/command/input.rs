@@ -23,6 +23,7 @@ const STEP_BYTES: usize = 64 << 10;
 impl Input {
     /// Opens `file` and buffers at least its first line, or the first MiB of gzipped input.
     pub fn open(file: &Path) -> Result<Input, String> {
+        super::inspect::reject_server_data(file)?;
         let fault = |what: String| format!("{}: {what}", display_name(file));
         let unreadable = |error: io::Error| {
             fault(format!(

@@ -12,8 +12,8 @@ use zabsim_workloads as workload;
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Only the scenario's clients and workloads are used, so inject any faults yourself. The servers
-must be empty, because `zabsim check` assumes that the history starts from an empty tree.
+Only the scenario's clients and workloads are used, so inject any faults yourself. If the
+servers already have nodes, the clients work below a new node /zabsim-load-N, which remains.
 
 Exit codes:
   0  every client finished
@@ -51,6 +51,7 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     let seed = parse_seed(&arguments.seed)?;
     let duration = options::duration("--for", &arguments.duration)?;
     let mut generated = scenario.draw(seed);
+    generated.take_tree_source();
     generated.plan = workload::allowed(&generated.workloads, generated.plan);
     let (programs, held) = programs_of(&generated, &generated.plan);
     if generated.workloads.is_empty() {
@@ -69,10 +70,22 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     };
     let out = arguments.out.as_deref();
     out.map_or(Ok(()), |out| servers::may_write(out, arguments.force))?;
-    load::check_servers(&setup, &|| stop.is_set())?;
+    // A reconfiguration affects the whole ensemble, so it needs servers that hold no data.
+    let chroot = match generated.plan.ensemble.rules.first_configuration {
+        Some(_) => load::check_servers(&setup, &|| stop.is_set()).map(|()| None)?,
+        None => load::chroot_if_used(&servers, &|| stop.is_set())?,
+    };
+    if let Some(chroot) = &chroot {
+        let path = &chroot.path;
+        output.note(&format!(
+            "the servers are in use, so the clients work below {path}"
+        ));
+    }
     let history = out.map(|out| servers::begin_history(out, arguments.force, &servers));
     let history = history.transpose()?;
-    let done = load::run(&setup, programs, history, &|| stop.is_set());
+    let done = load::run_in(chroot.as_ref(), &setup, programs, history, &|| {
+        stop.is_set()
+    });
     drop(held);
     let done = done?;
     output.print(&format_statistics(&done));

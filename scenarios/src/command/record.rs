@@ -8,7 +8,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::time::Duration;
 use zabsim_campaign::stop::Stop;
-use zabsim_conformance::first_node;
+use zabsim_datadir::{Directory, recover};
+use zabsim_model::InitialTree;
 use zabsim_proxy::faults::Command;
 use zabsim_proxy::history::Recorder;
 use zabsim_proxy::proxy::Proxy;
@@ -25,7 +26,7 @@ const CONTROL_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-The servers must start with an empty tree, and every writer must connect through the proxy,
+The history starts with a copy of the existing nodes. Every writer must connect through the proxy,
 because `zabsim check` searches for a transaction log that explains the history with no other
 writers. TLS connections are forwarded but not recorded.
 
@@ -61,6 +62,10 @@ pub(super) struct Arguments {
     /// Write the history to this file
     #[arg(long, value_name = "FILE", default_value = "recorded.jsonl")]
     out: PathBuf,
+    /// Take the existing nodes from this data directory, if ACLs prevent reading them from the
+    /// servers
+    #[arg(long, value_name = "DIR")]
+    tree: Option<PathBuf>,
     /// Overwrite the --out file if it exists
     #[arg(long)]
     force: bool,
@@ -93,10 +98,12 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     )?;
     let servers = servers::addresses(&arguments.to)?;
     servers::may_write(&arguments.out, arguments.force)?;
-    if let Some(node) = first_node(&servers, &|| stop.is_set())? {
-        return Err(servers::not_fresh(&node));
+    let tree = existing_tree(arguments, &servers, stop, output)?;
+    let mut history = servers::begin_history(&arguments.out, arguments.force, &servers)?;
+    if let Some(tree) = tree {
+        let written = history.initial_tree(&tree);
+        written.map_err(|error| format!("cannot write {}: {error}", arguments.out.display()))?;
     }
-    let history = servers::begin_history(&arguments.out, arguments.force, &servers)?;
     let proxy = Proxy::new(arguments.to.clone(), Recorder::new(history));
     let at = |listener: &TcpListener| listener.local_addr().map_err(|error| error.to_string());
     let addresses: Vec<SocketAddr> = listeners.iter().map(at).collect::<Result<_, _>>()?;
@@ -150,6 +157,22 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
         )),
     };
     Ok(0)
+}
+
+/// Reads the nodes that exist before the recording. Returns `None` for unused servers.
+fn existing_tree(
+    arguments: &Arguments,
+    servers: &[SocketAddr],
+    stop: &Stop,
+    output: &mut Output<'_>,
+) -> Result<Option<InitialTree>, String> {
+    let Some(path) = &arguments.tree else {
+        return zabsim_load::read_tree(servers, &|| stop.is_set());
+    };
+    let recovered = Directory::open(path).and_then(|directory| recover(&directory));
+    let recovered = recovered.map_err(|error| error.to_string())?;
+    recovered.warnings.iter().for_each(|it| output.warning(it));
+    Ok(Some(recovered.tree))
 }
 
 /// Binds one listener for each server.

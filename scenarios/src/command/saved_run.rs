@@ -106,12 +106,18 @@ impl SavedRun {
             TEST_SCENARIO => format!("name = \"test\"\nservers = {}", report.servers.max(1)),
             toml => toml.to_string(),
         };
-        let scenario = Scenario::parse(&format!("{name} (its scenario)"), &toml).map_err(
+        let mut scenario = Scenario::parse(&format!("{name} (its scenario)"), &toml).map_err(
             |error| match report.version == build() {
                 true => error.to_string(),
                 false => format!("{error}\nnote: the run was {}", describe_builds(&report)),
             },
         )?;
+        // Use the run's own copy of the tree, because the original may have changed.
+        let history = file.with_file_name("history.jsonl");
+        if scenario.tree_source().is_some() && history.exists() {
+            scenario.set_tree_source(&history.to_string_lossy());
+        }
+        scenario.load_tree()?;
         let seed = parse_seed(&report.seed).map_err(|reason| format!("{name}: {reason}"))?;
         let inputs = match report.inputs {
             Some(count) => Some(inputs::read(&file.with_file_name(inputs::FILE), count)?),

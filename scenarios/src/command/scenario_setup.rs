@@ -30,6 +30,7 @@ pub(super) fn select_servers(
         // Validate again, because real servers support fewer features than simulated ones.
         zabsim_simulator::validate(&scenario.plan)?;
     }
+    scenario.load_tree()?;
     zabsim_simulator::ProgramSpec::check_all(&scenario.programs)
         .map_err(|error| error.to_string())?;
     let real_server = scenario.plan.ensemble.foreign.as_ref();
@@ -44,7 +45,9 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
         ignored_settings_warning,
     ]
     .map(|remark| remark(scenario));
-    all.into_iter().flatten()
+    let loaded = scenario.load_tree().ok().flatten();
+    let of_tree = loaded.map_or(Vec::new(), |loaded| loaded.warnings.clone());
+    all.into_iter().flatten().chain(of_tree)
 }
 
 /// Warns about settings that have no effect on real servers.

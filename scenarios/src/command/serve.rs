@@ -58,8 +58,9 @@ pub(super) struct Arguments {
     /// listening addresses]
     #[arg(long, value_name = "HOST:PORT,…", value_delimiter = ',')]
     advertise: Vec<String>,
-    /// Create the initial znodes from this TOML file, with one `"/path" = "data"` line each
-    #[arg(long, value_name = "FILE")]
+    /// Create the initial znodes from a real server's data directory or snapshot, or from a TOML
+    /// file with one `"/path" = "data"` line each
+    #[arg(long, value_name = "PATH")]
     tree: Option<PathBuf>,
     /// Use this seed: decimal, 0x… or a 40-digit git commit hash [default: the scenario's seed,
     /// else 1]
@@ -158,10 +159,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     } = setup::read(arguments.scenario.as_deref(), overrides)?;
     inject_bugs(&mut scenario, &arguments.bugs)?;
     let seed = options::seed(arguments.seed.as_deref(), &scenario)?;
-    let frame_bytes_max = scenario.plan.ensemble.rules.frame_bytes_max;
-    let read_tree = |file| tree::read(file, frame_bytes_max);
-    let nodes = arguments.tree.as_deref().map(read_tree).transpose()?;
-    let nodes = nodes.unwrap_or_default();
+    let nodes = read_tree(arguments, &mut scenario, output)?;
     let dir = out_dir(arguments, &scenario.plan.name, seed)?;
     let servers = scenario.plan.ensemble.servers();
     let control = arguments
@@ -179,7 +177,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         session_timeout_ms: Some(SESSION_TIMEOUT_MS),
         clock_start_us: Some(clock::unix_time().as_micros() as u64),
         first_configuration: Some(
-            initial_configuration(arguments, &scenario.plan, &addresses)?.into(),
+            initial_configuration(arguments, &plan_without_tree(&scenario), &addresses)?.into(),
         ),
         // Loading the tree must not count toward the recording limit.
         record_bytes_max: (arguments.record_limit << 20) + tree::record_bytes(&nodes),
@@ -277,6 +275,33 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     };
     print_report(&finished, &dir, arguments.json, output)?;
     Ok(exit_code(&finished))
+}
+
+/// Applies `--tree`, which replaces the scenario's `tree`. Returns the nodes of a TOML file, which
+/// the caller must create.
+fn read_tree(
+    arguments: &Arguments,
+    scenario: &mut Scenario,
+    output: &mut Output<'_>,
+) -> Result<tree::Nodes, String> {
+    if let Some(path) = &arguments.tree {
+        if !path.is_dir() && !zabsim_datadir::is_server_data(path) {
+            scenario.take_tree_source();
+            return tree::read(path, scenario.plan.ensemble.rules.frame_bytes_max);
+        }
+        let invalid = || format!("{}: the path is not valid UTF-8", path.display());
+        scenario.set_tree_source(path.to_str().ok_or_else(invalid)?);
+    }
+    if let Some(loaded) = scenario.load_tree()? {
+        loaded.warnings.iter().for_each(|text| output.warning(text));
+    }
+    Ok(tree::Nodes::new())
+}
+
+fn plan_without_tree(scenario: &Scenario) -> zabsim_simulator::plan::Plan {
+    let mut scenario = scenario.clone();
+    scenario.take_tree_source();
+    scenario.plan
 }
 
 /// Turns a pass into an undecided verdict, because only the part before `end` was checked. The

@@ -337,7 +337,8 @@ fn check_rebuilt_tree(
     }
     let txns = offline.txns.iter().map(|txn| (txn.zxid, txn.payload()));
     let config = ensemble.first_configuration();
-    match zabsim_server::digest_of(ensemble.injected, config, &offline.chunks, txns) {
+    let initial = ensemble.initial_state.as_deref();
+    match zabsim_server::digest_from(initial, ensemble.injected, config, &offline.chunks, txns) {
         Ok((zxid, digest)) => {
             same_zxid_same_digest::on_applied(ensemble, check_log, id, zxid, digest)
         }

@@ -27,6 +27,15 @@ pub(super) struct EphemeralOwners {
 }
 
 impl EphemeralOwners {
+    /// Adds the sessions and ephemerals of an initial tree.
+    pub(super) fn add_initial(&mut self, initial: &zabsim_server::InitialState) {
+        for (session, paths) in initial.sessions() {
+            let owned = paths.iter().map(|path| (path.clone(), session));
+            self.owners.extend(owned);
+            self.sessions.insert(session, paths.into_iter().collect());
+        }
+    }
+
     /// Checks a newly committed transaction. Returns it decoded for reuse, or `None` if it is
     /// malformed.
     pub(super) fn on_commit(&mut self, check_log: &mut CheckLog, txn: &zab::Txn) -> Option<Txn> {

@@ -277,6 +277,18 @@ impl Checks {
         }
     }
 
+    /// Makes the checks expect servers that start from `initial`, which contains `paths`. Call this
+    /// before the first observation.
+    pub fn start_from(
+        &mut self,
+        initial: Arc<zabsim_server::InitialState>,
+        paths: impl Iterator<Item = zabsim_types::ZPath>,
+    ) {
+        self.listings.add_initial(paths);
+        self.ephemeral_owners.add_initial(&initial);
+        self.ensemble.initial_state = Some(initial);
+    }
+
     /// A server's observed progress: its log, commit and apply positions, and its epochs.
     pub fn standing(&self, server: ServerId) -> ServerState {
         let server = self.ensemble.server(server);

@@ -35,6 +35,11 @@ impl Listings {
         }
     }
 
+    /// Adds the nodes of an initial tree.
+    pub(super) fn add_initial(&mut self, paths: impl Iterator<Item = ZPath>) {
+        self.nodes.append(&mut paths.collect());
+    }
+
     /// Applies a newly committed transaction to the expected nodes.
     pub(super) fn on_commit(&mut self, body: &TxnBody) {
         match body {

@@ -193,6 +193,8 @@ pub(super) struct ObservedEnsemble {
     initial_config: Configuration,
     /// The initial content of `/zookeeper/config`, or `None` if reconfiguration is disabled.
     first_configuration: Option<Arc<str>>,
+    /// The servers' state before the first transaction, or `None` for an empty database.
+    pub(super) initial_state: Option<Arc<zabsim_server::InitialState>>,
     pub(super) injected: zab::InjectedBugs,
     /// The number of pending requests above which a server may throttle.
     pub(super) outstanding_max: usize,
@@ -243,6 +245,7 @@ impl ObservedEnsemble {
         }
         ObservedEnsemble {
             first_configuration: facts.first_configuration.clone(),
+            initial_state: None,
             injected: facts.injected,
             outstanding_max: facts.outstanding_max as usize,
             initial_config: Configuration::new(Zxid::ZERO, facts.quorum.clone()),

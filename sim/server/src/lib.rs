@@ -134,7 +134,8 @@ mod tests;
 
 pub use api::*;
 pub use auth::CLIENT_ADDRESS;
-pub use database::recovery::digest_of;
+pub use database::initial_state::InitialState;
+pub use database::recovery::{digest_from, digest_of};
 pub use encoding::codec::DecodeError;
 pub use encoding::request::{describe, signs_of_life};
 pub use encoding::txn::{Owner, SessionStep, Txn, TxnBody, session_step};

@@ -52,6 +52,7 @@ pub use environment::program::{Program, ProgramContext, Stopping};
 pub use environment::scripted_ops::ScriptedOpWatch;
 pub use environment::server_status::ServerStatus;
 pub use environment::setup_error::SetupError;
+pub use environment::starting_tree::StartingTree;
 pub use environment::{panics, real_time as wall};
 pub use faults::{
     DISK_OPS, FAULT_KINDS, Invalid, MESSAGES, NOTES, PROFILES, Part, PlanEntry, RANDOM_PREFIX,

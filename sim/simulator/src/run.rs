@@ -29,6 +29,7 @@ use crate::environment::program::Program;
 use crate::environment::real_time;
 use crate::environment::server_process::Software;
 use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
+use crate::environment::starting_tree::StartingTree;
 use crate::plan::limits::Capture;
 use crate::plan::{Ensemble, Plan};
 use crate::record::recording::Recorder;
@@ -169,7 +170,13 @@ pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driv
     if let Err(why) = crate::validate(plan) {
         panic!("invalid plan '{}': {why}", plan.name);
     }
-    let (plan, capture) = (plan.clone(), Capture::current());
+    let (mut plan, capture) = (plan.clone(), Capture::current());
+    let starting_tree = StartingTree::current();
+    if let Some(start) = &starting_tree {
+        let ensemble = &mut plan.ensemble;
+        assert!(ensemble.foreign.is_none(), "real servers start empty");
+        ensemble.first_epoch = ensemble.first_epoch.max(start.tree().zxid().epoch() + 1);
+    }
     on_new_thread(move || {
         let started = real_time::now();
         let software = software(&plan.ensemble);
@@ -180,6 +187,9 @@ pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driv
             executor(options.runtime),
             options.keep_trace,
         );
+        if let Some(start) = starting_tree {
+            simulator.start_from(start);
+        }
         simulator.add_real_servers(|plan, program| {
             run(plan, 1, vec![program], RunOptions::default());
         });

@@ -148,6 +148,16 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run the regression tests that need PyPI and Maven packages",
             ),
             task(
+                "datadirs",
+                "tests/servers/datadirs",
+                "Compare trees loaded from data directories with real servers",
+            ),
+            task(
+                "large-snapshot",
+                "scenarios/benches/large-snapshot",
+                "Measure loading a snapshot with a million nodes",
+            ),
+            task(
                 "live-ensemble",
                 "tests/servers/between",
                 "Test record, load and conform against a live ensemble",

@@ -71,6 +71,8 @@ pub(crate) struct History<'a> {
     pub syncs: Vec<u32>,
     /// The calls of each session. Sessions are in order of first appearance.
     pub sessions: Vec<SessionCalls>,
+    /// The tree that a search for the log starts from, or `None` for an empty database.
+    pub initial: Option<&'a crate::reference::InitialTree>,
     /// The identities that every connection has.
     common: Vec<Id>,
     /// `common` as the caller passed it, including the addresses of individual clients.
@@ -133,6 +135,7 @@ impl<'a> History<'a> {
             stat_summaries: Vec::with_capacity(events.len() / 4),
             syncs: Vec::new(),
             sessions: Vec::new(),
+            initial: None,
             common: Vec::new(),
             given: common.to_vec(),
             common_overrides: Lookup::default(),
@@ -156,6 +159,11 @@ impl<'a> History<'a> {
         history.fill_addresses();
         history.fill_identities(super_digest);
         Ok(history)
+    }
+
+    /// The last transaction of the initial tree, or zero if the servers started empty.
+    pub fn initial_zxid(&self) -> Zxid {
+        self.initial.map_or(Zxid::ZERO, |tree| tree.zxid())
     }
 
     /// The session and watch events, with their positions.

@@ -159,7 +159,7 @@ fn check_visibility(
     finding: &mut Finding,
 ) {
     let newest = shown.newest;
-    if newest == Zxid::ZERO {
+    if newest <= evidence.initial_zxid {
         return;
     }
     let call = &evidence.history.calls[shown.call as usize];

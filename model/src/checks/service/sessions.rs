@@ -128,6 +128,10 @@ fn collect_lifetimes(
     finding: &mut Finding,
 ) -> Lifetimes {
     let mut lifetimes = Lifetimes::default();
+    for session in &evidence.initial_sessions {
+        let (created, closed) = (evidence.initial_zxid, None);
+        lifetimes.insert(session.0, Lifetime { created, closed });
+    }
     // Skip the leader's sweeps, which have no session. The replay validates them.
     let of_sessions =
         |what: &TxnKind| !matches!(what, TxnKind::Delete { .. } | TxnKind::Error { .. });

@@ -34,7 +34,7 @@ impl Model {
     }
 
     /// Inserts a node and indexes it by owner and lifetime.
-    fn insert_indexed(&mut self, path: ZPath, node: Node) {
+    pub(in crate::reference) fn insert_indexed(&mut self, path: ZPath, node: Node) {
         if node.owner != SessionId::NONE {
             let ephemerals = self.sessions.entry(node.owner).or_default();
             ephemerals.insert(path.clone());

@@ -1,6 +1,6 @@
 //! Reads and writes the lines of a zabsim history other than events. A file contains the settings,
-//! the events, the committed log if it is known, and an end marker. The marker counts the events
-//! and transactions.
+//! the initial tree if there is one, the events, the committed log if it is known, and an end
+//! marker. The marker counts the events and transactions.
 //!
 //! `zabsim record` uses the same format and says so in the settings line. Without that line,
 //! defaults apply. Without the end marker, the file is truncated.
@@ -8,7 +8,7 @@
 use crate::checks::{Options, Staleness};
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use crate::intake::said_of_json;
-use crate::reference::Settings;
+use crate::reference::{InitialTree, Settings};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -199,7 +199,21 @@ pub fn write(
     events: &[HistoryEvent],
     log: Option<&CommittedLog>,
 ) -> io::Result<()> {
+    write_from(None, out, options, events, log)
+}
+
+/// Like [`write()`], for servers that started from `tree`. `None` is an empty database.
+pub fn write_from(
+    tree: Option<&InitialTree>,
+    out: impl Write,
+    options: &Options,
+    events: &[HistoryEvent],
+    log: Option<&CommittedLog>,
+) -> io::Result<()> {
     let mut writer = Writer::begin(out, options, None)?;
+    if let Some(tree) = tree {
+        writer.initial_tree(tree)?;
+    }
     for event in events {
         writer.event(event)?;
     }
@@ -237,6 +251,12 @@ impl<W: Write> Writer<W> {
             events: 0,
             last: Time::ZERO,
         })
+    }
+
+    /// Writes the nodes and sessions that exist before the history. Call this at most once, and
+    /// before any other line is written.
+    pub fn initial_tree(&mut self, tree: &InitialTree) -> io::Result<()> {
+        super::tree_lines::write(&mut self.out, tree)
     }
 
     /// Writes the next event.

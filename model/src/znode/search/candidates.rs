@@ -103,7 +103,16 @@ impl<'h, 'a> Search<'h, 'a> {
         }
         // The time is unknown, so any TTL may have expired.
         let sweepable = self.model.swept_at(i64::MAX);
-        all.extend(sweepable.into_iter().map(Candidate::Swept));
+        // Changes to the initial tree are tried last, because few gaps contain one.
+        let mut of_initial_tree = Vec::new();
+        for path in sweepable {
+            let created = self.model.created_by(&path);
+            if self.history.initial.is_none() || created > Some(self.history.initial_zxid()) {
+                all.push(Candidate::Swept(path));
+            } else if constraints.reach.contains(&path) {
+                of_initial_tree.push(Candidate::Swept(path));
+            }
+        }
         for (place, life) in constraints
             .lifetimes
             .iter()
@@ -115,7 +124,9 @@ impl<'h, 'a> Search<'h, 'a> {
                 || life.notified > at
                 || self.ended.contains(&(place as u32))
                 || !self.model.has_session(life.session);
-            if !over {
+            if !over && place < constraints.initial_sessions {
+                of_initial_tree.push(Candidate::SessionExpired(place as u32));
+            } else if !over {
                 all.push(Candidate::SessionExpired(place as u32));
             }
         }
@@ -128,6 +139,7 @@ impl<'h, 'a> Search<'h, 'a> {
             }
             all.append(&mut rejections);
         }
+        all.append(&mut of_initial_tree);
         self.model.keep_journal();
         let mut fitting = Vec::with_capacity(all.len());
         for candidate in all {

@@ -29,8 +29,10 @@ mod server;
 mod source_locations;
 pub mod spelling;
 mod target;
+mod tree;
 mod trigger;
 mod write;
+mod zoo_cfg;
 
 pub use action::ACTIONS;
 pub use command::{read_command, read_fault, write_fault};
@@ -42,7 +44,9 @@ pub use outcome::{unmet as unmet_outcomes, wrong_outcomes};
 pub use reader::FormatError;
 pub use reader::{not_toml, parse_time_us, time_span_us};
 pub use target::TARGETS;
+pub use tree::LoadedTree;
 pub use zabsim_simulator::HeldInCalm;
+pub use zoo_cfg::parse_zoo_cfg;
 
 use reader::{Source, Table};
 use source_locations::{SourceLocations, in_table};
@@ -112,6 +116,7 @@ impl Scenario {
             workloads: optional_list(&top, "workload")?,
             holds: optional_list(&top, "hold")?,
         };
+        tree::read(&top, &mut scenario)?;
         top.finish()?;
         program::expand_program_names(&mut scenario, &locations)?;
         scenario.validate(&locations)?;
@@ -208,6 +213,8 @@ const GENERATED_KEYS: &[&str] = &[
     "read_only_clients",
     "groups",
     "weights",
+    "tree",
+    "zoo_cfg",
     "workload",
     "hold",
     "fault",
@@ -247,6 +254,10 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             .map_or(Ok(InjectedBugs::NONE), |v| read_bugs(&v))?,
         ..defaults
     };
+    if top.has("zoo_cfg") {
+        // Real servers also raise a shorter timeout to two ticks.
+        plan.session_timeout_ms = plan.session_timeout_ms.max(2 * plan.ensemble.tick_ms);
+    }
     read_settings(top, SETTINGS, &mut plan)?;
     let environment = top.get_with_alias("environment", "climate")?;
     if let Some(value) = environment {
@@ -322,15 +333,24 @@ fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
 fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
+    let defaults = match top.get("zoo_cfg") {
+        Some(file) => zoo_cfg::read(file.str()?.as_ref()).map_err(|reason| file.error(reason))?,
+        None => Ensemble::of(3),
+    };
     // A scenario with only programs may have no servers, because programs can implement their own
     // consensus.
     let voters = number(
         "servers",
-        3,
+        defaults.voters.into(),
         i64::from(!has_only_programs(top)),
         SERVERS_MAX,
     )? as u8;
-    let observers = number("observers", 0, 0, SERVERS_MAX - i64::from(voters))? as u8;
+    let observers = number(
+        "observers",
+        defaults.observers.into(),
+        0,
+        SERVERS_MAX - i64::from(voters),
+    )? as u8;
     let members = i64::from(voters) + i64::from(observers);
     let joiners = number("joiners", 0, 0, SERVERS_MAX - members)? as u8;
     let voter = |value: &reader::Value<'_>| -> Result<ServerId, FormatError> {
@@ -345,7 +365,10 @@ fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
                 ))
             })
     };
+    // The groups and weights of a `zoo_cfg` apply only to its own voters.
+    let has_same_voters = voters == defaults.voters;
     let groups = match top.get("groups") {
+        None if has_same_voters => defaults.groups.clone(),
         None => Vec::new(),
         Some(value) => value
             .list()?
@@ -354,6 +377,9 @@ fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
             .collect::<Result<Vec<Vec<_>>, _>>()?,
     };
     let mut weights = BTreeMap::new();
+    if has_same_voters && !top.has("weights") {
+        weights.clone_from(&defaults.weights);
+    }
     if let Some(value) = top.get("weights") {
         for pair in value.list()? {
             match pair.list()?.as_slice() {
@@ -367,12 +393,13 @@ fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
         }
     }
     Ok(Ensemble {
+        voters,
         observers,
         joiners,
         groups,
         weights,
         foreign: server::read(top)?,
-        ..Ensemble::of(voters)
+        ..defaults
     })
 }
 

@@ -31,6 +31,9 @@ impl Scenario {
             let ids: Vec<&str> = plan.bugs.iter().map(|bug| bug.entry().id).collect();
             line(format!("bugs = {ids:?}"));
         }
+        if let Some(path) = self.tree_source() {
+            line(format!("tree = {}", quoted(path)));
+        }
         if !self.whole {
             self.write_plan(&mut out);
         }

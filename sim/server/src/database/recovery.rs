@@ -1,5 +1,6 @@
 //! Rebuilds a server's state from its disk, so that checks can verify what a restart would recover.
 
+use crate::database::initial_state::InitialState;
 use crate::database::snapshot::restore;
 use crate::database::{Database, Outcome};
 use crate::encoding::txn::Txn;
@@ -19,9 +20,21 @@ pub fn digest_of<'a>(
     snapshot: &[Payload],
     txns: impl IntoIterator<Item = (Zxid, &'a [u8])>,
 ) -> Result<(Zxid, u64), String> {
-    let mut db = match snapshot {
-        [] => Database::initial(config),
-        chunks => restore(chunks).map_err(|error| error.to_string())?,
+    digest_from(None, bugs, config, snapshot, txns)
+}
+
+/// Like [`digest_of`], for servers that started from `initial`. `None` is an empty database.
+pub fn digest_from<'a>(
+    initial: Option<&InitialState>,
+    bugs: InjectedBugs,
+    config: Option<&str>,
+    snapshot: &[Payload],
+    txns: impl IntoIterator<Item = (Zxid, &'a [u8])>,
+) -> Result<(Zxid, u64), String> {
+    let mut db = match (snapshot, initial) {
+        ([], Some(initial)) => initial.database(config),
+        ([], None) => Database::initial(config),
+        (chunks, _) => restore(chunks).map_err(|error| error.to_string())?,
     };
     db.tree.bugs = bugs;
     let mut outcome = Outcome::default();

@@ -127,6 +127,19 @@ impl Tree {
         }
     }
 
+    /// Makes room for `nodes` more nodes.
+    pub(crate) fn reserve(&mut self, nodes: usize) {
+        self.nodes.reserve(nodes);
+    }
+
+    /// Replaces the node at `path` and keeps its children.
+    pub(crate) fn replace(&mut self, path: &ZPath, mut node: Node) {
+        node.children = self
+            .remove(path)
+            .map_or_else(BTreeSet::new, |old| old.children);
+        self.insert(path.clone(), node);
+    }
+
     pub(crate) fn node(&self, path: &str) -> Option<&Node> {
         self.nodes.get(resolve(path))
     }

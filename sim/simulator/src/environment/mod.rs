@@ -18,3 +18,4 @@ pub(crate) mod server_process;
 pub(crate) mod server_status;
 pub(crate) mod setup_error;
 pub(crate) mod software;
+pub(crate) mod starting_tree;

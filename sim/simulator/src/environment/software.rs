@@ -1,7 +1,8 @@
 //! The software on simulated servers: `zabsim-server`, or a placeholder if real servers are used.
 
 use crate::environment::server_process::{Machine, Software};
-use zabsim_server::{Config, Effect, Input, Monitor, Server};
+use std::sync::Arc;
+use zabsim_server::{Config, Effect, InitialState, Input, Monitor, Server};
 
 /// The built-in server, `zabsim-server`.
 pub(crate) struct BuiltInSoftware;
@@ -13,6 +14,19 @@ impl Software for BuiltInSoftware {
 
     fn start(&self, config: &Config) -> Box<dyn Machine> {
         Box::new(Server::new(config.clone()))
+    }
+}
+
+/// The built-in server with an initial tree.
+pub(crate) struct PreloadedSoftware(pub(crate) Arc<InitialState>);
+
+impl Software for PreloadedSoftware {
+    fn files(&self, accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)> {
+        BuiltInSoftware.files(accepted)
+    }
+
+    fn start(&self, config: &Config) -> Box<dyn Machine> {
+        Box::new(Server::starting_from(config.clone(), self.0.clone()))
     }
 }
 

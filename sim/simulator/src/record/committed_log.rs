@@ -112,6 +112,11 @@ impl Log {
         self.open.contains(&session)
     }
 
+    /// Adds sessions that were open before the first transaction.
+    pub(crate) fn add_open(&mut self, sessions: impl Iterator<Item = SessionId>) {
+        self.open.extend(sessions);
+    }
+
     /// Returns all open sessions.
     pub(crate) fn all_open(&mut self) -> Vec<SessionId> {
         self.update_open_sessions();

@@ -106,8 +106,14 @@ pub(crate) fn check_segment(
     let options = check_options(simulator, &Ending::Violated);
     if !simulator.log.lost.is_empty() {
         let (history, log) = (&simulator.records.history, &simulator.log);
-        let all =
-            lost_ensembles::check(history, &log.lost, log.committed_so_far(), &options, since);
+        let all = lost_ensembles::check(
+            simulator.initial_tree(),
+            history,
+            &log.lost,
+            log.committed_so_far(),
+            &options,
+            since,
+        );
         return (all.into_iter().map(|item| item.report).collect(), false);
     }
     let ends = simulator.is_at_rest();
@@ -143,9 +149,16 @@ pub(super) fn check_history(
     let witness = log.insert(witness);
     let all = match lost.is_empty() {
         true => {
-            zabsim_model::checks::diagnose_all(&simulator.records.history, Some(witness), options)
+            let initial = simulator.initial_tree().map(|tree| &**tree);
+            zabsim_model::checks::diagnose_from(
+                initial,
+                &simulator.records.history,
+                Some(witness),
+                options,
+            )
         }
         false => lost_ensembles::check(
+            simulator.initial_tree(),
             &simulator.records.history,
             &lost,
             witness,

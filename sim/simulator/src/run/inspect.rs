@@ -12,6 +12,11 @@ impl Live<'_> {
         &self.simulator.plan.ensemble
     }
 
+    /// The tree that the servers started from, or `None` if they started empty.
+    pub fn initial_tree(&self) -> Option<&zabsim_model::InitialTree> {
+        self.simulator.initial_tree().map(|tree| &**tree)
+    }
+
     /// A server's status. Unlike [`server`](Self::server), this does not walk the tree.
     pub fn server_status(&self, server: ServerId) -> ServerStatus {
         self.simulator.server_status(server)

@@ -28,7 +28,7 @@ pub struct Live<'a> {
 
 impl<'a> Live<'a> {
     pub(crate) fn new(simulator: &'a mut Simulator) -> Live<'a> {
-        let pieces = Pieces::default();
+        let pieces = Pieces::starting_from(simulator.initial_tree().cloned());
         Live {
             simulator,
             pieces,

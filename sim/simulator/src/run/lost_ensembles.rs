@@ -4,15 +4,18 @@
 //! Claims are statements of the application, not of the servers, so they are all checked together.
 
 use crate::record::committed_log::LostEnsemble;
+use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_model::checks::{Diagnosed, Pieces};
-use zabsim_model::{CommittedLog, Options, TxnKind};
+use zabsim_model::{CommittedLog, InitialTree, Options, TxnKind};
 use zabsim_types::run::CheckReport;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionId, Time};
 
 /// Runs every history check on each ensemble of the run. `log` is the current ensemble's log.
-/// Violations count from `since`. Returns one report for each check.
+/// Each ensemble starts from `initial`. Violations count from `since`.
+/// Returns one report for each check.
 pub(super) fn check(
+    initial: Option<&Arc<InitialTree>>,
     history: &[HistoryEvent],
     lost: &[LostEnsemble],
     log: &CommittedLog,
@@ -31,7 +34,8 @@ pub(super) fn check(
             quiet_end: options.quiet_end && ensemble == lost.len(),
             ..options.clone()
         };
-        let (reports, _) = Pieces::default().diagnose(&events, log, &options, since, false);
+        let mut pieces = Pieces::starting_from(initial.cloned());
+        let (reports, _) = pieces.diagnose(&events, log, &options, since, false);
         for mut found in reports {
             let report = &mut found.report;
             for at in &mut report.about {

@@ -93,7 +93,11 @@ impl ServerBackend for BuiltInBackend {
     fn all_serve(&self, simulator: &Simulator) -> bool {
         let mut running = simulator.servers.iter().flat_map(|server| &server.machine);
         simulator.working_leader().is_some()
-            && running.all(|machine| machine.monitor().serves == Serves::All)
+            && running.all(|machine| {
+                machine
+                    .server()
+                    .is_some_and(|it| it.serves() == Serves::All)
+            })
     }
 
     fn progress(&self, simulator: &Simulator, server: usize) -> ServerState {

@@ -4,7 +4,7 @@ mod connections;
 
 use super::faults::Disruption;
 use super::programs::ProgramProcess;
-use super::{CLOCK_START_US, Simulator, record_size};
+use super::{Simulator, record_size};
 use crate::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, RecordedInputs, ServerView,
 };
@@ -149,12 +149,13 @@ impl External {
 impl Simulator {
     /// Enables external clients. Must be called before the run starts.
     pub(crate) fn allow_external(&mut self, settings: ExternalSettings) {
+        let default_start_us = self.clock_start_us();
         for server in &mut self.servers {
             if let Some(bounds) = settings.session_timeout_ms {
                 server.config.session_timeout_ms = bounds;
             }
             if let Some(start_us) = settings.clock_start_us {
-                server.clock.start_at(start_us, CLOCK_START_US);
+                server.clock.start_at(start_us, default_start_us);
             }
         }
         self.external = Some(Box::new(External::new(settings)));

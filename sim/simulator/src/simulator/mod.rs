@@ -184,6 +184,8 @@ pub(crate) struct Simulator {
     hosts: Option<Box<hosts::Hosts>>,
     /// Whether programs may have been woken since they last ran.
     has_runnable_tasks: bool,
+    /// The tree that the servers start from, or `None` for an empty database.
+    starting_tree: Option<crate::StartingTree>,
 }
 
 impl Simulator {
@@ -271,6 +273,7 @@ impl Simulator {
             session_closers: Lookup::new(),
             hosts: None,
             has_runnable_tasks: false,
+            starting_tree: None,
             plan,
         };
         for _ in 0..simulator.plan.clients {

@@ -1,14 +1,19 @@
 //! Builds the initial servers and step checks from a plan.
 
+use super::Simulator;
+use crate::StartingTree;
 use crate::environment::clock::Clock;
 use crate::environment::disk::Disk;
 use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
+use crate::environment::software::PreloadedSoftware;
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use crate::plan::{Plan, quorum_config};
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use zab::QuorumConfig;
 use zabsim_invariants::{Checks, Facts};
+use zabsim_model::InitialTree;
 use zabsim_types::ServerId;
 
 /// Creates the step checks in their initial state.
@@ -23,6 +28,40 @@ pub(super) fn new_checks(plan: &Plan) -> Checks {
         tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
         quorum,
     })
+}
+
+impl Simulator {
+    /// Makes the servers start from `start`. Call this before any server starts.
+    pub(crate) fn start_from(&mut self, start: StartingTree) {
+        self.software = Box::new(PreloadedSoftware(start.state.clone()));
+        self.starting_tree = Some(start);
+        let clock_start_us = self.clock_start_us();
+        for server in &mut self.servers {
+            server.clock.start_at(clock_start_us, CLOCK_START_US);
+        }
+        self.expect_starting_tree();
+    }
+
+    /// Adds the starting tree, if any, to new step checks and a new log.
+    pub(super) fn expect_starting_tree(&mut self) {
+        if let Some(start) = &self.starting_tree {
+            let paths = start.tree().nodes().iter().map(|node| node.path.clone());
+            self.checks.start_from(start.state.clone(), paths);
+            self.log.add_open(start.tree().sessions().keys().copied());
+        }
+    }
+
+    /// The tree that the servers started from, or `None` for an empty database.
+    pub(crate) fn initial_tree(&self) -> Option<&Arc<InitialTree>> {
+        self.starting_tree.as_ref().map(StartingTree::tree)
+    }
+
+    /// The servers' default clock reading at time zero, in microseconds. It follows the last change
+    /// to the starting tree, so that TTL nodes expire and timestamps keep increasing.
+    pub(super) fn clock_start_us(&self) -> u64 {
+        let modified_us = self.starting_tree.as_ref().map(|start| start.modified_us);
+        modified_us.unwrap_or(0).max(CLOCK_START_US)
+    }
 }
 
 /// Iterates over the servers with IDs up to `servers` that are not members of `quorum`.

@@ -55,6 +55,7 @@ impl Simulator {
         let joiners = non_members(&quorum, self.servers.len() as u8);
         self.damage_budget = DamageBudget::new(quorum.clone(), joiners, true);
         self.checks = new_checks(&self.plan);
+        self.expect_starting_tree();
         let accepted = zab::Epoch(self.plan.ensemble.first_epoch - 1);
         for server in 0..self.servers.len() {
             let process = &mut self.servers[server];

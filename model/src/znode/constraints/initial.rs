@@ -1,0 +1,94 @@
+//! Limits the search to the part of an initial tree that the history can observe.
+//!
+//! Any gap in the log could be the end of an initial session or the removal of an initial
+//! container. A production tree has thousands of both, and most are unrelated to the history.
+
+use super::{Constraints, SessionLifetime};
+use crate::checks::replay::history::History;
+use std::collections::BTreeSet;
+use zabsim_collections::LookupSet;
+use zabsim_types::{Op, SessionId, ZPath, Zxid, parent_of};
+
+/// The nodes whose removal could affect a response or a watch event.
+#[derive(Default)]
+pub(crate) struct Reach {
+    /// The paths in requests. A request can observe the node and its children.
+    named: LookupSet<ZPath>,
+    /// The ancestors of those paths. A create fails if one of them is removed.
+    ancestors: LookupSet<ZPath>,
+    /// The paths of requests that observe all descendants.
+    subtrees: LookupSet<ZPath>,
+}
+
+impl Reach {
+    pub fn of(history: &History<'_>) -> Reach {
+        let mut reach = Reach::default();
+        if history.initial.is_some() {
+            history.calls.iter().for_each(|call| reach.add(call.op()));
+        }
+        reach
+    }
+
+    fn add(&mut self, op: &Op) {
+        if let Op::Multi { ops } | Op::MultiRead { ops } = op {
+            ops.iter().for_each(|op| self.add(op));
+        }
+        let Some(path) = op.path() else { return };
+        if matches!(op, Op::AddWatch { .. } | Op::GetAllChildrenNumber { .. }) {
+            self.subtrees.insert(path.clone());
+        }
+        if self.named.insert(path.clone()) {
+            for ancestor in ancestors(path) {
+                if self.ancestors.contains(ancestor) {
+                    break;
+                }
+                self.ancestors.insert(ancestor.into());
+            }
+        }
+    }
+
+    /// Whether the removal of `path` could be observed. That includes the removal of its ancestors
+    /// that it permits, so only the root's observers are limited to its children.
+    pub fn contains(&self, path: &str) -> bool {
+        let is_used = |path: &str| self.named.contains(path) || self.ancestors.contains(path);
+        is_used(path)
+            || self.subtrees.contains("/")
+            || self.named.contains("/") && ancestors(path).count() == 1
+            || ancestors(path).any(|above| above != "/" && is_used(above))
+    }
+}
+
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(parent_of(path), |path| parent_of(path))
+}
+
+/// Moves the initial sessions that matter to the start of `lifetimes`: those that a client resumes,
+/// and those with an observable ephemeral node.
+pub(super) fn add_sessions(constraints: &mut Constraints, history: &History<'_>) {
+    let Some(tree) = history.initial else { return };
+    let is_initial = |life: &SessionLifetime| tree.sessions().contains_key(&life.session);
+    let lifetimes = std::mem::take(&mut constraints.lifetimes).into_iter();
+    let (mut initial, created): (Vec<_>, Vec<_>) = lifetimes.partition(is_initial);
+    let mut owners = BTreeSet::new();
+    for node in tree.nodes() {
+        if node.owner != SessionId::NONE && constraints.reach.contains(&node.path) {
+            owners.insert(node.owner);
+        }
+    }
+    for resumed in &initial {
+        owners.remove(&resumed.session);
+    }
+    initial.extend(owners.into_iter().map(|session| SessionLifetime {
+        session,
+        created_by: tree.zxid(),
+        last: Zxid::ZERO,
+        notified: Zxid::ZERO,
+        expired: false,
+        closes: false,
+        connected: u32::MAX,
+        timeout_ms: 0,
+    }));
+    constraints.initial_sessions = initial.len();
+    initial.extend(created);
+    constraints.lifetimes = initial;
+}

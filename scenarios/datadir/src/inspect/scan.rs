@@ -1,0 +1,234 @@
+//! Reads one server's files, and reports what is wrong with them regardless of other servers.
+
+use super::history::History;
+use super::{FindingKind, Findings, Hex, LogSummary, ServerSummary, SnapshotSummary, Transaction};
+use crate::directory::DataFile;
+use crate::log::{self, Records};
+use crate::{Damage, Directory, Error, Txn, snapshot};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::hash::{Hash, Hasher};
+use std::io::{Read, Seek, SeekFrom};
+use std::path::Path;
+use zabsim_types::Zxid;
+
+/// The location and fingerprint of a logged transaction.
+#[derive(Clone, Copy)]
+pub(super) struct Entry {
+    pub zxid: Zxid,
+    /// A hash of the transaction's header and effect.
+    pub hash: u64,
+    /// The index of the file in [`Directory::logs`].
+    pub log: usize,
+    /// The offset of the record in that file.
+    pub offset: u64,
+}
+
+/// One server's files after they have been read.
+pub(super) struct Server<'a> {
+    pub directory: &'a Directory,
+    pub summary: ServerSummary,
+    /// The intact transactions, sorted by zxid, with the last one logged for each zxid.
+    pub entries: Vec<Entry>,
+    /// The zxids of the intact snapshots, in order.
+    pub snapshots: Vec<Zxid>,
+}
+
+impl Server<'_> {
+    pub fn name(&self) -> &str {
+        &self.summary.name
+    }
+
+    /// The entry with this zxid, or `None` if the server did not log it.
+    pub fn entry(&self, zxid: Zxid) -> Option<&Entry> {
+        let found = self.entries.binary_search_by_key(&zxid, |entry| entry.zxid);
+        found.ok().map(|index| &self.entries[index])
+    }
+
+    /// The path of the file that holds `entry`.
+    pub fn file(&self, entry: &Entry) -> &Path {
+        &self.directory.logs[entry.log].path
+    }
+
+    /// Describes `entry`, and names those of `servers` that logged the same transaction. Returns
+    /// `None` if the file has changed since it was scanned.
+    pub fn describe(&self, entry: &Entry, servers: &[Server<'_>]) -> Option<Transaction> {
+        let mut file = File::open(self.file(entry)).ok()?;
+        file.seek(SeekFrom::Start(entry.offset)).ok()?;
+        let mut record = vec![0; log::PREFIX_BYTES];
+        file.read_exact(&mut record).ok()?;
+        let rest = log::declared_end(&record) - record.len();
+        file.take(rest as u64).read_to_end(&mut record).ok()?;
+        let (txn, _) = log::read_record(&record).ok()?;
+        let has_it = |server: &&Server<'_>| {
+            let other = server.entry(entry.zxid);
+            other.is_some_and(|other| other.hash == entry.hash)
+        };
+        let holders = servers.iter().filter(has_it);
+        let names = holders.map(|server| server.name().to_owned()).collect();
+        Some(Transaction::new(&txn, names))
+    }
+}
+
+pub(super) fn scan<'a>(
+    directory: &'a Directory,
+    findings: &mut Findings,
+    history: Option<&mut History<'_>>,
+) -> Result<Server<'a>, Error> {
+    let mut server = Server {
+        directory,
+        summary: ServerSummary {
+            name: directory.path.display().to_string(),
+            id: None,
+            current_epoch: None,
+            accepted_epoch: None,
+            last_zxid: Hex(0),
+            snapshots: Vec::new(),
+            logs: Vec::new(),
+            epochs: Vec::new(),
+        },
+        entries: Vec::new(),
+        snapshots: Vec::new(),
+    };
+    let mut history = history;
+    scan_snapshots(&mut server, findings, history.as_deref_mut())?;
+    scan_logs(&mut server, findings, history)?;
+    let logged = server.entries.last().map(|entry| entry.zxid);
+    let last = logged.max(server.snapshots.last().copied());
+    server.summary.last_zxid = last.unwrap_or_default().into();
+    if let Some(home) = &directory.home {
+        scan_epochs(&mut server.summary, home, findings);
+    }
+    Ok(server)
+}
+
+fn scan_snapshots(
+    server: &mut Server<'_>,
+    findings: &mut Findings,
+    mut history: Option<&mut History<'_>>,
+) -> Result<(), Error> {
+    for file in &server.directory.snapshots {
+        let mut nodes = 0;
+        let sessions = snapshot::parse(&file.read()?, &mut |stored| {
+            nodes += 1;
+            if let Some(history) = &mut history {
+                history.on_snapshot_node(&stored.node);
+            }
+            Ok(())
+        });
+        match &sessions {
+            Ok(_) => server.snapshots.push(file.zxid),
+            Err(damage) => report_damage(findings, server.name(), file, damage),
+        }
+        server.summary.snapshots.push(SnapshotSummary {
+            name: file_name(file),
+            zxid: file.zxid.into(),
+            nodes: sessions.is_ok().then_some(nodes),
+            sessions: sessions.ok().map(|sessions| sessions.len() as u64),
+        });
+    }
+    Ok(())
+}
+
+fn scan_logs(
+    server: &mut Server<'_>,
+    findings: &mut Findings,
+    mut history: Option<&mut History<'_>>,
+) -> Result<(), Error> {
+    let mut epochs = BTreeMap::new();
+    for (log, file) in server.directory.logs.iter().enumerate() {
+        let mut summary = LogSummary::new(file_name(file));
+        for record in Records::new(&file.read()?) {
+            let (offset, txn) = match record {
+                Ok(record) => record,
+                Err(damage) => {
+                    report_damage(findings, server.name(), file, &damage);
+                    continue;
+                }
+            };
+            let (zxid, hash) = (txn.zxid, fingerprint(&txn));
+            if let Some(before) = server.entries.last().filter(|before| before.zxid >= zxid) {
+                findings.add(FindingKind::OutOfOrder, server.name(), |finding| {
+                    let (path, before, zxid) = (file.path.display(), before.zxid.0, zxid.0);
+                    finding.message =
+                        format!("{path}: zxid {zxid:#x} follows {before:#x} at offset {offset}");
+                    (finding.file, finding.offset) = (Some(path.to_string()), Some(offset));
+                    (finding.first_zxid, finding.last_zxid) = (Some(Hex(zxid)), Some(Hex(before)));
+                });
+            }
+            summary.add(&txn);
+            let epoch = epochs.entry(zxid.epoch());
+            let epoch = epoch.or_insert_with(|| LogSummary::new(zxid.epoch().to_string()));
+            epoch.add(&txn);
+            if let Some(history) = &mut history {
+                history.on_txn(server.name(), &txn, hash);
+            }
+            server.entries.push(Entry {
+                zxid,
+                hash,
+                log,
+                offset,
+            });
+        }
+        server.summary.logs.push(summary);
+    }
+    server.summary.epochs = epochs.into_values().collect();
+    server.entries.reverse();
+    server.entries.sort_by_key(|entry| entry.zxid);
+    server.entries.dedup_by_key(|entry| entry.zxid);
+    Ok(())
+}
+
+/// Hashes the decoded transaction, because servers differ in whether they log a tree digest.
+fn fingerprint(txn: &Txn) -> u64 {
+    let mut hasher = xxhash_rust::xxh3::Xxh3Default::new();
+    txn.hash(&mut hasher);
+    hasher.finish()
+}
+
+fn file_name(file: &DataFile) -> String {
+    let name = file.path.file_name().unwrap_or_default();
+    name.to_string_lossy().into_owned()
+}
+
+fn report_damage(findings: &mut Findings, server: &str, file: &DataFile, damage: &Damage) {
+    findings.add(FindingKind::Damaged, server, |finding| {
+        let path = file.path.display();
+        finding.message = format!("{path}: {damage}");
+        (finding.file, finding.offset) = (Some(path.to_string()), Some(damage.offset));
+    });
+}
+
+/// Reads `myid` and the epoch files, and checks what `QuorumPeer.loadDataBase` requires of them.
+fn scan_epochs(summary: &mut ServerSummary, home: &Path, findings: &mut Findings) {
+    let mut number = |file: &Path| {
+        let mut bytes = Vec::new();
+        let opened = File::open(Some(file).filter(|file| file.is_file())?).ok()?;
+        opened.take(64).read_to_end(&mut bytes).ok()?;
+        let number = String::from_utf8_lossy(&bytes).trim().parse::<u64>().ok();
+        if number.is_none() {
+            findings.add(FindingKind::Damaged, &summary.name, |finding| {
+                finding.message = format!("{}: no number at offset 0", file.display());
+                (finding.file, finding.offset) = (Some(file.display().to_string()), Some(0));
+            });
+        }
+        number
+    };
+    let id = number(&home.join("myid")).or_else(|| number(&home.parent()?.join("myid")));
+    let current = number(&home.join("currentEpoch"));
+    let accepted = number(&home.join("acceptedEpoch"));
+    (summary.id, summary.current_epoch, summary.accepted_epoch) = (id, current, accepted);
+    let (name, last) = (&summary.name, summary.last_zxid);
+    let problem = match (current, accepted) {
+        (Some(current), _) if current < last.0 >> 32 => {
+            format!("currentEpoch {current} is older than the last zxid {last}")
+        }
+        (Some(current), Some(accepted)) if accepted < current => {
+            format!("acceptedEpoch {accepted} is older than currentEpoch {current}")
+        }
+        _ => return,
+    };
+    findings.add(FindingKind::Epoch, name, |finding| {
+        finding.message = format!("{name}: {problem}, so the server refuses to start");
+    });
+}

@@ -1,0 +1,30 @@
+//! Reads the snapshots and transaction logs that ZooKeeper 3.4 to 3.9 write.
+//!
+//! Files are only read, never modified. Any bytes yield a result or an error with an offset, and
+//! memory use is proportional to the uncompressed size of one file plus the tree.
+//!
+//! - [`Directory`] finds one server's files.
+//! - [`recover`] rebuilds the tree that the server would have after a restart.
+//! - [`inspect`] compares several servers' files.
+//! - [`snapshot`] and [`log`] parse single files.
+//!
+//! Source: `FileSnap`, `SnapStream`, `FileTxnLog`, `FileTxnSnapLog` and `DataTree` in ZooKeeper 3.9.
+
+mod compression;
+mod database;
+mod directory;
+mod error;
+pub mod inspect;
+mod jute;
+pub mod log;
+mod recovery;
+pub mod snapshot;
+mod txn;
+
+pub use directory::{Directory, is_server_data};
+pub use error::{Damage, Error};
+pub use recovery::{Recovered, recover};
+pub use txn::{Change, Txn};
+
+/// The maximum size of a snapshot or log, in bytes, before and after decompression.
+pub const FILE_BYTES_MAX: u64 = 1 << 30;

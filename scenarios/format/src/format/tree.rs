@@ -1,0 +1,104 @@
+//! The `tree` key, which starts the servers from a real server's data or a history's initial tree.
+//!
+//! Parsing stores only the path, so a saved run opens even if the directory is gone. `Scenario` is
+//! a released exhaustive struct, so the path is stored in `Rules::first_configuration`, which no
+//! scenario key sets. Call [`Scenario::take_tree_source`] before passing the plan to the simulator.
+
+use super::Scenario;
+use super::reader::{FormatError, Table};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use zabsim_datadir::{Directory, recover};
+use zabsim_model::{InitialTree, znode};
+use zabsim_simulator::StartingTree;
+use zabsim_types::CONFIG_NODE;
+
+const PREFIX: &str = "tree=";
+
+/// A tree that has been read.
+#[non_exhaustive]
+pub struct LoadedTree {
+    /// The nodes and sessions, ready for a run.
+    pub start: StartingTree,
+    /// Reasons why the tree may lack committed transactions.
+    pub warnings: Vec<String>,
+}
+
+impl Scenario {
+    /// The path in the `tree` key, or `None` if the servers start empty.
+    pub fn tree_source(&self) -> Option<&str> {
+        let stored = self.plan.ensemble.rules.first_configuration.as_deref();
+        stored?.strip_prefix(PREFIX)
+    }
+
+    /// Sets the `tree` key.
+    pub fn set_tree_source(&mut self, path: &str) {
+        self.plan.ensemble.rules.first_configuration = Some(format!("{PREFIX}{path}").into());
+    }
+
+    /// Removes the `tree` key and returns its value.
+    pub fn take_tree_source(&mut self) -> Option<String> {
+        let path = self.tree_source()?.to_owned();
+        self.plan.ensemble.rules.first_configuration = None;
+        Some(path)
+    }
+
+    /// Reads the tree that the `tree` key names, or returns `None` without that key. A process
+    /// reads each path once, and all later runs share the result.
+    pub fn load_tree(&self) -> Result<Option<Arc<LoadedTree>>, String> {
+        static LOADED: Mutex<BTreeMap<String, Arc<LoadedTree>>> = Mutex::new(BTreeMap::new());
+        let Some(path) = self.tree_source() else {
+            return Ok(None);
+        };
+        if self.plan.ensemble.foreign.is_some() {
+            return Err(
+                "`tree` cannot be used with real servers, which start empty\n\
+                 hint: remove `tree`, or use the built-in servers"
+                    .to_owned(),
+            );
+        }
+        let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
+        if !loaded.contains_key(path) {
+            loaded.insert(path.to_owned(), Arc::new(load(Path::new(path))?));
+        }
+        Ok(loaded.get(path).cloned())
+    }
+}
+
+fn load(path: &Path) -> Result<LoadedTree, String> {
+    let (tree, warnings) = if crate::library::has_extension(path, "jsonl") {
+        (read_history(path)?, Vec::new())
+    } else {
+        let recovered = Directory::open(path).and_then(|directory| recover(&directory));
+        let recovered = recovered.map_err(|error| error.to_string())?;
+        (recovered.tree, recovered.warnings)
+    };
+    let start = StartingTree::new(tree);
+    Ok(LoadedTree { start, warnings })
+}
+
+fn read_history(path: &Path) -> Result<InitialTree, String> {
+    let invalid = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
+    let file = File::open(path).map_err(|error| invalid(&error))?;
+    let tree = znode::read_initial_tree(file).map_err(|fault| invalid(&fault))?;
+    let tree = tree.ok_or_else(|| invalid(&"the history has no initial tree"))?;
+    if tree.node(CONFIG_NODE).is_none() {
+        return Ok(tree);
+    }
+    // A recording includes the real ensemble's members, but the built-in servers list their own.
+    let nodes = tree.nodes().iter().filter(|it| &*it.path != CONFIG_NODE);
+    let (zxid, sessions) = (tree.zxid(), tree.sessions().clone());
+    InitialTree::new(zxid, sessions, nodes.cloned().collect()).map_err(|error| invalid(&error))
+}
+
+pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {
+    if let Some(value) = top.get("tree") {
+        match value.str()? {
+            "" => return Err(value.error("`tree` is empty\nhint: specify a data directory")),
+            path => scenario.set_tree_source(path),
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,121 @@
+//! Reads the tree of a live ensemble, so that a recorded history can start from it.
+
+use crate::session::Session;
+use std::net::SocketAddr;
+use zabsim_model::{InitialNode, InitialTree, InvalidTree, Life};
+use zabsim_types::{CONFIG_NODE, ErrorCode, Op, Reply, SessionId, SyncMode, ZPath, Zxid};
+
+/// The maximum number of times that the tree is read while it keeps changing.
+const ATTEMPTS_MAX: usize = 4;
+
+/// Reads every node without modifying any. Returns `None` if the root never had a child.
+///
+/// ZooKeeper has no atomic read of a tree. The result is consistent if no transaction commits
+/// during the walk, or if two consecutive walks agree.
+pub fn read_tree(
+    servers: &[SocketAddr],
+    is_over: &dyn Fn() -> bool,
+) -> Result<Option<InitialTree>, String> {
+    let mut session = Session::open(servers, is_over)?;
+    let tree = read_stable(&mut session, is_over);
+    session.close();
+    let is_used = |tree: &InitialTree| {
+        tree.nodes()
+            .iter()
+            .any(|it| it.czxid > Zxid::ZERO || it.pzxid > Zxid::ZERO)
+    };
+    tree.map(|tree| Some(tree).filter(is_used))
+}
+
+fn read_stable(session: &mut Session, is_over: &dyn Fn() -> bool) -> Result<InitialTree, String> {
+    let mut previous = None;
+    for _ in 0..ATTEMPTS_MAX {
+        let (path, mode) = ("/".into(), SyncMode::Leader);
+        session.call(&[Op::Sync { path, mode }])?;
+        let zxid = session.zxid;
+        let nodes = walk(session, is_over)?;
+        let is_stable = session.zxid == zxid || previous == nodes;
+        match nodes {
+            Some(nodes) if is_stable => {
+                let owners = nodes.iter().map(|node| (node.owner, 0));
+                let sessions = owners.filter(|(id, _)| *id != SessionId::NONE).collect();
+                return InitialTree::new(zxid, sessions, nodes).map_err(|it| it.to_string());
+            }
+            nodes => previous = nodes,
+        }
+    }
+    Err("the servers' tree keeps changing\n\
+         hint: stop all writers, start the recording, and then connect them through the proxy"
+        .to_owned())
+}
+
+/// Reads all nodes, parents first. Returns `None` if one was deleted in the meantime.
+fn walk(
+    session: &mut Session,
+    is_over: &dyn Fn() -> bool,
+) -> Result<Option<Vec<InitialNode>>, String> {
+    let (mut paths, mut nodes) = (vec![ZPath::from("/")], Vec::new());
+    while nodes.len() < paths.len() {
+        if is_over() {
+            return Err("interrupted while reading the servers' tree".to_owned());
+        }
+        if paths.len() > InitialTree::NODES_MAX {
+            return Err(InvalidTree::TooLarge.to_string());
+        }
+        let batch: Vec<ZPath> = paths[nodes.len()..].iter().take(1_000).cloned().collect();
+        let ops: Vec<Op> = batch.iter().flat_map(reads_of).collect();
+        for (path, results) in batch.into_iter().zip(session.call(&ops)?.chunks(3)) {
+            let (data, stat, acl, names) = match results {
+                [
+                    Ok(Reply::Data { data, stat }),
+                    Ok(Reply::Acl { acl, .. }),
+                    Ok(Reply::Children { names, .. }),
+                ] => (data, stat, acl, names),
+                _ if results.contains(&Err(ErrorCode::NoNode)) => return Ok(None),
+                _ => return Err(unreadable(&path)),
+            };
+            // A client without the ADMIN permission receives `user:x` in place of a digest.
+            if acl.entries().iter().any(|it| it.id.id.ends_with(":x")) {
+                return Err(unreadable(&path));
+            }
+            let prefix = path.trim_end_matches('/');
+            paths.extend(
+                names
+                    .iter()
+                    .map(|name| ZPath::from(format!("{prefix}/{name}"))),
+            );
+            let mut node = InitialNode::new(path, data.clone(), acl.clone(), stat);
+            // A `Stat` does not identify containers, so allow the removal of any former parent.
+            if node.czxid > Zxid::ZERO && node.next_sequence > 0 {
+                node.life = Life::Container;
+            }
+            // Each server stamps this node with its own clock.
+            if &*node.path == CONFIG_NODE {
+                node.mtime = 0;
+            }
+            nodes.push(node);
+        }
+    }
+    Ok(Some(nodes))
+}
+
+fn reads_of(path: &ZPath) -> [Op; 3] {
+    let (watch, with_stat) = (false, false);
+    let [one, two, three] = [(); 3].map(|()| path.clone());
+    [
+        Op::GetData { path: one, watch },
+        Op::GetAcl { path: two },
+        Op::GetChildren {
+            path: three,
+            watch,
+            with_stat,
+        },
+    ]
+}
+
+fn unreadable(path: &str) -> String {
+    format!(
+        "the ACL of {path:?} does not allow reading the node and its ACL\n\
+         hint: pass a current copy of a server's data directory with --tree"
+    )
+}

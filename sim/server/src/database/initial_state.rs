@@ -1,0 +1,74 @@
+//! A tree and session table that servers start from instead of an empty database.
+
+use crate::database::Database;
+use crate::database::node::Node;
+use crate::database::tree::{CONFIG_NODE, SYSTEM_NODES, Tree};
+use crate::encoding::txn::Owner;
+use std::collections::BTreeMap;
+use zabsim_types::{Acl, Data, SessionId, Stat, ZPath, Zxid};
+
+/// The state of every server of an ensemble before the first transaction.
+///
+/// The state is not stored on disk. It replaces the empty database onto which a server without a
+/// snapshot replays its log. The ensemble's first epoch must be greater than that of every zxid in
+/// the nodes.
+pub struct InitialState {
+    db: Database,
+}
+
+impl InitialState {
+    /// Creates a state with only ZooKeeper's own nodes, and room for `nodes` more. `sessions` has
+    /// each open session's timeout in milliseconds.
+    pub fn new(sessions: BTreeMap<SessionId, u32>, nodes: usize) -> InitialState {
+        let mut tree = Tree::new();
+        tree.reserve(nodes);
+        InitialState {
+            db: Database::restored(tree, sessions, Zxid::ZERO, Zxid::ZERO),
+        }
+    }
+
+    /// Adds a node, or replaces one of ZooKeeper's own. `next_sequence` is the number of children
+    /// ever created. `owner` takes precedence over `stat`, whose child and data counts are ignored.
+    ///
+    /// # Panics
+    /// Panics if the parent was not added before, or if the node was.
+    pub fn add(
+        &mut self,
+        path: &ZPath,
+        (data, acl): (Data, Acl),
+        stat: &Stat,
+        next_sequence: i32,
+        owner: Owner,
+    ) {
+        assert_ne!(&**path, CONFIG_NODE, "the servers write this node");
+        let mut node = Node::new(path, data, acl, owner, stat.czxid, stat.ctime);
+        (node.mzxid, node.pzxid, node.mtime) = (stat.mzxid, stat.pzxid, stat.mtime);
+        (node.version, node.aversion, node.creates) = (stat.version, stat.aversion, next_sequence);
+        node.rehash();
+        if SYSTEM_NODES.contains(&&**path) {
+            self.db.tree.replace(path, node);
+        } else if let Err(reason) = self.db.tree.insert_loaded(path.clone(), node) {
+            panic!("invalid initial node {path}: {reason}");
+        }
+    }
+
+    /// The open sessions, each with the paths of its ephemeral nodes.
+    pub fn sessions(&self) -> impl Iterator<Item = (SessionId, Vec<ZPath>)> {
+        let ephemerals = |id: &SessionId| (*id, self.db.tree.ephemerals(*id).cloned().collect());
+        self.db.sessions().keys().map(ephemerals)
+    }
+
+    /// The number of nodes, including ZooKeeper's own.
+    pub(crate) fn len(&self) -> usize {
+        self.db.tree.len()
+    }
+
+    /// A copy of the state, with `config`, if any, as the content of `/zookeeper/config`.
+    pub(crate) fn database(&self, config: Option<&str>) -> Database {
+        let mut db = self.db.clone();
+        if let Some(config) = config {
+            db.tree.set_first_configuration(config);
+        }
+        db
+    }
+}

@@ -1,0 +1,89 @@
+//! Starts the built-in servers from an existing tree instead of an empty one.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use zabsim_model::{InitialNode, InitialTree, Life};
+use zabsim_server::{InitialState, Owner};
+use zabsim_types::{SessionId, Stat};
+
+/// The latest clock reading to start from, in milliseconds since the Unix epoch: the year 2200.
+const CLOCK_MS_MAX: i64 = 7_258_118_400_000;
+
+thread_local! {
+    static CURRENT: RefCell<Option<StartingTree>> = const { RefCell::new(None) };
+}
+
+/// A tree that is prepared for any number of runs to start from. Clones share the nodes.
+///
+/// The first leader's epoch follows the tree's last epoch. The tree's sessions expire after their
+/// timeouts, because their clients are gone.
+#[derive(Clone)]
+pub struct StartingTree {
+    tree: Arc<InitialTree>,
+    pub(crate) state: Arc<InitialState>,
+    /// The latest `mtime` in the tree, in microseconds since the Unix epoch.
+    pub(crate) modified_us: u64,
+}
+
+impl StartingTree {
+    /// Prepares `tree`.
+    ///
+    /// # Panics
+    /// Panics if the tree contains `/zookeeper/config`, which the servers write themselves.
+    pub fn new(tree: InitialTree) -> StartingTree {
+        let mut state = InitialState::new(tree.sessions().clone(), tree.nodes().len());
+        for node in tree.nodes() {
+            let stat = Stat {
+                czxid: node.czxid,
+                mzxid: node.mzxid,
+                pzxid: node.pzxid,
+                ctime: node.ctime,
+                mtime: node.mtime,
+                version: node.version,
+                aversion: node.aversion,
+                ..Stat::default()
+            };
+            let content = (node.data.clone(), node.acl.clone());
+            state.add(&node.path, content, &stat, node.next_sequence, owner(node));
+        }
+        let modified_ms = tree.nodes().iter().map(|node| node.mtime).max();
+        StartingTree {
+            modified_us: modified_ms.unwrap_or(0).clamp(0, CLOCK_MS_MAX) as u64 * 1_000,
+            tree: Arc::new(tree),
+            state: Arc::new(state),
+        }
+    }
+
+    /// The nodes and sessions.
+    pub fn tree(&self) -> &Arc<InitialTree> {
+        &self.tree
+    }
+
+    /// Calls `run`, and starts every run that it begins on this thread from this tree. Such a run
+    /// must use built-in servers.
+    pub fn during<T>(&self, run: impl FnOnce() -> T) -> T {
+        /// Restores the outer tree, even if `run` panics.
+        struct Restore(Option<StartingTree>);
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                CURRENT.set(self.0.take());
+            }
+        }
+        let _restore = Restore(CURRENT.replace(Some(self.clone())));
+        run()
+    }
+
+    /// The tree that applies to a run started on this thread, if any.
+    pub(crate) fn current() -> Option<StartingTree> {
+        CURRENT.with_borrow(Clone::clone)
+    }
+}
+
+fn owner(node: &InitialNode) -> Owner {
+    match (node.owner, node.life) {
+        (SessionId::NONE, Life::Unbound) => Owner::Nobody,
+        (SessionId::NONE, Life::Container) => Owner::Container,
+        (SessionId::NONE, Life::Ttl(ttl_ms)) => Owner::Ttl { ttl_ms },
+        (session, _) => Owner::Session(session),
+    }
+}
