@@ -1,6 +1,6 @@
 //! Reads the tree of a live ensemble, so that a recorded history can start from it.
 
-use crate::session::Session;
+use crate::session::{Secure, Session};
 use std::net::SocketAddr;
 use zabsim_model::{InitialNode, InitialTree, InvalidTree, Life};
 use zabsim_types::{CONFIG_NODE, ErrorCode, Op, Reply, SessionId, SyncMode, ZPath, Zxid};
@@ -14,9 +14,10 @@ const ATTEMPTS_MAX: usize = 4;
 /// during the walk, or if two consecutive walks agree.
 pub fn read_tree(
     servers: &[SocketAddr],
+    secure: Secure<'_>,
     is_over: &dyn Fn() -> bool,
 ) -> Result<Option<InitialTree>, String> {
-    let mut session = Session::open(servers, is_over)?;
+    let mut session = Session::open_with(servers, secure, is_over)?;
     let tree = read_stable(&mut session, is_over);
     session.close();
     let is_used = |tree: &InitialTree| {

@@ -15,6 +15,7 @@ mod session;
 
 pub use chroot::{Chroot, chroot_if_used};
 pub use existing_tree::read_tree;
+pub use session::Secure;
 
 use driver::Driver;
 use link::Link;

@@ -1,8 +1,9 @@
 //! A blocking session with a live ensemble, for the preparations before a test.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
+use zabsim_security::Stream;
 use zabsim_support::{clock, servers};
 use zabsim_types::{
     ClientFrame, ConnectRequest, Op, OpResult, ServerFrame, ServerId, SessionId, Xid, Zxid,
@@ -18,8 +19,12 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(30);
 /// The maximum number of in-flight requests.
 const WINDOW: usize = 64;
 
+/// Sets up TLS, if it is needed, on a new connection to the server with the given index.
+pub type Secure<'a> = &'a dyn Fn(usize, TcpStream) -> io::Result<Stream>;
+
+/// An open session on one server.
 pub(crate) struct Session {
-    socket: TcpStream,
+    socket: Stream,
     wire: ClientConnection,
     xid: i32,
     /// The zxid in the latest reply.
@@ -29,25 +34,42 @@ pub(crate) struct Session {
 impl Session {
     /// Opens a session on the first server that grants one.
     pub fn open(addresses: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<Session, String> {
+        Session::open_with(addresses, &|_, socket| Ok(Stream::plain(socket)), is_over)
+    }
+
+    /// Like [`open`](Self::open), with TLS. A certificate error is not retried.
+    pub fn open_with(
+        addresses: &[SocketAddr],
+        secure: Secure<'_>,
+        is_over: &dyn Fn() -> bool,
+    ) -> Result<Session, String> {
         servers::first_up(addresses, is_over)?;
         let began = clock::now();
         while began.elapsed() < CONNECT_LIMIT && !is_over() {
-            if let Some(session) = addresses.iter().find_map(Session::connect) {
-                return Ok(session);
+            for (index, address) in addresses.iter().enumerate() {
+                let socket = connect(address).and_then(|socket| secure(index, socket));
+                match socket.map(Session::start) {
+                    Ok(Some(session)) => return Ok(session),
+                    Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                        return Err(format!(
+                            "{error}\nhint: pass the servers' TLS ports, with host names that \
+                             their certificates list, and put their CA in ca.pem"
+                        ));
+                    }
+                    _ => {}
+                }
             }
             std::thread::sleep(Duration::from_millis(200));
         }
         Err(format!(
             "the servers accept connections but granted no session within {:.0?}\n\
-             hint: check that the ensemble has a quorum",
+             hint: check that the ensemble has a quorum, and whether these ports require TLS",
             began.elapsed()
         ))
     }
 
-    fn connect(address: &SocketAddr) -> Option<Session> {
-        let socket = TcpStream::connect_timeout(address, TIMEOUT).ok()?;
-        socket.set_read_timeout(Some(TIMEOUT)).ok()?;
-        socket.set_write_timeout(Some(TIMEOUT)).ok()?;
+    /// Requests a new session on `socket`. Returns `None` if the server does not grant one.
+    fn start(socket: Stream) -> Option<Session> {
         let mut session = Session {
             socket,
             wire: ClientConnection::new(ServerId(1)),
@@ -69,13 +91,13 @@ impl Session {
     fn receive(&mut self) -> Result<ServerFrame, String> {
         let lost = |error| format!("lost the connection to the server: {error}");
         let output = self.wire.take_output();
-        self.socket.write_all(&output).map_err(lost)?;
+        (&self.socket).write_all(&output).map_err(lost)?;
         let mut buffer = [0; 16 * 1024];
         loop {
             if let Some(frame) = self.wire.poll_frame().map_err(|error| error.to_string())? {
                 return Ok(frame);
             }
-            match self.socket.read(&mut buffer).map_err(lost)? {
+            match (&self.socket).read(&mut buffer).map_err(lost)? {
                 0 => return Err("the server closed the connection".to_owned()),
                 bytes => self.wire.receive(&buffer[..bytes]),
             }
@@ -107,4 +129,12 @@ impl Session {
     pub fn close(mut self) {
         let _ = self.call(&[Op::CloseSession]);
     }
+}
+
+/// Connects to `address`, with time limits for reads and writes.
+fn connect(address: &SocketAddr) -> io::Result<TcpStream> {
+    let socket = TcpStream::connect_timeout(address, TIMEOUT)?;
+    socket.set_read_timeout(Some(TIMEOUT))?;
+    socket.set_write_timeout(Some(TIMEOUT))?;
+    Ok(socket)
 }

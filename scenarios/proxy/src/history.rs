@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Instant;
 use zabsim_model::znode::Writer;
+use zabsim_types::authentication::certificate_login;
 use zabsim_types::{
     CallId, ClientFrame, ConnectReply, ConnectRequest, ErrorCode, HistoryEvent, HistoryKind,
     NamedWatches, Op, ProcessId, Reply, ServerFrame, ServerId, SessionChange, SessionId, Time, Xid,
@@ -69,6 +70,8 @@ struct Connection {
     /// connection.
     waiting: BTreeMap<u64, Waiting>,
     has_warned: bool,
+    /// The subject of the client's TLS certificate, until it is recorded.
+    certificate_subject: Option<String>,
 }
 
 /// Whether a connection has a session attached.
@@ -119,9 +122,17 @@ impl<W: Write> Recorder<W> {
             state: State::AwaitingHandshake,
             waiting: BTreeMap::new(),
             has_warned: false,
+            certificate_subject: None,
         };
         self.connections.insert(self.opened, connection);
         self.opened
+    }
+
+    /// Notes the subject of the client's TLS certificate. Call this before recording any bytes.
+    pub(crate) fn set_certificate_subject(&mut self, id: u64, subject: String) {
+        if let Some(connection) = self.connections.get_mut(&id) {
+            connection.certificate_subject = Some(subject);
+        }
     }
 
     /// Whether the connection's handshake is awaiting its response.
@@ -437,6 +448,21 @@ impl<W: Write> Recorder<W> {
         // Watches and identities do not carry over to a new connection unless the client sends them
         // again.
         self.record_session_change(reply.session, SessionChange::WatchesNamed(Box::default()));
+        self.record_certificate(id);
+    }
+
+    /// Records the client's certificate, if any, as a successful `addAuth` request.
+    fn record_certificate(&mut self, id: u64) {
+        // The request is not on the wire, so it takes a position that no frame has.
+        const POSITION: u64 = u64::MAX;
+        let connection = self.connections.get_mut(&id);
+        let Some(subject) = connection.and_then(|it| it.certificate_subject.take()) else {
+            return;
+        };
+        let (xid, op) = (Xid(0), certificate_login(&subject));
+        self.on_client_frame(id, POSITION, ClientFrame::Request { xid, op });
+        let (zxid, result) = (Zxid::ZERO, Ok(Reply::AuthAdded));
+        self.on_server_frame(id, Some(POSITION), ServerFrame::Reply { xid, zxid, result });
     }
 
     fn set_state(&mut self, id: u64, state: State) {

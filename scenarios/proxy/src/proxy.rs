@@ -9,6 +9,7 @@ use std::net::{Shutdown, TcpListener, TcpStream, ToSocketAddrs};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use zabsim_security::{Relay, Relayed, Stream};
 use zabsim_types::ServerId;
 use zabsim_wire::Word;
 
@@ -30,6 +31,10 @@ pub struct Proxy<W: Write> {
     /// The server addresses, as `HOST:PORT`.
     pub targets: Vec<String>,
     pub(crate) faults: Faults,
+    /// The keys for reading TLS connections, or `None` to forward them without recording.
+    relay: Option<Relay>,
+    /// The latest TLS failure, so that a client that keeps retrying causes one warning.
+    tls_failure: Mutex<String>,
     /// `None` after shutdown.
     recorder: Mutex<Option<Recorder<W>>>,
     /// Notified when a server sends data or a connection closes.
@@ -67,12 +72,21 @@ impl<W: Write + Send> Proxy<W> {
             faults: Faults::new(targets.len()),
             down: targets.iter().map(|_| AtomicBool::default()).collect(),
             targets,
+            relay: None,
+            tls_failure: Mutex::default(),
             recorder: Mutex::new(Some(recorder)),
             server_activity: Condvar::new(),
             open: Mutex::default(),
             is_full: AtomicBool::new(false),
             is_over: AtomicBool::new(false),
         }
+    }
+
+    /// Records TLS connections too, by decrypting them with the keys in `relay`.
+    #[must_use]
+    pub fn with_tls(mut self, relay: Relay) -> Proxy<W> {
+        self.relay = Some(relay);
+        self
     }
 
     /// Returns whether the proxy has been told to shut down.
@@ -163,11 +177,43 @@ impl<W: Write + Send> Proxy<W> {
             // `end` may have closed the connections before this one was registered.
             [&target, &client].into_iter().for_each(close);
         }
-        std::thread::scope(|both| {
-            both.spawn(|| self.forward_all(id, server, Direction::ToClient, &target, &client));
-            self.forward_all(id, server, Direction::ToServer, &client, &target);
-        });
+        let relayed = match &self.relay {
+            Some(relay) => relay.relay(client, target, &self.targets[server]),
+            None => Ok(Relayed::plain(client, target)),
+        };
+        match relayed {
+            Ok(relayed) => self.forward_both(id, server, relayed),
+            Err(error) => {
+                self.warn_about_tls(&error);
+                self.with(|recorder| recorder.close(id));
+            }
+        }
         locked(&self.open).remove(&id);
+    }
+
+    /// Reports `error` if a certificate or the TLS protocol caused it, unless it was just reported.
+    fn warn_about_tls(&self, error: &io::Error) {
+        let message = error.to_string();
+        if error.kind() == io::ErrorKind::InvalidData
+            && std::mem::replace(&mut *locked(&self.tls_failure), message.clone()) != message
+        {
+            self.warn(format!(
+                "{message}\nhint: the --tls directory needs the CA of both sides, and each \
+                 client's key store"
+            ));
+        }
+    }
+
+    /// Forwards both directions of a connection until they end.
+    fn forward_both(&self, id: u64, server: usize, relayed: Relayed) {
+        if let Some(subject) = relayed.subject {
+            self.with(|recorder| recorder.set_certificate_subject(id, subject));
+        }
+        let (client, target) = (&relayed.client, &relayed.server);
+        std::thread::scope(|both| {
+            both.spawn(|| self.forward_all(id, server, Direction::ToClient, target, client));
+            self.forward_all(id, server, Direction::ToServer, client, target);
+        });
     }
 
     /// Forwards one direction of a connection until it ends.
@@ -176,8 +222,8 @@ impl<W: Write + Send> Proxy<W> {
         id: u64,
         server: usize,
         direction: Direction,
-        from: &TcpStream,
-        to: &TcpStream,
+        from: &Stream,
+        to: &Stream,
     ) {
         let forwarded = match direction {
             Direction::ToServer => self.forward_handshake(id, server, from, to),
@@ -198,9 +244,12 @@ impl<W: Write + Send> Proxy<W> {
         self.server_activity.notify_all();
         match forwarded {
             Ok(()) => {
-                let _ = to.shutdown(Shutdown::Write);
+                let _ = to.socket().shutdown(Shutdown::Write);
             }
-            Err(_) => [from, to].into_iter().for_each(reset),
+            Err(error) => {
+                self.warn_about_tls(&error);
+                [from.socket(), to.socket()].into_iter().for_each(reset);
+            }
         }
     }
 
@@ -211,7 +260,7 @@ impl<W: Write + Send> Proxy<W> {
         server: usize,
         direction: Direction,
         bytes: &[u8],
-        mut to: &TcpStream,
+        mut to: &Stream,
     ) -> io::Result<()> {
         self.with(|recorder| match direction {
             Direction::ToServer => recorder.on_client_bytes(id, bytes),
@@ -230,8 +279,8 @@ impl<W: Write + Send> Proxy<W> {
         &self,
         id: u64,
         server: usize,
-        mut from: &TcpStream,
-        to: &TcpStream,
+        mut from: &Stream,
+        to: &Stream,
     ) -> io::Result<()> {
         let mut first = vec![0; 4];
         from.read_exact(&mut first)?;

@@ -14,6 +14,7 @@ use zabsim_proxy::faults::Command;
 use zabsim_proxy::history::Recorder;
 use zabsim_proxy::proxy::Proxy;
 use zabsim_runner::run::shell_word;
+use zabsim_security::{Relay, Stream};
 use zabsim_serve::http::{self, Rejection};
 use zabsim_support::clock;
 use zabsim_support::servers;
@@ -28,7 +29,7 @@ const CONTROL_TIMEOUT: Duration = Duration::from_secs(10);
 #[command(after_help = "\
 The history starts with a copy of the existing nodes. Every writer must connect through the proxy,
 because `zabsim check` searches for a transaction log that explains the history with no other
-writers. TLS connections are forwarded but not recorded.
+writers. Without --tls, TLS connections are forwarded but not recorded.
 
 Inject faults from another shell:
   zabsim control --at ADDRESS cut 1 for 5s     block traffic to and from the first server
@@ -66,6 +67,10 @@ pub(super) struct Arguments {
     /// servers
     #[arg(long, value_name = "DIR")]
     tree: Option<PathBuf>,
+    /// Record TLS connections, using ca.pem, server.pem and the clients' key stores in this
+    /// directory
+    #[arg(long, value_name = "DIR")]
+    tls: Option<PathBuf>,
     /// Overwrite the --out file if it exists
     #[arg(long)]
     force: bool,
@@ -98,13 +103,18 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     )?;
     let servers = servers::addresses(&arguments.to)?;
     servers::may_write(&arguments.out, arguments.force)?;
-    let tree = existing_tree(arguments, &servers, stop, output)?;
+    let relay = arguments.tls.as_deref().map(Relay::load).transpose();
+    let relay = relay.map_err(|error| error.to_string())?;
+    let tree = existing_tree(arguments, &servers, relay.as_ref(), stop, output)?;
     let mut history = servers::begin_history(&arguments.out, arguments.force, &servers)?;
     if let Some(tree) = tree {
         let written = history.initial_tree(&tree);
         written.map_err(|error| format!("cannot write {}: {error}", arguments.out.display()))?;
     }
-    let proxy = Proxy::new(arguments.to.clone(), Recorder::new(history));
+    let mut proxy = Proxy::new(arguments.to.clone(), Recorder::new(history));
+    if let Some(relay) = relay {
+        proxy = proxy.with_tls(relay);
+    }
     let at = |listener: &TcpListener| listener.local_addr().map_err(|error| error.to_string());
     let addresses: Vec<SocketAddr> = listeners.iter().map(at).collect::<Result<_, _>>()?;
     let commands = at(&control)?;
@@ -163,11 +173,16 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
 fn existing_tree(
     arguments: &Arguments,
     servers: &[SocketAddr],
+    relay: Option<&Relay>,
     stop: &Stop,
     output: &mut Output<'_>,
 ) -> Result<Option<InitialTree>, String> {
     let Some(path) = &arguments.tree else {
-        return zabsim_load::read_tree(servers, &|| stop.is_set());
+        let secure = |index: usize, socket| match relay {
+            Some(relay) => relay.connect(socket, &arguments.to[index]),
+            None => Ok(Stream::plain(socket)),
+        };
+        return zabsim_load::read_tree(servers, &secure, &|| stop.is_set());
     };
     let recovered = Directory::open(path).and_then(|directory| recover(&directory));
     let recovered = recovered.map_err(|error| error.to_string())?;

@@ -9,7 +9,7 @@ use zabsim_wire::sasl::SaslProblem;
 use zabsim_wire::{Closed, Ending, Event, Refusal, ServerConnection};
 
 /// The first byte of a TLS handshake. No valid frame or four-letter word starts with it.
-const TLS_HANDSHAKE: u8 = 0x16;
+pub(crate) const TLS_HANDSHAKE: u8 = 0x16;
 
 /// Why a client's authentication failed. It displays as one line that includes the fix.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]

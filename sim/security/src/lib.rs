@@ -2,18 +2,22 @@
 //!
 //! [`Settings`] name a JAAS file and a certificate directory. [`Security`] loads them, and creates a
 //! [`Connection`] for each accepted socket. A port accepts both TLS and plaintext, like ZooKeeper's
-//! with `client.portUnification`, unless TLS is required.
+//! with `client.portUnification`, unless TLS is required. [`Relay`] provides TLS for a proxy.
 
 pub mod certificates;
 mod connection;
 mod deterministic;
 mod error;
 pub mod jaas;
+mod relay;
 mod settings;
+mod stream;
 pub mod subject;
 #[cfg(test)]
 mod tests;
 
 pub use connection::{Connection, Problem};
 pub use error::Error;
+pub use relay::{Relay, Relayed};
 pub use settings::{Requirement, Security, Settings};
+pub use stream::Stream;

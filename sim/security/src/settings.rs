@@ -150,7 +150,9 @@ impl Security {
     }
 }
 
-fn server_config(
+/// Loads a server's TLS settings from a certificate directory. If `needs_certificate` is set,
+/// clients without a certificate are rejected.
+pub(crate) fn server_config(
     directory: &Path,
     needs_certificate: bool,
     provider: Arc<CryptoProvider>,
