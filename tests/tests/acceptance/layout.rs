@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const ACYCLIC_CRATES: [&str; 27] = [
+const ACYCLIC_CRATES: [&str; 28] = [
     "model",
     "model/properties",
     "model/collections",
@@ -18,6 +18,7 @@ const ACYCLIC_CRATES: [&str; 27] = [
     "scenarios",
     "scenarios/campaign",
     "scenarios/conformance",
+    "scenarios/datadir",
     "scenarios/format",
     "scenarios/load",
     "scenarios/proxy",

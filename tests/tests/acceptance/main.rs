@@ -7,6 +7,7 @@ mod check;
 mod check_without_log;
 mod check_znodes;
 mod conformance;
+mod data_directories;
 mod determinism;
 mod layout;
 mod lease;
