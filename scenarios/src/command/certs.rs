@@ -33,11 +33,13 @@ pub(super) fn certs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         ));
     }
     let mut options = File::options();
-    options.write(true).create(true).truncate(true);
+    options.write(true).create_new(true);
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     for (name, text) in &files {
         let path = directory.join(name);
+        // The mode applies only to a new file. If this fails, so does the creation below.
+        let _ = fs::remove_file(&path);
         fs::create_dir_all(directory)
             .and_then(|()| options.open(&path)?.write_all(text.as_bytes()))
             .map_err(|error| format!("cannot write {}: {error}", path.display()))?;

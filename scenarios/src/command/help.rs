@@ -14,7 +14,9 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
     (
         "Test external clients and live ensembles",
-        &["serve", "control", "load", "record", "check", "inspect"],
+        &[
+            "serve", "control", "load", "record", "check", "inspect", "certs",
+        ],
     ),
     ("Test a server implementation", &["compare", "conform"]),
     ("Maintainer tools", &["adopt", "bugs"]),
