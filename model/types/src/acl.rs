@@ -102,6 +102,7 @@ impl From<AclEntry> for (Perms, Arc<str>, Arc<str>) {
     }
 }
 
+/// The entries of the open ACL, which `Acl` represents as `None`.
 static OPEN: LazyLock<[AclEntry; 1]> = LazyLock::new(|| {
     [AclEntry {
         perms: Perms::ALL,

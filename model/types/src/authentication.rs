@@ -74,6 +74,7 @@ pub fn is_distinguished_name(name: &str) -> bool {
     name.is_empty() || name.split(is_separator).all(is_pair) && !is_quoted && !is_escaped
 }
 
+/// Whether `name` is a known attribute name, in any letter case, or a numeric OID.
 fn is_attribute(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
     let oid = name.strip_prefix("OID.").unwrap_or(&name);

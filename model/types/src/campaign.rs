@@ -1,4 +1,5 @@
-//! The schema of a campaign's `summary.json`.
+//! The schema of a campaign's `summary.json`. A campaign runs scenarios with many seeds, and groups
+//! the failed runs by fingerprint (an identity of the failure that does not depend on the seed).
 //!
 //! The same runs produce the same summary, regardless of their order or division among workers.
 //! Only wall-clock times, and runs stopped by a wall-clock limit, can differ.
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 /// fields of violations.
 pub const CAMPAIGN_SCHEMA: u32 = 3;
 
-/// The number of seeds kept for each failure, regardless of scenario. See [`Failure::seeds`].
+/// The number of runs with the fewest events that each failure lists. See [`Failure::seeds`].
 pub const SEEDS_KEPT: usize = 4;
 
 /// The number of slowest runs that a summary lists.
@@ -45,13 +46,15 @@ pub struct Summary {
     /// there was no comparison.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new_failures: Option<Vec<String>>,
-    /// How often each coverage mark was reached in all runs, including marks with a count of 0.
+    /// How often each coverage mark (a named, rarely executed code path) was reached in all runs,
+    /// including marks with a count of 0.
     pub probes: BTreeMap<String, u64>,
     /// The coverage marks that no run reached.
     pub never_reached: Vec<String>,
     /// The number of pairs of coverage marks that were both reached in one run.
     pub pairs: u64,
-    /// The number of runs added to the corpus because they reached a new mark or pair of marks.
+    /// The number of runs that reached a new mark or pair of marks. These runs are added to the
+    /// corpus, the set of runs from which the campaign derives new ones.
     #[serde(default)]
     pub discovered: u64,
     /// The total number of events in all runs.
@@ -162,8 +165,8 @@ pub struct Failure {
     pub verdict: String,
     /// The number of runs with this failure.
     pub runs: u64,
-    /// Up to [`SEEDS_KEPT`] of these runs, those with the fewest events first. They are followed by
-    /// the smallest run of every other scenario that has this failure.
+    /// Up to [`SEEDS_KEPT`] runs with this failure, in ascending order of their number of events.
+    /// The list then has the shortest such run of each scenario that is not yet represented.
     pub seeds: Vec<FailedRun>,
     /// The violation message of the first run in `seeds`.
     pub message: String,
@@ -178,8 +181,9 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// Whether the failure comes from a journal older than schema 3 and its fingerprint could not
-    /// be recomputed. A coarse failure may combine different failures, so it never counts as known.
+    /// Whether the failure comes from a campaign journal older than schema 3, and its fingerprint
+    /// could not be recomputed. Such a fingerprint may group unrelated failures, so the failure is
+    /// never treated as already known.
     pub fn is_coarse(&self) -> bool {
         Cause::parse(&self.shape).is_none()
     }

@@ -1,7 +1,7 @@
 //! Violations as data. A check reports a [`Diagnosis`]: a [`Cause`] for programs and an English
-//! message for people. Fingerprints and report logic use only the cause, so messages can be
-//! reworded freely. Codes, field names and field values are stable: changing one makes a known
-//! failure look new.
+//! message for people. Fingerprints (the seed-independent identities of failures) and report logic
+//! use only the cause, so messages can be reworded freely. Codes, field names and field values are
+//! stable: changing one makes a known failure look new.
 //!
 //! [`RunReport::cause`](crate::run::RunReport::cause) returns the cause of a run's violation.
 
@@ -40,7 +40,7 @@ pub struct Cause {
     /// part of the fingerprint, so they must not depend on the seed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fields: BTreeMap<String, String>,
-    /// Values that describe this run only. They are not part of the fingerprint's shape.
+    /// Values that describe this run only. They are not part of the cause's `shape`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub context: BTreeMap<String, String>,
 }
@@ -73,7 +73,8 @@ impl Cause {
         }
     }
 
-    /// The code and the fields as text: the `shape` of a fingerprint.
+    /// The code and the fields as text, without the context. A fingerprint stores this as its
+    /// `shape`.
     pub fn shape(&self) -> String {
         let context = BTreeMap::new();
         Cause {
@@ -121,7 +122,8 @@ pub fn digest<'a>(parts: impl IntoIterator<Item = &'a str>) -> String {
     format!("{hash:016x}")
 }
 
-/// Characters that values cannot contain literally. `%` comes last so that it is unescaped last.
+/// Characters that a displayed value cannot contain literally, each with its escape sequence. `%`
+/// comes last so that it is unescaped last.
 const ESCAPES: [(char, &str); 3] = [('"', "%22"), ('[', "%5B"), ('%', "%25")];
 
 /// Returns `text` if it is a valid code or field name, which must be in kebab case.
@@ -191,7 +193,7 @@ impl Diagnosis {
         self
     }
 
-    /// Replaces the message with one that is built from it, and keeps the cause.
+    /// Replaces the message with `wrap(message)`, and keeps the cause.
     #[must_use]
     pub fn map_message(mut self, wrap: impl FnOnce(&str) -> String) -> Diagnosis {
         self.message = wrap(&self.message);
@@ -199,7 +201,7 @@ impl Diagnosis {
     }
 }
 
-/// The context value that holds the ensemble's phase at the time of the violation.
+/// The context key for the ensemble's phase at the time of the violation.
 pub(crate) const PHASE: &str = "phase";
 
 /// The JSON form of a `CheckReport`.

@@ -1,18 +1,20 @@
-//! Claims, which record that a party assumes it holds a resource. `zabsim serve`, scenarios, tests
-//! and programs all use them.
+//! Claims. A claim records that a client or program assumes that it holds a resource, so that
+//! checks can verify mutual exclusion. `zabsim serve`, scenarios, tests and programs all use
+//! claims.
 //!
 //! - A [`ClaimEvent`] names the resource, such as `leader`, and the holder, and starts or ends the
 //!   claim. A simulated client is named like `client 3`. Other holders choose their names.
 //! - A claim comes from a call (`client.claim("leader")`), a scenario (`claim` in `[[hold]]`,
 //!   `claims` in `[[op]]`), a control command (`zabsim control claim leader app-1`) or a program's
 //!   output.
-//! - It ends on release, when its lease expires, or when its session's close is committed
-//!   ([`ClaimEnd`]). A crash also ends it. Repeating an active claim renews it.
+//! - A claim ends on release, when its lease expires, or when the end of its session is committed
+//!   ([`ClaimEnd`]). A crash of the holder also ends the claim. Repeating an active claim renews
+//!   it.
 //! - The check `one-holder` reports claims that overlap in virtual time.
-//! - An overlap is excused, but still shown, while a holder is paused and for 100 ms afterward (set
-//!   by `grace`). All holders get the same grace period when an operator ends a session.
-//! - Recipe steps are not claims. Their checks use the zxids that a holder has seen, and are
-//!   stricter.
+//! - An overlap is shown, but is not a violation, while a holder is paused and for 100 ms afterward
+//!   (set by `grace`). All holders get the same grace period when an operator ends a session.
+//! - The built-in recipes, such as locks, record steps instead of claims. The checks of those steps
+//!   are stricter, because they use the zxids that a holder has seen.
 
 use crate::{SessionId, Time};
 use serde::{Deserialize, Serialize};
@@ -38,11 +40,13 @@ pub struct ClaimEvent {
     pub line: Option<Arc<str>>,
 }
 
-/// The default time that a holder may take after a pause to notice what happened, in microseconds.
+/// The default grace period: how long a holder may take after a pause to notice that it has lost
+/// the resource, in microseconds.
 pub const GRACE_US: u64 = 100_000;
 
-/// The grace period of a counted, shared or polled claim. `one-holder` ignores such a claim,
-/// because the check `holders` applies its own rules and its real grace period.
+/// The value of `grace_us` that exempts a claim from the check `one-holder`. It is used for claims
+/// that allow several holders or whose holder polls. The check `holders` verifies those claims,
+/// with their real grace period.
 pub const UNLIMITED_GRACE_US: u64 = u64::MAX;
 
 /// When a claim ends if its holder does not release it first.

@@ -1,4 +1,5 @@
 //! The node data of the service discovery application, shared by its instances and its check.
 
-/// The data of an instance that accepts calls. Any other data, or none, means that it does not.
+/// The znode data of a service instance that accepts calls. With any other data, or none, the
+/// instance does not accept calls.
 pub const READY: &str = "ready";

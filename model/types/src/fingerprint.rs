@@ -2,8 +2,8 @@
 //! of the violation ([`Cause`]), and the phase of the ensemble.
 //!
 //! A campaign counts runs with the same fingerprint as one failure, and a shrunk scenario must keep
-//! the fingerprint. It is a function of the report alone, is the same on every machine, and does
-//! not depend on the wording of any message.
+//! the fingerprint. A fingerprint depends only on the run's report, is the same on every machine,
+//! and does not depend on the wording of any message.
 
 use crate::cause::{Cause, PHASE};
 use crate::run::{ELECTED, RunReport, TimelineEntry, Topic, Verdict};

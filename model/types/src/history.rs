@@ -93,8 +93,8 @@ pub enum HistoryKind {
         error: ErrorCode,
         /// Whether the request was sent. If not, it certainly had no effect.
         sent: bool,
-        /// The request's xid, which distinguishes it from identical requests in the log. `None` if
-        /// it was not sent or the client crashed.
+        /// The request's xid, which distinguishes the request from identical ones in the log.
+        /// `None` if the request was not sent or the client crashed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         xid: Option<Xid>,
     },
@@ -112,9 +112,10 @@ pub enum HistoryKind {
         /// The state change.
         change: SessionChange,
     },
-    /// A recipe recorded a step.
+    /// A recipe, such as a lock or a queue, recorded a step.
     Recipe(RecipeEvent),
-    /// A claim started or ended. The event's process is 0 if the holder is not a client of the run.
+    /// A claim (a holder's assumption that it holds a resource) started or ended. The event's
+    /// process is 0 if the holder is not a client of the run.
     Claim(ClaimEvent),
 }
 
@@ -173,8 +174,8 @@ pub enum SessionChange {
     },
     /// An external client listed the watches to register on its connection.
     ///
-    /// An empty list directly after `Connected` resets the client's earlier watches and identities.
-    /// After that, each `SetWatches` request produces one such event.
+    /// This event with empty lists directly after `Connected` resets the client's earlier watches
+    /// and identities. Each later `SetWatches` request produces one more event.
     WatchesNamed(Box<NamedWatches>),
     /// The connection broke.
     Disconnected,
@@ -217,7 +218,8 @@ impl NamedWatches {
     }
 }
 
-/// A step that a recipe records at the moment when the program would act on it.
+/// A step of a recipe, such as acquiring a lock. It is recorded at the moment when the application
+/// would act on the step.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RecipeEvent {
     /// The path of the lock, election, queue or other object.

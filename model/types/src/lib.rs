@@ -2,7 +2,8 @@
 //! client frames, and the schemas of histories, run reports and campaign summaries.
 //!
 //! The crate contains no service logic, only validation and encoding. The server and the reference
-//! model share these types and nothing else, so a bug in one cannot hide in the other.
+//! model share these types and nothing else, so a logic bug in the server cannot also be in the
+//! model through shared code.
 //!
 //! Source: Apache ZooKeeper 3.9 (`zookeeper.jute`, `ZooDefs`, `KeeperException`, `Watcher.Event`).
 

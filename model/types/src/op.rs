@@ -209,7 +209,7 @@ pub enum Op {
     },
     /// Lists the connection's identities.
     WhoAmI,
-    /// Deletes a childless container or TTL node. The leader's sweep uses this request.
+    /// Deletes a childless container or TTL node. The leader's periodic cleanup sends this request.
     DeleteContainer {
         /// The node's path.
         path: ZPath,

@@ -84,8 +84,8 @@ fn validate_slow_path(path: &str) -> Result<(), PathError> {
     }
 }
 
-/// The fast path of `validate`: whether `path` is absolute printable ASCII, with no component that
-/// is empty or starts with a dot.
+/// The fast path of `validate`: whether `path` is absolute, consists of printable ASCII, and has no
+/// component that is empty or starts with a dot.
 fn is_plain(path: &str) -> bool {
     // Avoid early exits, so that the compiler can vectorize the loops.
     let bytes = path.as_bytes();

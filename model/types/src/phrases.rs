@@ -1,5 +1,5 @@
-//! Phrases that a report looks for inside a message. The writer and the reader both take them from
-//! here, so rewording one keeps the two in agreement.
+//! Phrases that reports search for in the messages of checks. The code that writes a message and
+//! the code that parses it both use these definitions, so they stay in agreement.
 
 /// Separates the clauses of a stuck run's message. Reports show one clause per line.
 pub const CLAUSE_SEPARATOR: &str = "; ";
@@ -10,15 +10,15 @@ pub const CALL: &str = "call ";
 /// Precedes the client's number in a [`call`] reference.
 pub const OF_CLIENT: &str = " of client ";
 
-/// Follows the number of processed queue elements in the detail of `at-least-once`.
+/// Follows the number of processed queue elements in the detail text of the check `at-least-once`.
 pub const PROCESSED: &str = " were processed";
 
-/// Refers to a call in a history.
+/// Formats a reference to a call in a history, as in `call 7 of client 2`.
 pub fn call(id: u64, client: u32) -> String {
     format!("{CALL}{id}{OF_CLIENT}{client}")
 }
 
-/// Refers to a line of a history.
+/// Formats a reference to a line of a history file, as in `on line 7`.
 pub fn line(number: u64) -> String {
     format!("on line {number}")
 }

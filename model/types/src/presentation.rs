@@ -20,13 +20,14 @@ pub struct Presentation {
     /// Whether the run reached the deadline that follows its last fault.
     pub timed_out: bool,
     /// Whether the verdict differs from the one that the scenario expects. If so, reports omit the
-    /// first entry of `RunReport::unmet`, which repeats the verdict.
+    /// first entry of `RunReport::unmet`, because that entry only restates the verdict.
     pub unexpected: bool,
     /// The operations in the diagram of an application history, in order of invocation.
     pub operations: Vec<ShownOperation>,
 }
 
-/// An operation of an application history that helps to explain a violation.
+/// An operation that helps to explain a violation. It comes from an application history: the calls
+/// that the application under test recorded for its own API.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct ShownOperation {
@@ -34,7 +35,8 @@ pub struct ShownOperation {
     pub client: String,
     /// The request and its result.
     pub text: String,
-    /// Its position in the merged history, as the violation's message refers to it.
+    /// Its position in the merged history of all clients, in the form that the violation's message
+    /// uses.
     pub place: String,
     /// The time of its invocation.
     pub from: Time,

@@ -1,8 +1,10 @@
-//! The steps that recipes record in a history for their checks.
+//! The steps that recipes (locks, elections, queues and other patterns built on ZooKeeper) record
+//! in a history, so that checks can verify them. A step's *object* is the path of the lock,
+//! election or other structure that the step concerns.
 //!
-//! Each row defines a step's tag, fields and description. The tag is part of the trace hash, so it
-//! must never change. Callers append the object's path to the description. The macro accepts only
-//! one line of documentation per field.
+//! Each row of `steps!` defines a step's numeric tag, fields and description. The tag is part of
+//! the trace hash, so it must never change. Callers append the object's path to the description.
+//! The macro accepts only one line of documentation per field.
 
 use crate::Zxid;
 use serde::{Deserialize, Serialize};
@@ -134,7 +136,7 @@ steps! {
         /// The barrier's round. Clients with the same round entered together.
         round: u32,
     } => format!("enters, with token {token} and at least {size} participants, the barrier");
-    /// The client finished its work after the barrier.
+    /// The client finished its work inside the barrier.
     17 BarrierDone {
         /// The token with which the client entered.
         token: Zxid,
@@ -249,8 +251,8 @@ steps! {
         /// The zxid that wrote the version.
         change: Zxid,
     } => format!("uses version {change} of");
-    /// The client holds this lock as part of a set. A set's steps are consecutive, in order of
-    /// acquisition.
+    /// The client holds this lock as part of a set of locks. The steps for one set are consecutive
+    /// in the history, in order of acquisition.
     37 HeldInSet {
         /// Identifies the set among those of this client.
         set: u64,

@@ -336,7 +336,7 @@ pub struct Operation {
     pub zxid: Option<Zxid>,
     /// The step in which the client's session received the request, if any.
     pub asked: Option<Place>,
-    /// The step that ended the operation, if any.
+    /// The step in which the operation ended, if any.
     pub ended: Option<Place>,
 }
 
@@ -355,7 +355,8 @@ pub struct Hold {
     pub since: Time,
     /// The end of the hold, or `None` if it lasted until the run or the process ended.
     pub until: Option<Time>,
-    /// Whether the hold ended because the client could no longer be sure of it.
+    /// Whether the client gave up the hold because it could no longer be sure that it was the
+    /// holder.
     pub lost: bool,
 }
 
@@ -370,7 +371,8 @@ pub struct Connection {
     pub session: SessionId,
     /// The start of the period.
     pub since: Time,
-    /// The time at which the client saw the connection end, or `None` if it lasted until the end.
+    /// The time at which the client saw the connection end, or `None` if the connection lasted
+    /// until the end of the run.
     pub until: Option<Time>,
 }
 

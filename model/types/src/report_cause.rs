@@ -1,8 +1,9 @@
 //! Stores the cause of a violation in a run's report, and reads it back.
 //!
-//! [`RunReport`] and its parts are released structs that cannot gain a field. In memory, the cause
-//! of a run's violation is therefore a suffix of the violated check's [`CheckReport::detail`].
-//! Use [`RunReport::cause`] to read it. In JSON it is the check's separate `cause` object.
+//! [`RunReport`] and its parts are in the released API, so adding a field would be a breaking
+//! change. In memory, the cause of a run's violation is therefore a suffix of the violated check's
+//! [`CheckReport::detail`]. Use [`RunReport::cause`] to read it. In JSON, the cause is a separate
+//! `cause` object in the check.
 
 use crate::Time;
 use crate::cause::{Cause, Diagnosis, PHASE, StoredCheck};

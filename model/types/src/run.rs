@@ -8,10 +8,10 @@ use crate::cause::StoredCheck;
 use serde::{Deserialize, Serialize};
 use timeline::{HoldKind, StoredEntry, TimelineEvent};
 
-/// The version of `RunReport`'s shape that this build writes and reads.
+/// The version of the `RunReport` schema that this build writes and reads.
 pub const RUN_SCHEMA: u32 = 3;
 
-/// The check name in the violation of a run that a limitation of zabsim left undecided.
+/// The value of `Violation::check` if a limitation of zabsim left the run undecided.
 pub const LIMITATION: &str = "limitation";
 
 /// How a run ended.
@@ -112,7 +112,7 @@ pub struct RunReport {
     /// Disk faults that were skipped, because no correct system could survive them or there was
     /// nothing to damage.
     pub refused: Vec<RefusalRecord>,
-    /// Scripted triggers that never fired, as the scenario names them.
+    /// The triggers of scripted faults whose condition never occurred, as the scenario names them.
     pub untriggered: Vec<String>,
     /// The coverage marks that the run reached, with their counts.
     pub reached: Vec<Reached>,
@@ -222,7 +222,8 @@ pub struct TimelineEntry {
 }
 
 impl TimelineEntry {
-    /// Whether the entry records a claim. Among the `Turn` entries, these matter most to a reader.
+    /// Whether the entry records a claim, rather than the hold of a built-in recipe. Both have the
+    /// topic `Turn`, but claims matter more to a reader.
     pub fn is_claim(&self) -> bool {
         self.topic == Topic::Turn
             && matches!(
@@ -236,7 +237,8 @@ impl TimelineEntry {
 }
 
 /// The [short text](TimelineEntry::short_text) of a fault's entry. In a run stored before events
-/// had types, the end of a fault has only a label, so its action is looked up in `timeline`.
+/// had types, the entry for the end of a fault has only the label, so this function looks up the
+/// fault's action in `timeline`.
 pub fn fault_in_words(line: &TimelineEntry, timeline: &[TimelineEntry]) -> String {
     let TimelineEvent::FaultEnded {
         label,
@@ -303,9 +305,9 @@ pub enum Topic {
     Connection,
     /// A scripted operation completes.
     Operation,
-    /// A recipe notices that it has lost a lock or a term, or acts too late.
+    /// A recipe notices that it has lost a lock or a leadership term, or acts after losing it.
     RecipeLoss,
-    /// A lock or leadership term is held normally.
+    /// A client or program starts to hold a lock, a leadership term or a claim.
     Turn,
     /// A program prints a line to standard output.
     Output,

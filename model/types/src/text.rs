@@ -379,7 +379,8 @@ pub fn differences(actual: Result<&Reply, ErrorCode>, expected: &OpResult) -> Ve
     all
 }
 
-/// Formats differences as two texts: the actual values and the expected values.
+/// Formats differences as a pair of comma-separated lists: the actual values and the expected
+/// values.
 pub fn contrast(differences: &[Difference]) -> (String, String) {
     let one = |(what, value): (&String, &String)| match what.as_str() {
         "answer" => value.clone(),

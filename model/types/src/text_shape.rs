@@ -2,8 +2,9 @@
 //! names of servers and clients. It is applied to the text of panics and of lower-layer errors, and
 //! to the message of a violation that has no cause. Stored fingerprints depend on every rule here.
 
-/// The first clause of the generalized message. For a stuck run, it also drops the per-server
-/// details after the colon, which differ in every run.
+/// The part of a fingerprint that comes from the message of `check`: the first clause, with
+/// placeholders for its variable parts. For a stuck run, the per-server details after the colon are
+/// dropped too, because they differ in every run.
 pub(crate) fn shape(check: &str, message: &str) -> String {
     let words = generalized(message);
     let end = match check {
@@ -13,8 +14,8 @@ pub(crate) fn shape(check: &str, message: &str) -> String {
     mismatch_shape(words[..end.unwrap_or(words.len())].trim_end())
 }
 
-/// Reduces a mismatch with the model to the kinds of the two results. It drops the differing
-/// fields, because they depend on the last write.
+/// Reduces a message about a mismatch with the reference model to the kinds of the expected and
+/// observed results. The differing fields are dropped, because they depend on the last write.
 fn mismatch_shape(words: &str) -> String {
     let (model, found) = ("the model says ", ", but it was ");
     let parts = words
@@ -92,6 +93,7 @@ fn push_word(words: &mut Vec<String>, word: &mut String) {
     word.clear();
 }
 
+/// The placeholder for a number. The constants below are the placeholders for other variable parts.
 const NUMBER: &str = "#";
 const TIME: &str = "TIME";
 const ZXID: &str = "ZXID";
@@ -102,15 +104,18 @@ fn is_placeholder(word: &str) -> bool {
     [NUMBER, TIME, ZXID, SERVER, CLIENT, "/…", "\"…\""].contains(&word)
 }
 
-/// Replaces quoted text with a placeholder, and returns its length in bytes.
+/// Appends a placeholder to `word` for the quoted text at the start of `rest`. Returns the length
+/// of the quoted text in bytes.
 fn replace_quoted(rest: &str, word: &mut String) -> usize {
     word.push_str("\"…\"");
     rest[1..].find('"').map_or(rest.len(), |end| end + 2)
 }
 
-/// Replaces bracketed text, including nested brackets, and returns its length in bytes. Keeps a
-/// single word, as in `Err(BadVersion)`, and a source location, which is all that distinguishes
-/// panics.
+/// Appends a placeholder to `word` for the bracketed text at the start of `rest`, including nested
+/// brackets. Returns the length of that text in bytes.
+///
+/// Two kinds of text are kept as they are: a single word, as in `Err(BadVersion)`, and a source
+/// location, because two panics may differ in nothing else.
 fn replace_bracketed(rest: &str, open: char, word: &mut String) -> usize {
     let close = match open {
         '(' => ')',

@@ -4,7 +4,7 @@
 use crate::Time;
 use std::collections::VecDeque;
 
-/// Maximum number of lines that are kept of each stream, not counting stack frames.
+/// Maximum number of lines to keep per stream, not counting stack frames.
 const LINES_MAX: usize = 32;
 
 /// Lines that are at most this old when the program ends are the most likely to contain its error.
@@ -13,10 +13,10 @@ const RECENT_WINDOW_US: u64 = 1_000_000;
 /// How long a program may take to shut down after it has printed its error.
 const SHUTDOWN_WINDOW_US: u64 = 10_000_000;
 
-/// Maximum number of characters that are kept of a line.
+/// Maximum number of characters to keep per line.
 const CHARS_MAX: usize = 300;
 
-/// A line that contains one of these, in any case, is taken to name an error.
+/// A line that contains one of these words, in any letter case, is treated as an error message.
 const ERROR_WORDS: [&str; 6] = ["error", "exception", "panic", "fatal", "assert", "abort"];
 
 /// The last lines that a program printed since it started.
@@ -76,6 +76,7 @@ struct Stream {
     traceback: Option<String>,
 }
 
+/// A line of output, with the time at which it was printed.
 #[derive(Clone, Debug)]
 struct Line {
     at: Time,
@@ -178,7 +179,8 @@ fn normalized(line: &str) -> String {
     out.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The name of a program or client without its number: `app` for `app-2`, `client` for `client 3`.
+/// The name of a program or client without its trailing number: `app` for `app-2`, `client` for
+/// `client 3`.
 pub fn without_copy_number(name: &str) -> &str {
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     match stem.len() < name.len() {

@@ -1,9 +1,10 @@
 //! Timeline entries as data. Report logic uses a [`TimelineEvent`], never its English text, so the
 //! text in `timeline/wording.rs` can be reworded freely. Type and field names are stable.
 //!
-//! [`TimelineEntry`] is a released struct that cannot gain a field. In memory, the event is
-//! therefore a suffix of [`TimelineEntry::what`]. Use [`TimelineEntry::event`] and
-//! [`TimelineEntry::text`] to read the two parts. In JSON the event is a separate `event` object.
+//! [`TimelineEntry`] is in the released API, so adding a field would be a breaking change. In
+//! memory, the event is therefore a suffix of [`TimelineEntry::what`]. Use [`TimelineEntry::event`]
+//! and [`TimelineEntry::text`] to read the two parts. In JSON the event is a separate `event`
+//! object.
 
 mod stored;
 mod wording;
@@ -12,7 +13,7 @@ use crate::run::{ELECTED, STARTS_AGAIN, TimelineEntry, Topic};
 use crate::{ProcessId, ServerId, SessionId, Time};
 use serde::{Deserialize, Serialize};
 
-/// How the stored text of [`TimelineEvent::FinalReads`] ends.
+/// The suffix of the stored text of [`TimelineEvent::FinalReads`].
 pub const LAST_READS: &str = "for all that it holds";
 
 /// What a timeline entry reports. The subject is the entry's [`who`](TimelineEntry::who).
@@ -139,18 +140,18 @@ pub enum TimelineEvent {
         /// How long the client was disconnected. `None` if it moved without losing a connection.
         after_us: Option<u64>,
     },
-    /// A client or a program starts to hold something.
+    /// A client or a program acquires a lock, leadership or another resource.
     Held {
-        /// What kind of thing it holds.
+        /// The kind of resource.
         kind: HoldKind,
         /// The recipe's path, or the claim's name.
         object: String,
         /// How the hold will end.
         end: HoldEnd,
     },
-    /// A client gives something up because it can no longer be sure that it holds it.
+    /// A client gives up a resource because the client can no longer be sure that it is the holder.
     HoldLost {
-        /// What kind of thing it held.
+        /// The kind of resource.
         kind: HoldKind,
         /// The recipe's path.
         object: String,
@@ -160,7 +161,7 @@ pub enum TimelineEvent {
         /// The path of the lock or election that guards the resource.
         object: String,
     },
-    /// A client deletes the znode through which another client holds something.
+    /// A client deletes the znode that represents another client's lock or leadership.
     DeletedHoldersNode {
         /// The znode.
         path: String,
@@ -174,13 +175,13 @@ pub enum TimelineEvent {
         /// The request and its result.
         summary: String,
     },
-    /// A display-only entry, such as a program's output. The entry's topic classifies it. Event
-    /// types from later versions are read as this one.
+    /// A display-only entry, such as a program's output, which is classified only by its topic.
+    /// Unknown event types from later versions also deserialize to this variant.
     #[serde(other)]
     Other,
 }
 
-/// What a client can hold.
+/// The kind of resource that a client can hold.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -191,7 +192,7 @@ pub enum HoldKind {
     Leadership,
     /// A place inside a double barrier.
     Barrier,
-    /// A claim.
+    /// A resource that the application under test reports holding.
     Claim,
 }
 
@@ -225,9 +226,9 @@ pub enum HoldEnd {
 const SEPARATOR: char = '\u{1f}';
 
 impl TimelineEvent {
-    /// The stored text of an event that released programs recognize by comparing
-    /// [`TimelineEntry::what`] with a public constant. A suffix would break that comparison.
-    /// Returns `None` for all other events.
+    /// The stored text of an event that gets no JSON suffix, or `None` for all other events. Users
+    /// of the released API recognize these events by comparing [`TimelineEntry::what`] with a
+    /// public constant, and a suffix would break that comparison.
     fn released_text(&self) -> Option<String> {
         match self {
             TimelineEvent::Elected => Some(ELECTED.into()),

@@ -236,7 +236,7 @@ fn split_in_flight(text: &str) -> (&str, u32) {
     split.unwrap_or((text, 0))
 }
 
-/// A server, and whether it is in read-only mode.
+/// Parses a server's name, and returns its ID and whether it is in read-only mode.
 fn parse_server(text: &str) -> Option<(ServerId, bool)> {
     let read_only = text.strip_suffix(", which only reads");
     let id = read_only.unwrap_or(text).strip_prefix('s')?.parse().ok()?;
