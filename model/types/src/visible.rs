@@ -55,7 +55,7 @@ fn visible_char(c: char) -> char {
         '\x7f' => '␡',
         '\u{80}'..='\u{9f}'
         | '\u{200b}'
-        // U+200C and U+200D are skipped, because emoji and some scripts need these joiners.
+        // U+200C and U+200D are not replaced, because emoji and some scripts need these joiners.
         | '\u{200e}'..='\u{200f}'
         | '\u{2028}'..='\u{202e}'
         | '\u{2060}'..='\u{206f}'

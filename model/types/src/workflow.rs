@@ -38,7 +38,7 @@ pub struct Workflow {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Schedule {
     text: Arc<str>,
-    /// A bit for each second.
+    /// The selected seconds: bit n is set if a run is due in second n of each minute.
     seconds: u64,
 }
 
@@ -161,14 +161,15 @@ pub struct TaskPath<'a> {
     pub workflow: &'a str,
     /// The run's node.
     pub run: &'a str,
-    /// The run's date: the second in which it is due.
+    /// The run's logical date: the second of virtual time at which the run is due.
     pub date: u64,
     /// The task's name.
     pub task: &'a str,
 }
 
 impl<'a> TaskPath<'a> {
-    /// Parses the path of a task's node. Returns `None` if its parent's name is not a date.
+    /// Parses the path of a task's node. Returns `None` if the name of the parent node is not a
+    /// number.
     pub fn parse(path: &'a str) -> Option<TaskPath<'a>> {
         let run = parent_of(path)?;
         let workflow = parent_of(run)?;

@@ -30,8 +30,8 @@ impl Frames {
         self.bytes[self.start..].first_chunk().copied()
     }
 
-    /// Returns the next frame's length, or `None` if its prefix is incomplete. Fails if it is
-    /// negative or exceeds `max_bytes`.
+    /// Returns the next frame's length, or `None` if the prefix is incomplete. Fails if the length
+    /// is negative or exceeds `max_bytes`.
     pub(crate) fn length(&self, max_bytes: usize) -> Result<Option<usize>, BadLength> {
         let Some(bytes) = self.peek_prefix() else {
             return Ok(None);

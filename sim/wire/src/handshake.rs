@@ -18,9 +18,10 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
     let password = r.buffer("passwd")?.unwrap_or_default();
     let has_read_only = r.remaining() > 0;
     let request = ConnectRequest {
-        // The field is signed. Treat a negative zxid as zero, because every server accepts both.
+        // The field is signed. Treat a negative zxid as zero, because no server is behind either
+        // value.
         last_zxid_seen: Zxid(u64::try_from(last_zxid_seen).unwrap_or(0)),
-        // Treat a negative timeout as zero, because the server raises both to its minimum.
+        // Treat a negative timeout as zero, because the server raises either value to its minimum.
         timeout_ms: u32::try_from(timeout_ms).unwrap_or(0),
         session,
         password: fixed_size_password(password),
@@ -30,7 +31,8 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
 }
 
 /// Converts a password to 16 bytes. A password of any other length must stay invalid. Padding a
-/// prefix of the right password with zeros could make it valid, so the bytes are inverted.
+/// prefix of the right password with zeros could make it valid, so such a password is inverted bit
+/// by bit.
 fn fixed_size_password(bytes: &[u8]) -> [u8; 16] {
     bytes.try_into().unwrap_or_else(|_| {
         let mut password = [0xff; 16];

@@ -17,9 +17,10 @@ use zabsim_types::{Acl, AclEntry, Data, Id, Perms, SessionId, Stat, Zxid};
 /// strings.
 static EMPTY: LazyLock<Arc<str>> = LazyLock::new(|| Arc::from(""));
 
-/// Decodes one record. Trailing bytes are ignored, because that is how the protocol adds fields.
-/// Each method that is named after a type reads one value of that type. Its `field` argument names
-/// the value in errors.
+/// Decodes one record. Trailing bytes are ignored, because newer protocol versions append fields.
+///
+/// Each method that is named after a type reads one value of that type. The `field` argument is the
+/// value's name for error messages.
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
     /// The offset of the next unread byte.
@@ -61,6 +62,7 @@ impl<'a> Reader<'a> {
         self.error(field, 4, Cause::Unknown { found, allowed })
     }
 
+    /// Reads exactly `N` bytes, without a length prefix.
     fn array<const N: usize>(&mut self, field: &'static str) -> DecodeResult<[u8; N]> {
         match self.bytes[self.at..].first_chunk() {
             Some(bytes) => {
@@ -271,8 +273,8 @@ impl Writer<'_> {
         Writer { bytes, start }
     }
 
-    /// Finishes the frame. If it is too long for its prefix, discards it and returns its length as
-    /// the error.
+    /// Finishes the frame. If the frame is too long for its length prefix, discards the frame and
+    /// returns its length as the error.
     pub(crate) fn end(self) -> Result<(), usize> {
         let length = self.bytes.len() - self.start - 4;
         match i32::try_from(length) {

@@ -36,7 +36,7 @@ pub(crate) const WHO_AM_I: i32 = 107;
 pub(crate) const CREATE_SESSION: i32 = -10;
 pub(crate) const CLOSE_SESSION: i32 = -11;
 
-/// In a multi, the type of a failed result and of the terminator.
+/// In a multi, the type of a failed operation's result, and of the header that ends the list.
 pub(crate) const ERROR: i32 = -1;
 
 /// The xid of watch events.

@@ -1,4 +1,4 @@
-//! A passive decoder for the traffic between a leader and its learners.
+//! A passive decoder for the traffic between a leader and its learners (followers and observers).
 //!
 //! Packets have no length prefix, and a SNAP packet is followed by a raw snapshot.
 //!
@@ -63,6 +63,7 @@ pub struct QuorumPacket {
 /// Decodes one direction of a connection between a learner and its leader.
 #[derive(Debug, Default)]
 pub struct QuorumStream {
+    /// The received bytes that are not decoded yet.
     bytes: Vec<u8>,
     /// Whether the stream is inside a snapshot, which is skipped.
     is_in_snapshot: bool,

@@ -22,6 +22,7 @@ const CONNECTED: i32 = 3;
 pub(crate) struct Header {
     pub(crate) xid: Xid,
     pub(crate) zxid: Zxid,
+    /// ZooKeeper's error code, or 0 for success.
     pub(crate) error: i32,
 }
 
@@ -181,6 +182,7 @@ pub(crate) fn memory_bytes(reply: &Reply) -> usize {
     }
 }
 
+/// Writes the result of one failed operation of a multi or multiRead.
 fn write_failed_result(w: &mut Writer<'_>, error: ErrorCode) {
     write_multi_header(w, ERROR, false, error.code());
     w.int(error.code());
@@ -265,6 +267,7 @@ fn parse_error_code(r: &Reader<'_>, code: i32) -> Result<ErrorCode, DecodeError>
     ErrorCode::from_code(code).ok_or_else(unknown)
 }
 
+/// Decodes the body of a successful reply to a request with this opcode.
 fn read_body(mut r: Reader<'_>, opcode: i32) -> Result<Reply, DecodeError> {
     let r = &mut r;
     r.record = "reply";

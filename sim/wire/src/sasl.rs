@@ -89,10 +89,11 @@ impl std::error::Error for SaslProblem {}
 pub(crate) struct Login {
     mode: Sasl,
     stage: Stage,
-    /// The latest problem that the driver has not taken.
+    /// The latest problem, until `ServerConnection::take_sasl_problem` takes it.
     pub(crate) problem: Option<SaslProblem>,
 }
 
+/// The stage of a DIGEST-MD5 login that this codec verifies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 enum Stage {
     #[default]
@@ -121,7 +122,8 @@ impl Login {
         }
     }
 
-    /// Whether the connection accepts only authentication requests.
+    /// Whether a required login is still incomplete. Until it completes, the connection accepts
+    /// only authentication requests.
     pub(crate) fn is_awaited(&self) -> bool {
         matches!(self.mode, Sasl::Verify { is_required, .. } if is_required)
             && self.stage != Stage::Complete
@@ -188,8 +190,8 @@ pub fn relayed_token(op: &Op) -> Option<Vec<u8>> {
     }
 }
 
-/// Returns the request that represents a client's token in a history. Only the response to a
-/// DIGEST-MD5 challenge has one, because it names the user.
+/// Returns the request that represents a client's token in a history. Returns `None` unless the
+/// token is the response to a DIGEST-MD5 challenge, because only that response names the user.
 pub fn attempted_login(token: &[u8]) -> Option<Op> {
     Some(sasl_login(&Response::parse(token)?.user()?))
 }

@@ -1,4 +1,7 @@
 //! The server's end of a connection: translates between a socket's bytes and typed frames.
+//!
+//! This module performs no I/O. The *driver* is the caller that owns the socket and passes frames
+//! to and from the server.
 
 use crate::error::DecodeError;
 use crate::four_letter_word::Word;
@@ -19,7 +22,8 @@ use zabsim_types::{
 /// [`ServerConnection::output`] stops encoding frames once this many bytes are ready.
 const OUTPUT_BYTES: usize = 64 * 1024;
 
-/// The xid of the request that reports a client certificate. Clients use it for `addAuth`.
+/// The xid of the `addAuth` request with which the codec reports a client's TLS certificate to the
+/// server. It is the xid that clients use for `addAuth`.
 const XID_CERTIFICATE: Xid = Xid(-4);
 
 /// The time limit for a client's handshake in milliseconds, after which the driver closes the
@@ -36,7 +40,7 @@ pub struct Limits {
     /// `globalOutstandingLimit` is similar, but applies to a whole server.
     pub requests: usize,
     /// The total size in bytes of unanswered requests and unsent frames at which reading pauses.
-    /// Without it, a thousand maximum-size frames would take a gigabyte.
+    /// Without this limit, a thousand maximum-size frames would take a gigabyte.
     pub bytes: usize,
     /// The maximum number of unsent frames, above which the connection is reset. This limit is
     /// needed because watch events keep arriving while reading is paused.
@@ -126,6 +130,7 @@ pub struct ServerConnection {
     unsent: VecDeque<(Unsent, usize)>,
     /// The total size of `pending` and `unsent` in bytes. Not maintained after the connection ends.
     bytes: usize,
+    /// The encoded bytes for the socket.
     output: Vec<u8>,
     /// The number of bytes of `output` that the driver has written.
     written: usize,
@@ -137,6 +142,7 @@ pub struct ServerConnection {
     certificate: Option<Op>,
 }
 
+/// The stage of a connection, which determines how received bytes are interpreted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     /// Waiting for the first four bytes.
@@ -150,6 +156,7 @@ enum Phase {
     AwaitingSession {
         has_read_only: bool,
     },
+    /// The session is established, and requests are passed to the server.
     Open,
     /// Waiting to answer a request that closes the connection. Later input is discarded.
     Rejecting,
@@ -175,17 +182,19 @@ enum Expected {
     SyncOfNull,
     /// The reply to a reported certificate, which the client does not receive.
     Certificate,
-    /// The reply to a reported SASL login. The client receives this token instead.
+    /// The reply to a reported SASL login. The client receives this token instead of the reply.
     Login(Vec<u8>),
     /// The reply to a relayed SASL token.
     Relayed,
     WatchesSet,
     Pong,
-    // SASL and rejected requests reach the server as pings. That keeps their replies in order,
-    // gives them the last applied zxid, and keeps the session alive.
+    // For the variants below, the request reaches the server as a ping, and the codec replaces the
+    // pong with the real reply. This keeps the replies in order, gives them the last applied zxid,
+    // and keeps the session alive.
     /// A SASL token for the client, where `None` is the null token.
     Sasl(Option<Vec<u8>>),
-    /// The rejection of a failed SASL login, or of a request before a required one.
+    /// The rejection of a failed SASL login (`is_sasl`), or of another request that precedes a
+    /// required login.
     Denied {
         error: ErrorCode,
         is_sasl: bool,
@@ -209,7 +218,8 @@ enum Unsent {
 }
 
 impl Unsent {
-    /// Returns the reply to a SASL request. It has a token even after an error.
+    /// Returns the reply to a SASL request. The reply always has a token field, even with an error.
+    /// A `token` of `None` is encoded as null.
     fn sasl(xid: Xid, error: i32, token: Option<Vec<u8>>) -> Unsent {
         let zxid = Zxid::ZERO;
         let header = Header { xid, zxid, error };
@@ -257,7 +267,8 @@ impl ServerConnection {
         self.certificate = Some(certificate_login(subject));
     }
 
-    /// Takes the reason for which the client did not get a SASL identity, for a warning.
+    /// Takes the reason why the client did not get a SASL identity, if any, so that the driver can
+    /// print a warning.
     pub fn take_sasl_problem(&mut self) -> Option<SaslProblem> {
         self.login.problem.take()
     }
@@ -331,6 +342,8 @@ impl ServerConnection {
         }
     }
 
+    /// Returns the event for the next buffered request, and records the request as pending. Returns
+    /// `None` if no request is complete or a limit has paused reading.
     fn next_request(&mut self) -> Option<Event> {
         if let Some(op) = self.certificate.take() {
             let (xid, expected, bytes) = (XID_CERTIFICATE, Expected::Certificate, 0);
@@ -468,7 +481,8 @@ impl ServerConnection {
         Unsent::Connected(reply, has_read_only)
     }
 
-    /// Returns the frame for a reply, or `None` if the client did not send the request.
+    /// Returns the frame for a reply, or `None` if the codec generated the request itself, so that
+    /// the client expects no reply.
     fn on_reply(&mut self, xid: Xid, mut zxid: Zxid, result: OpResult) -> Option<Unsent> {
         let is_match = |pending: &PendingRequest| {
             let is_request = matches!(

@@ -26,9 +26,10 @@ pub enum Heard {
 /// Decodes a copy of both streams of one connection. Pass it the bytes in the order in which they
 /// were sent.
 ///
-/// It tracks the pending requests, because a reply does not identify its operation. It reports an
-/// undecodable frame and continues. It ignores the rest of a stream that has no frames, such as a
-/// four-letter word or TLS. It reports a SASL login as one `addAuth` request.
+/// The tap tracks the pending requests, because a reply does not identify its operation. After an
+/// undecodable frame, the tap reports the frame and continues. If a stream has no frames at all, as
+/// with a four-letter word or TLS, the tap ignores the rest of the connection. A SASL login is
+/// reported as one `addAuth` request.
 #[derive(Debug)]
 pub struct Tap {
     server: ServerId,

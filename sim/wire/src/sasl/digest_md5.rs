@@ -12,7 +12,7 @@ const REALM: &str = "zk-sasl-md5";
 
 const DIGEST_URI: &str = "zookeeper/zk-sasl-md5";
 
-/// The limit of RFC 2831 for a response, in bytes.
+/// The maximum size of a client's response in bytes, as set by RFC 2831.
 const RESPONSE_BYTES_MAX: usize = 4_096;
 
 /// Returns the challenge for `nonce`.

@@ -47,7 +47,7 @@ fn expiry_is_reported_before_the_connection_closes() {
     assert_eq!(server.ending(), Some(Ending::Orderly));
 }
 
-/// A padded prefix of the right password must not become valid.
+/// A prefix of the right password must not become valid when it is padded to 16 bytes.
 #[test]
 fn a_password_of_the_wrong_length_stays_invalid() {
     let right = [7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 0];

@@ -7,7 +7,8 @@ use zabsim_types::{
     SessionId, Stat, WatchEvent, WatchKind, Xid, Zxid,
 };
 
-/// A request and the server's frames in response, each decoded and as hex.
+/// A request and the server's frames in response. Both are given as decoded values and as hex
+/// dumps.
 struct Exchange {
     client_frame: ClientFrame,
     client_hex: &'static str,

@@ -1,4 +1,5 @@
-//! Round-trip property tests: random frames, split at any byte, decode to what was encoded.
+//! Round-trip property tests: random frames, split at any byte, decode to what was encoded. A
+//! function that returns a `Strategy` generates random values of the kind that its name states.
 
 use super::{drain_events, drain_output, open_connection};
 use crate::{ClientConnection, Event, Limits, ServerConnection};

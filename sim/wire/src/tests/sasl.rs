@@ -7,18 +7,22 @@ use std::sync::Arc;
 use zabsim_types::authentication::{SASL_TOKEN, certificate_login, sasl_login};
 use zabsim_types::{ClientFrame, ErrorCode, Op, OpResult, Reply, ServerFrame, ServerId, Xid, Zxid};
 
-/// The response of `app` with the password `secret` to the nonce 7, and the server's confirmation.
-/// Both were computed as in `tests/clients/security_probe.py`.
+/// The DIGEST-MD5 response of the user `app`, with the password `secret`, to the nonce 7. It was
+/// computed as in `tests/clients/security_probe.py`.
 const RESPONSE: &str = "charset=utf-8,username=\"app\",realm=\"zk-sasl-md5\",\
     nonce=\"00000000000000000000000000000007\",nc=00000001,cnonce=\"c\",\
     digest-uri=\"zookeeper/zk-sasl-md5\",response=f59281077eb15a9820ce1d400d1ac49f,qop=auth";
+/// The server's confirmation of `RESPONSE`, computed in the same way.
 const CONFIRMATION: &[u8] = b"rspauth=9d385c8da2830b409d74d13ff1962d01";
 
+/// Returns the request that `ClientConnection` encodes as a SASL request with this token.
 fn token(text: &str) -> Op {
     let (scheme, auth) = (SASL_TOKEN.into(), text.into());
     Op::AddAuth { scheme, auth }
 }
 
+/// Returns an open connection that verifies SASL logins. Its only account is `app`, with
+/// `password`.
 fn verifying(password: &str, is_required: bool) -> ServerConnection {
     let accounts = Arc::new([("app".to_string(), password.to_string())].into());
     open_connection(Limits::default()).with_sasl(Sasl::Verify {
