@@ -31,14 +31,17 @@ pub struct Browser {
     responses: BufReader<ChildStdout>,
     /// The DevTools session ID of the page.
     session: String,
+    /// The ID of the last command sent.
     last_id: u64,
+    /// The errors that the page has reported so far.
     errors: Vec<String>,
+    /// The browser's profile directory, which is deleted on drop.
     _profile: TempDir,
 }
 
 impl Browser {
-    /// Starts a browser, or prints a notice and returns `None` if none is installed. Panics if
-    /// `ZABSIM_BROWSER` names one that does not work.
+    /// Starts a browser. If none is installed, prints a notice that names `test` and returns
+    /// `None`. Panics if `ZABSIM_BROWSER` names a browser that does not work.
     pub fn start(test: &str) -> Option<Browser> {
         let named = std::env::var_os(BROWSER_VARIABLE).map(PathBuf::from);
         let Some(program) = named.or_else(|| NAMES.iter().find_map(|name| find_on_path(name)))
@@ -53,7 +56,8 @@ impl Browser {
 
     fn launch(program: &Path) -> Browser {
         let profile = tempfile::tempdir().expect("a directory for the browser's profile");
-        // Chromium uses descriptors 3 and 4, and only a shell can set those up without `unsafe`.
+        // Chromium reads commands from file descriptor 3 and responds on 4. A shell sets up these
+        // descriptors, because doing so in Rust would need `unsafe`.
         let mut command = Command::new("sh");
         command.args(["-c", "exec \"$0\" \"$@\" 3<&0 4>&1 >/dev/null </dev/null"]);
         command.arg(program).args([
@@ -172,7 +176,7 @@ impl Browser {
             "new Promise((done) => {{ const look = () => {{ let is; try {{ is = {expression}; }} catch {{ is = false; }} \
              is ? done(true) : requestAnimationFrame(look); }}; look(); }})"
         );
-        // A page that is unloaded while polling cannot respond, but the next page can.
+        // The polling script runs in the page, so it cannot respond if that page is unloaded.
         let parameters = json!({ "expression": poll_script, "awaitPromise": true, "returnByValue": true, "timeout": 30_000 });
         let response = self.order("Runtime.evaluate", parameters);
         assert_eq!(

@@ -136,7 +136,8 @@ pub fn journal(bytes: &[u8]) -> bool {
     merged.is_ok_and(|merged| merged.summary.runs > 0)
 }
 
-/// A run in which one program wrote `bytes` as its assertions and as its history.
+/// Returns the observations of a run in which one program wrote `bytes`, both as its assertions and
+/// as its history.
 fn run_that_wrote(bytes: &[u8]) -> Observed<'static> {
     let mut run = Observed::default();
     run.instances

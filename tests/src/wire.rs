@@ -7,7 +7,7 @@ use zabsim_types::{
 };
 use zabsim_wire::{ClientConnection, Event, Limits, ServerConnection};
 
-/// Grants session 1 with the password in the request.
+/// Returns a connect response for session 1 that echoes the password in `request`.
 fn connect_reply(request: ConnectRequest) -> ServerFrame {
     ServerFrame::Connected(ConnectReply {
         timeout_ms: 4_000,
@@ -18,8 +18,8 @@ fn connect_reply(request: ConnectRequest) -> ServerFrame {
     })
 }
 
-/// Parses the bytes that a client sends on a connection and responds to each request. Returns
-/// whether they were valid and contained a request.
+/// Parses the bytes that a client sends on a connection, and responds to each request. Returns
+/// whether the bytes were valid and contained a request.
 pub fn requests(bytes: &[u8]) -> bool {
     let mut server = ServerConnection::new(Limits::default());
     server.receive(bytes);
@@ -51,7 +51,7 @@ pub fn requests(bytes: &[u8]) -> bool {
 }
 
 /// Parses a server's bytes as the replies to one request of each kind, with xids from 1. Returns
-/// whether they were valid and contained a reply.
+/// whether the bytes were valid and contained a reply.
 pub fn replies(bytes: &[u8]) -> bool {
     let mut client = ClientConnection::new(ServerId(1));
     for (op, number) in one_request_per_reply_format().into_iter().zip(1..) {

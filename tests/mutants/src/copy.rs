@@ -1,5 +1,6 @@
-//! Builds a copy of the sources that contains all sampled mutants. A number selects the active
-//! mutant at run time, so one build is enough.
+//! Builds a copy of the sources that contains all sampled mutants (small deliberate changes, for
+//! mutation testing). The environment variable `ZABSIM_MUTANT` selects the active mutant at run
+//! time, so one build is enough.
 
 use crate::sites::{self, Change, Site};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,8 +28,9 @@ const CRATES: [(&str, &str); 2] = [
 /// The in-memory test disk, which is not mutated because no server uses it.
 const TEST_DISK: &str = "sim/zab/src/memory.rs";
 
-/// Source of the function that activates a mutant. In the baseline (mutant 0), it records coverage
-/// by creating a file for each site that a run reaches.
+/// Source of the function that tests whether a mutant is active. With `ZABSIM_MUTANT=0`, no mutant
+/// is active, and the function records coverage by creating a file for each mutant that a run
+/// reaches.
 const SWITCH_SOURCE: &str = r#"
 /// Whether the mutant with this number is active.
 pub fn mutant(number: u32) -> bool {
@@ -177,7 +179,8 @@ pub fn apply(from: &Path, to: &Path, mutants: &[Mutant]) -> Result<(), String> {
     )
 }
 
-/// Removes the mutants that cause compiler errors. Returns whether it removed any.
+/// Runs `cargo check` on the copied sources in `to`, and removes the mutants that cause compiler
+/// errors from `mutants`. Returns whether it removed any.
 pub fn drop_broken(to: &Path, target: &Path, mutants: &mut Vec<Mutant>) -> Result<bool, String> {
     let checked = Command::new("cargo")
         .args([
@@ -223,6 +226,7 @@ pub fn drop_broken(to: &Path, target: &Path, mutants: &mut Vec<Mutant>) -> Resul
     }
 }
 
+/// Returns the Rust files under `directory`, sorted, except for test modules.
 fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {

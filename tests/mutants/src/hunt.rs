@@ -1,4 +1,5 @@
-//! Runs a `swarm` campaign against each mutant and classifies the result.
+//! Runs a campaign (many seeds) of the scenario `swarm` against each mutant, and classifies the
+//! result. The *baseline* is the same campaign with no mutant active.
 
 use crate::copy::Mutant;
 use serde_json::Value;
@@ -61,7 +62,8 @@ impl Hunt {
 
     /// Tests one mutant.
     pub fn test_mutant(&self, mutant: &Mutant) -> Result<Outcome, String> {
-        // A run equals the baseline until it reaches the mutant, so skip unreached mutants.
+        // A run is identical to the baseline until it reaches the mutant. If the baseline never
+        // reached this mutant, the campaign would therefore show no difference.
         if !self.reached_dir().join(mutant.number.to_string()).exists() {
             return Ok(Outcome::NeverReached);
         }
@@ -107,6 +109,7 @@ impl Hunt {
     }
 }
 
+/// Reads the trace hashes and the first failure from a campaign's `campaign.jsonl`.
 fn read_journal(journal: &Path) -> Result<Runs, String> {
     let text = fs::read_to_string(journal);
     let text = text.map_err(|error| format!("{}: {error}", journal.display()))?;

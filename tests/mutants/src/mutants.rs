@@ -1,5 +1,5 @@
-//! Mutation testing for the built-in servers. Runs a campaign against each mutant and lists the
-//! survivors.
+//! Mutation testing for the built-in servers. Makes small changes (mutants) to the server code,
+//! runs many seeds against each, and lists the mutants that no check detects.
 
 mod copy;
 mod hunt;

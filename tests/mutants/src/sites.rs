@@ -1,8 +1,8 @@
 //! Finds the mutation sites in a source file. A mutation changes a comparison operator, swaps `&&`
 //! and `||`, swaps `+ 1` and `- 1`, or deletes a statement.
 //!
-//! Tests, formatting code and injected bugs are skipped. So are notes and coverage marks, which
-//! only the simulator observes.
+//! Tests, formatting code and injected bugs are skipped. Statements that emit a note or a coverage
+//! mark are skipped too, because they only inform the simulator and do not affect the servers.
 
 use proc_macro2::Span;
 use std::ops::Range;
@@ -146,7 +146,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     fn visit_type(&mut self, _: &'ast syn::Type) {}
 
     fn visit_expr_if(&mut self, expr: &'ast syn::ExprIf) {
-        // Skip the branch of an injected bug, which is unreachable here.
+        // Skip the branch of an injected bug, because mutation testing runs with no bugs injected.
         match self.mentions_injected_bug(expr.cond.span()) {
             true => {
                 if let Some((_, otherwise)) = &expr.else_branch {

@@ -113,7 +113,7 @@ fn a_directory_and_a_missing_file_are_rejected() {
     assert_rejected(&zabsim(["run", ""]), &["name is empty", "zabsim list"]);
 }
 
-/// Each unknown word is reported with its line and the allowed values.
+/// Each unknown key or value is reported with its line and the allowed values.
 #[test]
 fn unknown_keys_and_values_are_rejected() {
     for (rest, expected) in [
@@ -295,6 +295,7 @@ fn conflicting_arguments_are_rejected() {
     );
 }
 
+/// Saves a run in `dir` and returns the path of its `run.json`.
 fn saved_run(dir: &Path) -> PathBuf {
     let ran = zabsim(["run", "zookeeper-335", "--out", path_str(dir)]);
     assert_eq!(ran.code, 0, "{ran:?}");
@@ -380,6 +381,7 @@ fn entries(dir: &Path) -> Vec<String> {
     names
 }
 
+/// Asserts that a run with `--out` set to `out` is rejected, with and without `--json`.
 fn assert_out_rejected(out: &Path, expected: &[&str]) {
     for json in [&[][..], &["--json"]] {
         let mut arguments = vec!["run", "zookeeper-335", "--trace", "--out", path_str(out)];
@@ -437,7 +439,8 @@ fn a_failed_save_keeps_the_earlier_run() {
     assert_eq!(entries(dir.path()), names);
 }
 
-/// A new run replaces all files of the earlier one, so that a stale trace is not attributed to it.
+/// A new run replaces all files of the earlier run, so that the earlier trace is not mistaken for
+/// the new run's.
 #[test]
 fn a_later_run_replaces_an_earlier_one() {
     let dir = temp_dir();

@@ -1,5 +1,8 @@
-//! Tests the catalog of injectable bugs: every bug has an injection point, a sample of them is
-//! detected by the intended check in the standard scenario, and the manual's table is current.
+//! Tests the catalog of bugs that can be injected into the built-in servers, clients and recipes.
+//! Every bug must have an injection point (code that checks whether the bug is enabled), the
+//! intended check must detect each of a sample of bugs, and the manual's table must be current.
+//!
+//! A bug's *script* is the scenario in `scenarios/bugs` that is written to expose it.
 
 use std::fs;
 use std::path::Path;
@@ -33,6 +36,7 @@ fn every_bug_has_an_injection_point() {
     }
 }
 
+/// Appends the text of every file under `dir` to `out`.
 fn append_sources(dir: &Path, out: &mut String) {
     for entry in fs::read_dir(dir).expect("a directory of sources") {
         let path = entry.expect("the directory is readable").path();
@@ -165,7 +169,8 @@ fn failing_report(bug: Bug) -> RunReport {
     report.expect("the script exposes its bug")
 }
 
-/// The same report with other words in every message, check detail and timeline entry.
+/// Returns a copy of the report with the text of every message, check detail and timeline entry
+/// replaced.
 fn reworded(report: &RunReport) -> RunReport {
     let mut json = serde_json::to_value(report).expect("the report serializes");
     json["violation"]["message"] = "other words".into();
@@ -177,8 +182,9 @@ fn reworded(report: &RunReport) -> RunReport {
     serde_json::from_value(json).expect("a report")
 }
 
-/// Stored journals and `--after` identify failures by these fingerprints. Rewording a message must
-/// not change this snapshot, and failures that commit 4983420 distinguished must stay distinct.
+/// Stored journals and `--after` identify failures by these fingerprints, so rewording a message
+/// must not change this snapshot. Failures that had distinct fingerprints at commit 4983420 must
+/// also stay distinct.
 #[test]
 fn the_failures_of_the_scripts_keep_their_fingerprints() {
     let released = include_str!("../../data/released-4983420/bug-fingerprints.txt");
@@ -196,7 +202,8 @@ fn the_failures_of_the_scripts_keep_their_fingerprints() {
     let mut released_ids = std::collections::BTreeMap::new();
     let mut lines = Vec::new();
     for (bug, found) in found {
-        // The fingerprint of a panic contains its line in the source.
+        // The fingerprint of a panic contains a source line number, which is too unstable for a
+        // snapshot.
         if found.check == "panic" {
             lines.push(format!("{bug} panic"));
             continue;

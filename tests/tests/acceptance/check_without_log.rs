@@ -1,5 +1,6 @@
-//! Tests `zabsim check` on the histories of simulated runs without their transaction log. It must
-//! accept legal histories, reject corrupted ones and explain each rejection readably.
+//! Tests `zabsim check` on the histories of simulated runs without their transaction log. The
+//! checker then has to reconstruct a log. It must accept legal histories, reject corrupted ones and
+//! explain each rejection readably.
 
 use std::fs;
 use std::path::PathBuf;
@@ -49,8 +50,8 @@ fn no_legal_history_is_refused() {
     });
 }
 
-/// Whether `what` concerns state that only the client has. No server state records a client's
-/// watches.
+/// Whether the corruption described by `what` affects a request to remove or check watches. The
+/// checker cannot detect such a corruption, because no log records a client's watches.
 fn is_client_only_state(what: &str) -> bool {
     what.contains("RemoveWatches") || what.contains("CheckWatches")
 }

@@ -9,7 +9,7 @@ use zabsim_scenarios::library::{self, Entry, LIBRARY};
 use zabsim_tests::{Ran, zabsim};
 use zabsim_types::run::Verdict;
 
-/// The histories that were recorded from real ZooKeeper servers.
+/// The names of the histories that were recorded from real ZooKeeper servers.
 const RECORDED: [&str; 9] = [
     "r01-seq-1c-1n",
     "r02-calm-5c-1n",

@@ -1,5 +1,6 @@
 //! Tests that the reference model and the simulated ensemble respond as a real ZooKeeper server did
-//! (`zabsim conform`).
+//! (`zabsim conform`). A *case* is a recorded sequence of requests with the real server's
+//! responses.
 
 use std::fs;
 use std::io::Write;
@@ -10,7 +11,7 @@ use zabsim_tests::{Ran, spread, zabsim};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/conformance/cases.jsonl");
 const CASES: &str = include_str!("../../data/conformance/cases.jsonl");
-/// Random cases, and small cases that cover gaps in the others.
+/// Randomly generated cases, and small cases for behavior that the other files do not cover.
 const EXTRA_CASES: [&str; 2] = [
     include_str!("../../data/conformance/random.jsonl"),
     include_str!("../../data/conformance/gaps.jsonl"),
@@ -26,7 +27,8 @@ fn the_model_agrees_on_every_case() {
     assert_eq!((ran.code, &*ran.out, &*ran.err), (0, counted, ""));
 }
 
-/// Covers several client placements and seeds, whereas the command replays each case once.
+/// Replays each case with several client placements and seeds, whereas `zabsim conform` replays it
+/// only once.
 #[test]
 fn an_ensemble_agrees_on_every_supported_case() {
     assert_agrees_on_every_case(run_on_ensemble);
@@ -38,6 +40,8 @@ fn an_ensemble_agrees_on_the_same_cases_over_tcp() {
     assert_agrees_on_every_case(run_over_tcp);
 }
 
+/// Replays every case with `run` twice: with all clients on one server, and with the clients on
+/// different servers.
 fn assert_agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
     let files = EXTRA_CASES.iter().chain([&CASES]);
     let cases: Vec<Case> = files
@@ -165,8 +169,8 @@ fn a_changed_response_is_detected_over_tcp() {
     }
 }
 
-/// Every change is tested on the model. The ensemble skips the cases that need a standalone server,
-/// and those whose changed zxid only the model compares.
+/// The model must detect every changed response. The ensemble is not tested on cases that need a
+/// standalone server, or in which the change is to a zxid that only the model compares.
 #[test]
 fn a_changed_response_of_the_newer_operations_is_detected() {
     for (id, from, to, field) in [

@@ -1,6 +1,7 @@
-//! A run is a pure function of the source, the scenario and the seed. Its trace hash must be the
-//! same when run again, concurrently with other runs, in another process and on madsim. A release
-//! build recorded `tests/data/trace-hashes.txt`, so these tests also compare build profiles.
+//! Tests that a run is a pure function of the source, the scenario and the seed. A run's trace hash
+//! (a hash of all its events) must be the same when it is repeated, when it runs concurrently with
+//! other runs, in another process, and on the madsim runtime. A release build recorded
+//! `tests/data/trace-hashes.txt`, so these tests also compare build profiles.
 //!
 //! `ZABSIM_TEST_PAIRS=200` compares 200 pairs of scenario and seed in each of these ways, including
 //! pairs without a recorded hash. The nightly tests use it.
@@ -68,7 +69,7 @@ fn there_are_enough_pairs_and_all_hashes_differ() {
     assert_eq!(distinct.len(), lines.len(), "two runs have the same hash");
 }
 
-/// Samples every nth item, or returns all items if `ZABSIM_TEST_PAIRS` is set.
+/// Returns every `step`th item, or all items if `ZABSIM_TEST_PAIRS` is set.
 fn sample<T>(step: usize, all: &[T]) -> impl Iterator<Item = &T> {
     all.iter().step_by(MIN_PAIRS.map_or(step, |_| 1))
 }

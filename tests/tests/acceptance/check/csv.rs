@@ -2,7 +2,8 @@
 
 use super::{assert_output, assert_rejected, check};
 
-/// The exit code for a register that is written (unless `written` is `None`) and then read.
+/// Checks a CSV history in which a write of the cell `written` (if any) precedes a read that
+/// returns the cell `read`. Returns the exit code, which must be the same for three CSV layouts.
 fn write_then_read(written: Option<&str>, read: &str) -> u8 {
     let write = written.map(|cell| format!("0,invoke,write,{cell}\n0,ok,write,{cell}\n"));
     let rows = format!(

@@ -191,7 +191,8 @@ fn the_explanation_uses_the_terms_of_the_model() {
     );
 }
 
-/// The output states which model was chosen and why, and suggests another one that would pass.
+/// The output states which model was chosen and why. After a failure, it suggests another model
+/// that would accept the history.
 #[test]
 fn the_chosen_model_is_reported() {
     let reported = [
@@ -468,8 +469,8 @@ fn initial_balances_are_inferred() {
     assert_eq!(ran.code, 1, "{ran:?}");
 }
 
-/// Data frame tools turn 3 into 3.0 in columns with missing values, and other tools convert the
-/// lines to an array.
+/// Data frame tools turn 3 into 3.0 in columns with missing values, and other tools convert JSON
+/// Lines to one array. Neither change affects the verdict.
 #[test]
 fn a_reformatted_recording_has_the_same_verdict() {
     let recorded = "\

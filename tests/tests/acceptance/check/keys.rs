@@ -41,8 +41,8 @@ fn each_key_is_an_independent_object() {
 fn every_object_is_split_by_key() {
     /// A call: its process, operation name, key and value.
     type Keyed = (i64, &'static str, u8, &'static str);
-    // Each case has calls on two keys. The last call is legal with the first value and illegal with
-    // the second. "X" marks a lock without fencing tokens.
+    // Each case has a model, calls on two keys, and a legal and an illegal result for the last
+    // call. The illegal result "X" marks the case of a lock without fencing tokens.
     let cases: [(&str, &[Keyed], [&str; 2]); 6] = [
         (
             "counter",

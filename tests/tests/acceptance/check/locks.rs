@@ -22,7 +22,8 @@ fn history(operations: &str) -> String {
     operations.split(' ').map(entries).collect()
 }
 
-/// Checks each history. An empty explanation means that it is linearizable.
+/// Checks each case, which consists of operations in the syntax of `history` and the expected
+/// explanation. An empty explanation means that the history is linearizable.
 #[track_caller]
 fn assert_verdicts(arguments: &str, cases: &[(&str, &str)]) {
     let arguments: Vec<&str> = arguments.split(' ').collect();

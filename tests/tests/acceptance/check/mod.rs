@@ -475,7 +475,8 @@ fn a_file_of_whitespace_is_rejected_early() {
     );
 }
 
-/// Every nemesis entry counts as a non-client entry, whatever its type.
+/// Every entry of Jepsen's nemesis (its fault injector) counts as a non-client entry, whatever its
+/// type.
 #[test]
 fn nemesis_entries_are_ignored() {
     for note in [
@@ -493,8 +494,8 @@ fn nemesis_entries_are_ignored() {
     );
 }
 
-/// The summary of the input precedes the verdict. A call that is still open at the end is reported
-/// if the format cannot reveal truncation.
+/// The summary of the input precedes the verdict. If the format has no end marker, the summary
+/// reports a call that is still in flight at the end, because the file may be truncated.
 #[test]
 fn a_call_that_is_open_at_the_end_is_pointed_out() {
     let open = format!("{LEGAL}{{:process 0, :type :invoke, :f :read, :value nil}}\n");

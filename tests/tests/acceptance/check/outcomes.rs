@@ -27,7 +27,7 @@ const UPDATES: [(&str, &str, &str, [&str; 2]); 8] = [
     ),
 ];
 
-/// A field that reports failure, and its value in JSON.
+/// The ways to record a failure: a field's name, and its value in JSON.
 const FAILURES: [(&str, &str); 8] = [
     ("ok", "false"),
     ("Success", "0"),

@@ -3,8 +3,8 @@
 use crate::check::{Line, assert_output, check, json_lines};
 use serde_json::Value;
 
-/// Concurrent enqueues are dequeued much later in either order. The dequeues determine the order,
-/// so no search is needed.
+/// Pairs of concurrent enqueues are dequeued much later, in either order. The dequeues determine
+/// the order of the enqueues, so a small effort limit suffices.
 #[test]
 fn a_long_queue_is_decided_by_its_dequeues() {
     const PAIRS: usize = 100;
