@@ -1,7 +1,9 @@
 //! Tests that the files and directories of each crate have no import cycles.
 //!
-//! A file depends on another if it names an item defined there, even through a re-export. Child
-//! modules may use their parents, and test-only code is ignored.
+//! A file depends on another file if it names an item defined there, even through a re-export.
+//! Child modules may use their parents, and test-only code is ignored.
+//!
+//! Modules are identified by their path below `src`, such as `world/clock`. The crate root is `""`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
@@ -92,8 +94,8 @@ fn no_files_import_each_other() {
     }
 }
 
-/// The table at the top of `lib.rs` lists the crate's layers. Each may use only the layers below
-/// it.
+/// The table at the top of each `lib.rs` lists the crate's layers. Each layer may use only the
+/// layers below it.
 #[test]
 fn directories_use_only_lower_layers() {
     for name in ["scenarios", "sim/server", "sim/simulator"] {
@@ -124,8 +126,8 @@ fn directories_use_only_lower_layers() {
     }
 }
 
-/// Only `bugs.rs` and the crate root may name an injectable bug. Other code queries the rules that
-/// `bugs.rs` defines.
+/// Only `bugs.rs` and the crate root may name an injectable bug. Other code calls the predicates
+/// ("rules") that `bugs.rs` defines.
 #[test]
 fn only_one_file_of_a_crate_names_bugs() {
     for name in ["sim/client", "sim/server", "sim/zab"] {
@@ -170,6 +172,7 @@ fn read(directory: &Path, module: &str, files: &mut BTreeMap<String, File>) {
     files.insert(module.to_string(), file);
 }
 
+/// Returns the path of the submodule `child` of `module`.
 fn join(module: &str, child: &str) -> String {
     match module {
         "" => child.to_string(),
@@ -189,8 +192,8 @@ fn parent(module: &str) -> &str {
 /// The dependencies of each file or directory.
 type Uses<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
-/// Returns the shortest cycle through each node, without duplicates, each starting at its smallest
-/// member.
+/// Returns the shortest cycle through each node, formatted as `a → b → a`. Each cycle starts at its
+/// alphabetically first member, so that duplicates can be removed.
 fn cycles(used: &Uses<'_>) -> Vec<String> {
     let mut found = BTreeSet::new();
     for &start in used.keys() {
@@ -269,8 +272,9 @@ impl Imports {
             .collect()
     }
 
-    /// Returns the module that defines `path`, and whether `path` names that module itself. `depth`
-    /// counts the re-exports followed so far. Returns `None` for another crate's item.
+    /// Resolves `path` as written in the module `from`. Returns the module that defines the item,
+    /// and whether `path` names that module itself. Returns `None` for another crate's item.
+    /// `depth` counts the re-exports followed so far.
     fn resolve_path(&self, from: &str, path: &[String], depth: usize) -> Option<(&str, bool)> {
         let first = path.first()?.as_str();
         let (mut at, rest) = match first {
@@ -318,6 +322,7 @@ impl Imports {
             .or(here)
     }
 
+    /// Whether `name` is an item of `module`, or the name of the module itself.
     fn defines(&self, module: &str, name: &str) -> bool {
         self.files[module].items.contains(name) || module.ends_with(name)
     }
@@ -339,6 +344,7 @@ struct File {
 }
 
 impl File {
+    /// Extracts the declarations and imports from source text.
     fn read(text: &str) -> File {
         let tokens = without_tests(&tokenize(text));
         let mut file = File::default();
@@ -380,8 +386,8 @@ impl File {
     }
 }
 
-/// Parses a path or `use` tree at `at`, and adds each name with its path to `leaves`. Returns the
-/// position after it.
+/// Parses the path or `use` tree that starts at `tokens[at]`, with `before` as its prefix. Adds
+/// each name with its full path to `leaves`. Returns the index of the next token.
 fn parse_use_tree(
     tokens: &[&str],
     mut at: usize,

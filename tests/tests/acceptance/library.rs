@@ -1,5 +1,6 @@
-//! Runs every library scenario with at least two seeds. Each run must meet its expectations,
-//! including `examine`, and every scripted trigger must fire in at least one run.
+//! Runs every scenario of the built-in library with at least two seeds. Each run must meet the
+//! scenario's `[expect]` table, including the checks that `examine` requires to be exercised. The
+//! trigger of every scripted fault must fire in at least one run.
 
 use super::runs::{first_runs, run};
 use std::collections::BTreeSet;
@@ -62,7 +63,7 @@ fn every_scenario_ends_as_its_file_expects() {
 }
 
 /// Within a few seeds, each scenario in `scenarios/situations` fires all of its faults and reaches
-/// all of its marks.
+/// all of the coverage marks that it expects.
 #[test]
 fn every_situation_reaches_its_marks() {
     let problems = spread(situations::all(), THREADS, |situation| {
@@ -76,7 +77,8 @@ fn every_situation_reaches_its_marks() {
         let mut missing: BTreeSet<String> = marks.chain(labels).collect();
         for seed in 1..=8 {
             let report = run_scenario(situation, name, seed, false).report;
-            // A mark that this seed misses stays in `missing` for the next seed.
+            // Missing a mark (`not-exercised`) is not a problem yet, because a later seed may reach
+            // it.
             if let Some(violation) = report.violation.filter(|it| it.check != "not-exercised") {
                 return Some(format!("{name}, seed {seed}: {}", violation.message));
             }
@@ -96,8 +98,8 @@ fn every_situation_reaches_its_marks() {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// The library has a script for each of these real ZooKeeper bugs. A script has no random faults,
-/// and lists the checks that it exercises.
+/// The library has a scripted scenario for each of these real ZooKeeper bugs. Each such scenario
+/// has no random faults, and lists the checks that it exercises.
 #[test]
 fn the_schedules_of_real_bugs_are_scripts_and_name_their_checks() {
     for id in [
@@ -109,8 +111,8 @@ fn the_schedules_of_real_bugs_are_scripts_and_name_their_checks() {
         assert!(scenario.random.is_none(), "{name} has random faults");
         assert!(!scenario.expect.examine.is_empty(), "{name}");
         assert!(!scenario.plan.faults.is_empty(), "{name}");
-        // Issuing the operations does not prove that the schedule occurred, so each needs an
-        // expected outcome.
+        // Issuing the operations does not prove that the bug's sequence of events occurred, so each
+        // operation needs an expected outcome.
         assert!(scenario.expect.every_trigger, "{name}");
         let outcomes = &scenario.expect.outcomes;
         assert!(outcomes.iter().all(|allowed| !allowed.is_empty()), "{name}");

@@ -12,7 +12,7 @@ fn assert_meets_expectations(text: &str) {
     }
 }
 
-/// Each name fits into a frame, but the list of both does not.
+/// Each child's name fits into a frame, but a `getChildren` reply with both names does not.
 #[test]
 fn an_oversized_reply_closes_the_connection_but_keeps_the_session() {
     let (a, b) = ("a".repeat(600), "b".repeat(600));
@@ -33,8 +33,8 @@ op = [
     ));
 }
 
-/// s1 and s2 are a quorum of the old configuration. The new one needs s3, which is paused from 3 to
-/// 6 s.
+/// A sweep is the leader's deletion of empty containers. s1 and s2 are a quorum of the old
+/// configuration, but the new configuration needs s3, which is paused from 3 to 6 s.
 #[test]
 fn a_sweep_after_a_reconfiguration_waits_for_the_joining_server() {
     assert_meets_expectations(

@@ -8,8 +8,8 @@ use zabsim_tests::spread;
 use zabsim_types::run::Verdict;
 use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpKind, Reply};
 
-/// Enough seeds for rare requests. An unknown authentication scheme occurs with a probability of
-/// one in a thousand.
+/// Enough seeds for rare requests to occur. For example, the workload uses an unknown
+/// authentication scheme with a probability of one in a thousand.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=16;
 
 /// The outcomes of one kind of request.
@@ -19,6 +19,7 @@ struct Count {
     failed: u32,
 }
 
+/// The outcomes for each kind of request, by the name from `request_kind`.
 type Counts = BTreeMap<String, Count>;
 
 /// Returns the kind of a request, including the mode of a create.
@@ -35,6 +36,7 @@ fn request_kind(op: &Op) -> String {
     }
 }
 
+/// Adds the outcome of every completed request in `history` to `counts`.
 fn count_history(history: &[HistoryEvent], counts: &mut Counts) {
     let mut requests: BTreeMap<CallId, &Op> = BTreeMap::new();
     for event in history {

@@ -1,15 +1,16 @@
 //! Snapshots of the output that new users see first.
 //!
-//! After changing a message, read its whole snapshot as a newcomer would. It should say what
-//! happened and what to do next, and nothing else. `INSTA_UPDATE=always cargo test outputs`
-//! rewrites the snapshots. A change to the runs also changes them.
+//! After changing a message, read its whole snapshot as a newcomer would. The output should say
+//! what happened and what to do next, and nothing else. `INSTA_UPDATE=always cargo test outputs`
+//! rewrites the snapshots. A change to the simulated runs also changes the snapshots.
 
 use std::time::Duration;
 use tempfile::TempDir;
 use zabsim::types::CreateMode;
 use zabsim_tests::zabsim;
 
-/// A transcript of commands and their output. The word `saved` stands for a temporary directory.
+/// A transcript of commands and their output. In both, the word `saved` stands for a temporary
+/// directory.
 struct Session {
     saved: TempDir,
     transcript: String,
@@ -23,6 +24,8 @@ impl Session {
         }
     }
 
+    /// Runs a command line that starts with `zabsim`, and appends it to the transcript with its
+    /// output and exit code.
     fn run_command(mut self, line: &str) -> Session {
         let saved = self.saved.path().join("run");
         let saved = saved.to_str().expect("a UTF-8 path");
@@ -72,7 +75,8 @@ fn a_run_that_is_stuck() {
     insta::assert_snapshot!(session.run_command("zabsim explain saved").transcript);
 }
 
-/// Tests a broken lock from published articles, written as a user would write it.
+/// A failing user test, whose output goes into a snapshot. It uses a broken lock from published
+/// articles.
 fn a_lock_from_an_article() {
     zabsim::check(1..=20, |sim| async move {
         let work = |client: zabsim::client::Client| async move {

@@ -10,7 +10,7 @@ use zabsim_tests::readers::{self, ALL};
 use zabsim_tests::{wire, zabsim};
 use zabsim_types::{SessionId, Xid};
 
-/// Returns one valid input per parser.
+/// Returns one valid input per parser, in the order of `ALL`.
 fn valid_inputs() -> Vec<Vec<u8>> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let out = dir.path().join("out");
@@ -75,7 +75,8 @@ fn each_parser_accepts_only_its_own_format() {
     }
 }
 
-/// A corruption: its position in 65,536ths of the input, its kind and its bytes.
+/// A corruption: its position in 65,536ths of the input, its kind and its bytes. The kind, modulo
+/// 4, selects insertion, replacement, deletion or duplication.
 type Corruption = (u16, u8, Vec<u8>);
 
 fn corrupt(valid: &[u8], changes: &[Corruption]) -> Vec<u8> {
@@ -126,7 +127,7 @@ fn corrupted_files_are_parsed_or_rejected() {
     }
 }
 
-/// A payload with false length fields is rejected without allocating more than its size.
+/// A payload whose length fields exceed its size is rejected, instead of causing a huge allocation.
 #[test]
 fn a_payload_with_false_lengths_is_rejected() {
     for first in 0..=255 {

@@ -1,5 +1,6 @@
-//! Differential tests of the two independent implementations of reconfiguration requests, the
-//! reference model's and the server's.
+//! Differential tests of `reconfig` requests. The reference model and the server implement them
+//! independently, and must agree on random requests. The functions named `any_…` generate the parts
+//! of a request, both valid and invalid.
 
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -249,6 +250,7 @@ fn any_grouped_config() -> BoxedStrategy<String> {
         .boxed()
 }
 
+/// Generates up to `max_len` items from `of`, each followed by a separator.
 fn any_list(of: BoxedStrategy<String>, max_len: usize) -> BoxedStrategy<String> {
     let between = one_of(&[",", ", "], &["\n", "\r\n", ",,", " "]);
     prop::collection::vec((of, between), 0..=max_len)
@@ -380,8 +382,8 @@ fn the_model_and_the_server_agree() {
     }
 }
 
-/// kazoo's tests send this request. ZooKeeper has no upper limit for server IDs, so an unauthorized
-/// client must get `NoAuth` rather than zabsim's own error.
+/// kazoo's tests send this request, whose server ID exceeds zabsim's limit. ZooKeeper has no such
+/// limit, so an unauthorized client must get `NoAuth` rather than the error for the ID.
 #[test]
 fn authorization_is_checked_before_the_server_id_limit() {
     let request = ReconfigRequest {

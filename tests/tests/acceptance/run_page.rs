@@ -33,7 +33,7 @@ pub(super) fn page_of(scenario: &str, bug: Option<&str>) -> Page {
     }
 }
 
-/// Generates the report of a bug's script with the bug injected.
+/// Generates the report of the scenario that exposes `bug`, with the bug injected.
 fn page_of_bug(bug: &str) -> Page {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/bugs");
     let script = scripts.join(format!("{}.toml", bug.replace('#', "-")));
@@ -81,7 +81,8 @@ fault = [{ at = '1s', do = { disk_full = 'node' }, for = '5s' }]";
     assert_no_errors(&mut browser, "no servers");
 }
 
-/// A run that a test saved has no scenario, so its report must find the clients in the saved files.
+/// A run that a Rust test saved has no scenario, so the report must find the clients in the saved
+/// files.
 #[test]
 fn a_cargo_test_has_an_html_report() {
     let Some(mut browser) = Browser::start("a_cargo_test_has_an_html_report") else {
@@ -322,7 +323,7 @@ fn the_report_opens_at_a_failover_or_its_url_fragment() {
     let legend_entries = browser.value("document.querySelectorAll('#legend .sample').length");
     assert!(legend_entries.as_u64() > Some(5), "{legend_entries}");
 
-    // Five names fit on one line.
+    // No timeline entry is taller than one line, even if it names five processes.
     let wrapped = "[...document.querySelectorAll('#timeline .who')].filter((who) => who.offsetHeight > 30).length";
     assert_eq!(browser.value(wrapped), 0);
 
@@ -419,8 +420,9 @@ do = {{ create = "/{long}", data = "\u202Egnihton\u0007\u0000" }}
     assert_no_errors(&mut browser, "hostile");
 }
 
-/// With over 200,000 events, the number of strokes depends on the window size rather than on the
-/// events. `cargo bench --profile night -p zabsim-tests` measures the rendering time.
+/// With over 200,000 events, the number of canvas calls ("strokes") depends on the window size
+/// rather than on the number of events. `cargo bench --profile night -p zabsim-tests` measures the
+/// rendering time.
 #[test]
 fn a_large_run_renders_with_few_strokes() {
     let Some(mut browser) = Browser::start("a_large_run_renders_with_few_strokes") else {
@@ -496,7 +498,8 @@ fn a_split_brain_is_explained_once() {
     assert_no_errors(&mut browser, "article-lock-deleted-by-path");
 }
 
-/// Each concurrent fault has a row above the servers, but only while it is in the visible window.
+/// Each concurrent fault has a row above the servers, but only while the fault is in the visible
+/// time window.
 #[test]
 fn only_visible_faults_get_a_row() {
     let Some(mut browser) = Browser::start("only_visible_faults_get_a_row") else {

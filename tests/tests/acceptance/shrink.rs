@@ -1,5 +1,6 @@
-//! Tests `zabsim shrink` and `zabsim adopt`. The failure comes from wiping more disks than any
-//! protocol survives, amid random faults and busy clients.
+//! Tests `zabsim shrink`, which reduces a failing scenario to a minimal one, and `zabsim adopt`,
+//! which stores that as a regression. The failure comes from wiping more disks than any protocol
+//! survives, amid random faults and busy clients.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -63,6 +64,7 @@ impl TestDir {
         self.temp.path().join(name)
     }
 
+    /// Runs zabsim with the space-separated arguments in `words`.
     fn call(&self, words: &str) -> Ran {
         // An argument with a dot or a slash is a path in the test's directory.
         let resolve = |word: &str| match word.contains('.') || word.contains('/') {
@@ -77,6 +79,7 @@ impl TestDir {
     }
 }
 
+/// Shrinks seed 1 of `scenario`, using at most `budget` runs.
 fn shrink_scenario(scenario: &Scenario, budget: u64, threads: usize) -> Shrunk {
     let request = Request {
         scenario,
@@ -142,7 +145,7 @@ fn the_result_depends_on_the_budget_and_not_on_the_threads() {
             _ => State::Spent,
         };
         assert_eq!(one.state, state, "{budget} runs");
-        // The result fails regardless of the budget.
+        // The resulting scenario still fails, whatever the budget.
         assert_eq!(
             fingerprint(&one.scenario, one.seed),
             Some(one.fingerprint.clone())
@@ -225,9 +228,9 @@ fn a_saved_run_is_shrunk_in_place_and_adopted() {
     assert_eq!(test_dir.read("regressions/wiped.toml"), adopted);
 }
 
-/// After a lost response, the client creates a second lock node and waits for its own first one.
-/// Two explicit creates would block it too, but that is a different failure, so the fault must
-/// stay.
+/// After a lost response, the client creates a second lock node and waits for its own first node.
+/// Replacing the fault with two explicit creates would also block the client, but that is a
+/// different failure, so shrinking must keep the fault.
 #[test]
 fn shrinking_preserves_a_lost_response() {
     let test_dir = TestDir::new();

@@ -12,7 +12,7 @@ use texts::{MANUAL, Text, load};
 use zabsim_tests::zabsim;
 
 const README_BYTES_MAX: usize = 8 << 10;
-/// Limit for the whole manual, without the generated references.
+/// The maximum number of words in the whole manual, not counting the generated reference pages.
 const MANUAL_WORDS_MAX: usize = 45_000;
 const LINE_COLUMNS_MAX: usize = 100;
 
@@ -40,7 +40,8 @@ fn every_bug_is_found_as_the_readme_claims() {
 #[test]
 fn the_index_and_the_book_list_every_page() {
     let pages = load(&["docs/**.md"]);
-    // The pages directly in docs/ are the two lists themselves, and links to moved pages.
+    // Skip the pages directly in docs/. They are the two tables of contents, and stubs that link to
+    // moved pages.
     let chapters: Vec<&str> = pages
         .iter()
         .filter_map(|page| page.name.strip_prefix("docs/"))

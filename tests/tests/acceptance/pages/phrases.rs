@@ -1,4 +1,5 @@
-//! Finds the retired phrases listed in `tests/data/retired-phrases.txt`.
+//! Finds uses of the phrases in `tests/data/retired-phrases.txt`, which the project has replaced
+//! with standard terms.
 
 use super::texts::{HELP, MANUAL, Text, load};
 use std::collections::BTreeMap;
@@ -14,10 +15,12 @@ const COVERED: &[&str] = &[
     "**.toml",
 ];
 
-/// Parts of the paths of files that contain or parse the text of earlier releases.
+/// A file is not checked if its path contains one of these. Such files contain or parse the text of
+/// earlier releases.
 const EXEMPT_PATHS: &[&str] = &["tests/data/released", "/stored"];
 
-/// A fault label and a random stream's name. Changing either would change recorded runs.
+/// String literals that may keep a retired phrase: a fault label and a random stream's name.
+/// Changing either would change recorded runs.
 const FROZEN_LITERALS: [&str; 2] = ["anew", "foreign server"];
 
 const LIST: &str = include_str!("../../../data/retired-phrases.txt");

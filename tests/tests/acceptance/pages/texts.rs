@@ -4,16 +4,18 @@ use std::fs;
 use std::path::Path;
 use zabsim_tests::zabsim;
 
+/// The repository root.
 pub(super) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// Selects the `--help` output of every command in [`load`].
+/// The selector with which [`load`] returns the `--help` output of every command.
 pub(super) const HELP: &str = "--help";
 
 /// The pages that count as the manual.
 pub(super) const MANUAL: &[&str] = &["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "docs/**.md"];
 
-/// First and last lines of the generated regions in Markdown pages.
+/// The comments that start a generated region in a Markdown page.
 const GENERATED_BEGIN: [&str; 2] = ["<!-- BEGIN GENERATED", "<!-- From here to the end mark"];
+/// The comments that end a generated region in a Markdown page.
 const GENERATED_END: [&str; 2] = ["<!-- END GENERATED", "<!-- End of what"];
 
 /// The content of a file, or the help of a command.
@@ -29,6 +31,7 @@ pub(super) struct Line<'a> {
     pub(super) text: &'a str,
     /// Language of the enclosing Markdown code block. `None` outside code blocks.
     pub(super) language: Option<&'a str>,
+    /// Whether the line is in a generated region of a Markdown page.
     pub(super) is_generated: bool,
 }
 
@@ -46,6 +49,7 @@ impl Text {
         }
     }
 
+    /// Reads the file at the path `name`, which is relative to the repository root.
     pub(super) fn file(name: &str) -> Text {
         let content = fs::read_to_string(Path::new(ROOT).join(name));
         let content = content.unwrap_or_else(|error| panic!("{name}: {error}"));

@@ -1,11 +1,12 @@
-//! Tests how the claims of programs end, and claims that are never made.
+//! Tests how the claims of programs end, and claims that are never made. A program makes a claim by
+//! printing a line that shows that it holds a resource.
 
 use super::{run, text};
 use zabsim_tests::{Ran, zabsim};
 
-/// Runs two programs that claim the same resource. The first claims it immediately with
-/// `claim_options`, and the second claims it after `seconds`. If the run passes, also asserts that
-/// it can be replayed and explained.
+/// Runs two programs that claim the same resource. The first claims it immediately, with the
+/// additional TOML keys in `claim_options`. The second claims it after `seconds`. If the run
+/// passes, also asserts that the saved run can be replayed and explained.
 fn run_takeover(seconds: u32, claim_options: &str) -> Ran {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let this = std::env::current_exe().expect("this program has a path");

@@ -1,5 +1,6 @@
 //! Ordinary programs that are unaware of the simulator. They use a thread, a health check port and
-//! blocking sockets.
+//! blocking sockets. Each program is an ignored test, which other tests start in the simulator by
+//! running this test binary.
 #![allow(
     clippy::disallowed_methods,
     reason = "programs read their settings from the environment"
@@ -93,8 +94,8 @@ fn create(path: &str) -> Op {
     }
 }
 
-/// The first copy creates a node and exits without waiting for the response. The other waits until
-/// the node exists.
+/// Runs as two copies. The copy `maker-1` creates a node and exits without waiting for the
+/// response. The other copy waits until the node exists.
 #[test]
 #[ignore = "a program that another test starts"]
 fn program() {

@@ -1,11 +1,12 @@
-//! Tests the network between hosts, their disks, and the faults of both.
+//! Tests the network between the simulated hosts of programs, the hosts' disks, and the faults of
+//! both.
 
 use super::{run, text};
 use std::fs;
 use zabsim_tests::zabsim;
 use zabsim_types::run::RunReport;
 
-/// The result of a scenario, after checking that it reproduces with and without its programs.
+/// The result of running a scenario whose saved run could be replayed, explained and reported.
 pub(super) struct Outcome {
     /// The exit code of `zabsim run`.
     pub(super) code: i32,

@@ -11,8 +11,8 @@ use std::process::Command;
 use std::{env, fs};
 use zabsim_tests::zabsim;
 
-/// Writes an executable file. A child process writes it, because a concurrent test could otherwise
-/// fork while the file is open, and executing it would fail with ETXTBSY.
+/// Writes an executable file. A child process does the writing. Otherwise a concurrent test could
+/// fork while this process has the file open, and executing the file would fail with ETXTBSY.
 fn script(path: &Path, contents: &str) {
     fs::create_dir_all(path.parent().expect("the path has a parent"))
         .expect("the directory is writable");
@@ -28,7 +28,8 @@ fn script(path: &Path, contents: &str) {
     assert!(written.expect("sh starts").success());
 }
 
-/// Runs zabsim in `dir` with only these variables. Returns its exit code and output.
+/// Runs zabsim in a child process, in `dir` and with only these environment variables. `arguments`
+/// is separated by spaces. Returns the exit code and the output.
 fn zabsim_with(dir: &Path, variables: &[(&str, &str)], arguments: &str) -> (i32, String) {
     let output = Command::new(env::current_exe().expect("this program has a path"))
         .args([
@@ -107,7 +108,8 @@ fn a_hard_ulimit_that_is_too_low_is_a_setup_error() {
     }
 }
 
-/// A directory with two versions of `tool`, and a scenario that runs it directly and from a script.
+/// Creates a directory with two versions of `tool` in pyenv's layout, and a scenario that runs
+/// `tool` both directly and from a script.
 fn project() -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("a temporary directory");
     for version in ["old", "new"] {

@@ -1,4 +1,4 @@
-//! Servers that lose all their data form a new ensemble, as real ones do.
+//! Tests that servers that lose all their data form a new ensemble, as real servers do.
 
 use super::client::Client;
 use super::protocol::{create, program};
@@ -8,6 +8,7 @@ use std::time::Duration;
 use zabsim_tests::Ran;
 use zabsim_types::{Acl, Op};
 
+/// The text with which the output reports a new ensemble.
 const NEW_ENSEMBLE: &str = "the servers form a new, empty ensemble";
 
 /// Returns a `[[fault]]` table that wipes the disks of `servers`, which is a TOML value.

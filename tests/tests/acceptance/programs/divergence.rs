@@ -8,10 +8,12 @@ use std::time::UNIX_EPOCH;
 use tempfile::TempDir;
 use zabsim_tests::zabsim;
 
-/// A saved run whose programs use `DIR/data/input` or the executable `DIR/tool`.
+/// A saved run whose programs use the file `DIR/data/input` or the executable `DIR/tool`. `DIR`
+/// stands for the temporary directory, both in scenarios and in the returned output.
 struct Saved(TempDir);
 
 impl Saved {
+    /// Runs and saves a scenario with these `[[program]]` tables, and asserts that it reproduces.
     fn new(programs: &str) -> Saved {
         let saved = Saved(tempfile::tempdir().expect("a temporary directory"));
         let (dir, out) = (saved.0.path(), saved.path("saved"));
@@ -25,6 +27,7 @@ impl Saved {
         saved
     }
 
+    /// Like `new`, with one program that runs this bash script.
     fn script(script: &str) -> Saved {
         Saved::new(&program("app", script))
     }
@@ -41,6 +44,7 @@ impl Saved {
         fs::remove_file(self.path(name)).expect("the file exists");
     }
 
+    /// Replays the run, asserts that the exit code is `code`, and returns the output.
     fn replay(&self, code: u8) -> String {
         let ran = zabsim(["replay", text(&self.path("saved"))]);
         assert_eq!(ran.code, code, "{ran:?}");

@@ -1,5 +1,6 @@
-//! Tests that a hint at the level `error` is a failure on the command line and in the Rust API.
-//! `sim/tests/ensemble/hints.rs` tests the detectors, and `cargo xtask hints` tests campaigns.
+//! Tests that a hint (a warning about a likely misuse of ZooKeeper) fails the run if its level is
+//! `error`, both on the command line and in the Rust API. `sim/tests/ensemble/hints.rs` tests the
+//! detectors, and `cargo xtask hints` tests campaigns.
 
 use super::client::Client;
 use super::{run, text};

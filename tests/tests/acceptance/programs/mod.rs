@@ -39,8 +39,9 @@ fn run(dir: &Path, programs: &str, more: &[&str]) -> Ran {
 fn unmodified_programs_are_checked_and_reproduce() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let program = std::env::current_exe().expect("this program has a path");
-    // Start the program through a script, as most services are. A child process writes the script,
-    // because a concurrent fork could otherwise hold it open (ETXTBSY).
+    // Start the program through a script, as most services are started. A child process writes the
+    // script. Otherwise a concurrent test could fork while this process has the script open, and
+    // executing the script would fail with ETXTBSY.
     let start = temp.path().join("start");
     let lines = "#!/usr/bin/env sh\necho $NAME runs on $(uname -n)\nexec \"$@\"\n";
     let written = Command::new("sh")
@@ -67,7 +68,7 @@ fn unmodified_programs_are_checked_and_reproduce() {
     let saved = text(&dir);
     let again = zabsim(["replay", saved]);
     assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
-    // The saved run is enough for these commands, without the programs.
+    // These commands need only the saved run, and do not start the programs.
     let explained = zabsim(["explain", saved]);
     assert_eq!((explained.code, explained.err.as_str()), (0, ""));
     assert_eq!(zabsim(["report", saved]).code, 0);
@@ -246,7 +247,8 @@ fn runs_leave_nothing_behind() {
     assert_eq!(left.count(), 0, "the runs remove their directories");
 }
 
-/// Executes many runs in an otherwise idle process. `ZABSIM_TEST_RUNS` sets their number.
+/// Executes many runs in an otherwise idle process, and asserts that they leak no file descriptors,
+/// child processes or memory. `ZABSIM_TEST_RUNS` sets the number of runs.
 #[test]
 #[ignore = "the test above starts it"]
 #[allow(

@@ -15,7 +15,8 @@ use std::{env, thread};
 use zabsim_tests::zabsim;
 use zabsim_types::{Acl, CreateMode, ErrorCode, Id, Op, Perms, Reply};
 
-/// A `[[program]]` that runs the ignored test `test` with the variable `ARGUMENT`.
+/// Returns a `[[program]]` table that runs the ignored test `test`, with the environment variable
+/// `ARGUMENT` set to `argument`.
 pub(super) fn program(test: &str, copies: u32, argument: &str) -> String {
     let executable = env::current_exe().expect("this program has a path");
     format!(
@@ -26,7 +27,8 @@ pub(super) fn program(test: &str, copies: u32, argument: &str) -> String {
     )
 }
 
-/// Runs a scenario whose program must print `done` and pass, and checks the saved run again.
+/// Runs a scenario, and asserts that it passes and that its program prints `done`. Also asserts
+/// that `zabsim check` accepts the saved history.
 #[track_caller]
 fn assert_passes(scenario: &str) {
     let temp = tempfile::tempdir().expect("a temporary directory");

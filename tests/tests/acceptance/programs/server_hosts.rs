@@ -1,10 +1,11 @@
-//! Tests the faults of real servers' hosts, with shell scripts as servers.
+//! Tests faults on the hosts that run real servers. Shell scripts stand in for the servers.
 
 use super::cluster::fault;
 use super::{run, text};
 use std::fs;
 
-/// Runs three servers, and returns the last word of each line that s1 and s2 printed.
+/// Runs `script` as three servers under `faults`. Returns the last word of each line that s1 and s2
+/// printed, separated by `|`.
 fn printed(script: &str, faults: &str) -> [String; 2] {
     let temp = tempfile::tempdir().unwrap();
     let saved = temp.path().join("saved");

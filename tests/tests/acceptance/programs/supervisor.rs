@@ -138,7 +138,8 @@ sleep {host.index}; echo up {host.index}; while :; do sleep 99 & wait; done";
     assert_eq!(outcome.printed("node"), "up 1|up 2|term 1|up 1|term 2|up 2");
 }
 
-/// Two copies that take `startup_s` seconds to become ready, and print when they stop.
+/// Returns a `[[program]]` table with two copies that take `startup_s` seconds to become ready, and
+/// print a line when they stop.
 fn slow_starters(name: &str, startup_s: u32) -> String {
     let script = format!(
         "trap 'echo term {{name}}; exit' TERM; sleep {startup_s}; echo up >&2; sleep 99 & wait"

@@ -42,7 +42,8 @@ fn every_command_parses() {
     }
 }
 
-/// Runs the quick commands in order. `library.rs` already runs every scenario by name.
+/// Runs those README commands that finish quickly, in order. Running a scenario by its name alone
+/// is skipped, because `library.rs` covers that.
 #[test]
 fn the_quick_commands_exit_as_expected() {
     let dir = tempfile::tempdir().expect("a temporary directory");

@@ -1,5 +1,5 @@
-//! Data stored by commit 2759423 opens in every command that reads it. The commands get a copy,
-//! because some write next to their input.
+//! Tests that data stored by commit 2759423 opens in every command that reads it. The commands get
+//! a copy of the data, because some of them write next to their input.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,10 +25,12 @@ const FAILURE: &str = "campaign/failures/ec0a13a85ddc5905-0x000000000000002a-f60
 pub(super) struct SampleCopy(TempDir);
 
 impl SampleCopy {
+    /// Copies these files and directories of the data of commit 2759423.
     fn of(parts: &[&str]) -> SampleCopy {
         SampleCopy::from_samples(RELEASED, parts)
     }
 
+    /// Copies the files and directories `parts` of the directory `samples`.
     pub(super) fn from_samples(samples: &str, parts: &[&str]) -> SampleCopy {
         let copy = SampleCopy(tempfile::tempdir().expect("a temporary directory"));
         for part in parts {
@@ -82,7 +84,7 @@ pub(super) fn report_of(file: &Path) -> RunReport {
     serde_json::from_str(&text).expect("a report")
 }
 
-/// This build computes different trace hashes, so it recognizes the runs by their client histories.
+/// This build computes different trace hashes, so `replay` compares the client histories instead.
 #[test]
 fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
     let copy = SampleCopy::of(&RUNS.iter().map(|(run, _)| *run).collect::<Vec<_>>());
@@ -192,13 +194,13 @@ fn campaigns_are_reported_and_merged() {
         read("again", "campaign.jsonl"),
         read("merged", "campaign.jsonl")
     );
-    // Two campaigns merge too, and a failure that both have counts once.
+    // Two different campaigns can also be merged.
     let ran = copy.call("merge /campaign /night --out /both");
     assert_eq!(ran.code, 1, "the failures of the campaign: {ran:?}");
 }
 
-/// A corpus generates runs, a regression parses, and a minimal scenario fails as its comment
-/// states.
+/// A stored corpus generates runs, a stored regression runs, and a shrunk scenario fails with the
+/// fingerprint in its comment.
 #[test]
 fn corpora_and_scenarios_run() {
     let copy = SampleCopy::of(&[

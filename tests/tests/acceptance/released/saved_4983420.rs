@@ -1,4 +1,4 @@
-//! Data stored by commit 4983420 opens in every command that reads it.
+//! Tests that data stored by commit 4983420 opens in every command that reads it.
 
 use super::saved::{SampleCopy, report_of};
 use serde_json::Value;
@@ -6,7 +6,7 @@ use std::fs;
 
 const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/released-4983420");
 
-/// The saved runs that need no real servers, with the check that each violates.
+/// The saved runs that need no real servers, each with the check that it violates, if any.
 const RUNS: &[(&str, Option<&str>)] = &[
     ("built-in", None),
     ("drawn", None),
@@ -24,7 +24,8 @@ fn json(copy: &SampleCopy, file: &str) -> Value {
     serde_json::from_str(&text).expect("valid JSON")
 }
 
-/// Asserts that `new` contains every value of `old`. Objects may gain keys.
+/// Asserts that `new` contains every value of `old`. Objects may gain keys. `at` is the values'
+/// location, for the failure message.
 fn assert_keeps(old: &Value, new: &Value, at: &str) {
     match (old, new) {
         (Value::Object(old), Value::Object(_)) => {
@@ -74,7 +75,8 @@ fn saved_runs_are_reported_and_explained() {
     }
 }
 
-/// `replay` of a run with programs would start them again, so it depends on the machine.
+/// The runs with programs are skipped, because `replay` starts the programs again, so its result
+/// depends on the machine.
 #[test]
 fn built_in_and_served_runs_reproduce() {
     for (run, _) in RUNS

@@ -1,4 +1,5 @@
-//! Tests SDK assertions, with records in the SDKs' format.
+//! Tests the assertions that programs make with an Antithesis SDK. Shell scripts write the records
+//! that an SDK would write.
 
 use super::support::{assert_check, fault, run_without_servers, shell};
 

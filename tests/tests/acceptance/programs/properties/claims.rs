@@ -1,4 +1,5 @@
-//! Tests counted, shared, reentrant, fenced and polled claims.
+//! Tests counted, shared, reentrant, fenced and polled claims. A program makes a claim by printing
+//! a line that shows that it holds a resource.
 
 use super::support::{assert_check, fault, run_without_servers, shell};
 
@@ -120,7 +121,8 @@ fn polling_leaves_the_environment_intact() {
     assert_eq!(outcome.printed("app"), "a");
 }
 
-/// The new holder's first matching poll can precede the poll that ends the old claim.
+/// Polls see a change late, so a poll may report the new holder before another poll reports that
+/// the old holder has stopped.
 #[test]
 fn a_polled_handover_is_not_an_overlap() {
     for (seconds, expected) in [("3.9", Ok(2)), ("8", Err("too-many-holders"))] {

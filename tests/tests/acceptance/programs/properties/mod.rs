@@ -1,4 +1,5 @@
-//! Tests application properties. Each run is also replayed, explained and reported.
+//! Tests application properties: the requirements that a scenario places on its programs. Each run
+//! is also replayed, explained and reported.
 
 mod assertions;
 mod claims;

@@ -1,4 +1,5 @@
-//! Tests that invalid properties are rejected before a run.
+//! Tests that a scenario with an invalid expectation, claim or history setting is rejected before
+//! it runs.
 
 use super::support::{run, shell};
 
