@@ -37,8 +37,8 @@ const EXTENSIONS: [&str; 5] = ["rs", "toml", "lock", "sql", "tsv"];
 /// The file that `cargo package` adds next to the manifest.
 const PACKAGE_MARKER: &str = "Cargo.toml.orig";
 
-/// Identifies a packaged crate by the commit that Cargo recorded in it. That covers the other
-/// zabsim crates too, because their versions are pinned exactly.
+/// Identifies the source of a packaged crate by the commit that Cargo recorded in the package. That
+/// commit also identifies the other zabsim crates, because their versions are pinned exactly.
 fn package_source(package: &Path) -> String {
     let mut files = Vec::new();
     collect_sources(package, &mut files);
@@ -53,8 +53,8 @@ fn package_source(package: &Path) -> String {
     source_id(commit, !is_dirty, || hash(package, &files))
 }
 
-/// Returns the commit, followed by a hash of the sources if they are modified or not in a
-/// repository.
+/// Returns the value of `ZABSIM_COMMIT`: the commit, or `unknown` if there is none. A hash of the
+/// sources is appended unless the sources match the commit.
 fn source_id(commit: Option<&str>, is_clean: bool, hash: impl Fn() -> u64) -> String {
     match commit {
         Some(commit) if is_clean => commit.to_string(),
@@ -70,8 +70,8 @@ fn workspace_source(workspace: &Path) -> String {
         collect_sources(&workspace.join(name), &mut files);
     }
     files.sort();
-    // Watch files rather than directories, which also contain tests. Adding a source file changes
-    // the file that declares it.
+    // Watch files rather than directories, because directories also contain tests. A new source
+    // file still triggers a rebuild, because the file that declares its module changes too.
     for file in &files {
         println!("cargo::rerun-if-changed={}", file.display());
     }
@@ -89,7 +89,8 @@ fn workspace_source(workspace: &Path) -> String {
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {
         println!("cargo::rerun-if-changed={}", workspace.join(log).display());
     }
-    // An untracked copy inside another repository does not correspond to that repository's commits.
+    // If the sources are an untracked copy inside another repository, that repository's commits do
+    // not identify them.
     let is_tracked = git(&["ls-files", "--error-unmatch", "Cargo.toml"]).is_some();
     let head = git(&["rev-parse", "HEAD"]).filter(|_| is_tracked);
     let mut status = vec!["status", "--porcelain", "--untracked-files=all", "--"];

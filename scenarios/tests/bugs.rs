@@ -1,4 +1,5 @@
-//! End-to-end tests of `zabsim bugs`, with real worker processes.
+//! End-to-end tests of `zabsim bugs`, with real worker processes. A *hunt* injects a cataloged bug
+//! and measures how many seeds the checks need to detect it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,6 +25,7 @@ fn assert_exit(dir: &Path, code: i32, arguments: &str) -> String {
     String::from_utf8(output.stdout).expect("a valid string")
 }
 
+/// Asserts that the command exits with 2 and that its error contains `reason`.
 fn assert_rejected(dir: &Path, arguments: &str, reason: &str) {
     let output = run_bugs(dir, arguments);
     assert_eq!(output.status.code(), Some(2), "{arguments}: {output:?}");
@@ -42,8 +44,8 @@ fn read_results(file: &Path) -> Vec<serde_json::Value> {
     serde_json::from_str(&text).expect("a list")
 }
 
-/// A bug that most runs expose is detected within a few seeds, and by the same runs for any number
-/// of workers.
+/// A bug that most runs expose is detected within a few seeds. The same seeds detect it for any
+/// number of workers.
 #[test]
 fn a_hunt_is_independent_of_the_number_of_workers() {
     let (_guard, dir) = temp_dir();
@@ -87,7 +89,7 @@ fn a_hunt_is_independent_of_the_number_of_workers() {
     );
 }
 
-/// A change that stops a bug from being detected must fail the hunt.
+/// If the results file lists a bug as detected and the hunt no longer detects it, the hunt fails.
 #[test]
 fn a_bug_that_is_no_longer_detected_is_an_error() {
     let (_guard, dir) = temp_dir();

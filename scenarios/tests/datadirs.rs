@@ -20,6 +20,7 @@ fn zabsim(arguments: &[&dyn AsRef<std::ffi::OsStr>]) -> (i32, String) {
     (ran.status.code().expect("zabsim exits"), text)
 }
 
+/// Copies the files in a sample's `version-2` directory to a temporary directory.
 fn copy_of(name: &str) -> tempfile::TempDir {
     let copy = tempfile::tempdir().expect("a temporary directory");
     for file in fs::read_dir(sample(name).join("version-2")).expect("the sample exists") {

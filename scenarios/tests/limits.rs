@@ -11,9 +11,10 @@ use zabsim_simulator::plan::limits::Capture;
 use zabsim_types::Time;
 use zabsim_types::recording::{Step, StepInput};
 
-/// Runs the command in a temporary directory that contains `s.toml`.
+/// Runs zabsim commands in a temporary directory that contains the scenario `s.toml`.
 struct Shell {
     dir: TempDir,
+    /// The value of `ZABSIM_HISTORY_LIMIT_MIB` for the commands.
     history_limit_mib: &'static str,
 }
 
@@ -27,7 +28,7 @@ impl Shell {
         }
     }
 
-    /// Returns stdout followed by stderr.
+    /// Runs zabsim and asserts its exit code. Returns stdout followed by stderr.
     #[track_caller]
     fn zabsim(&self, arguments: &str, exit_code: i32) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_zabsim"));
@@ -39,12 +40,14 @@ impl Shell {
         text
     }
 
+    /// Returns the `run.json` that was saved with `--out saved`.
     fn report(&self) -> Value {
         let text = fs::read(self.dir.path().join("saved/run.json")).expect("a saved run");
         serde_json::from_slice(&text).expect("the text is valid JSON")
     }
 }
 
+/// Asserts that parsing `scenario` fails with a short error that contains `reason`.
 #[track_caller]
 fn assert_refused(scenario: &str, reason: &str) {
     let parsed = Scenario::parse("s.toml", &format!("name = 'x'\n{scenario}"));
@@ -55,6 +58,7 @@ fn assert_refused(scenario: &str, reason: &str) {
     assert!(error.contains(reason) && error.len() < 300, "{error}");
 }
 
+/// Formats `key = [...]` with `count` entries, which `entry` makes from their indices.
 fn toml_array(key: &str, count: usize, entry: impl Fn(usize) -> String) -> String {
     let entries: Vec<String> = (0..count).map(entry).collect();
     format!("{key} = [{}]\n", entries.join(",\n"))

@@ -27,7 +27,8 @@ do = { crash = \"leader\" }
 for = \"2s\"
 ";
 
-/// Makes `setData` ignore versions. Under load, every run then fails its final history check.
+/// An injected bug that makes `setData` ignore versions. Under load, every run then fails its final
+/// history check.
 const BUG: &str = "fear#34";
 
 /// Two consecutive campaigns, the second of which fails, and a separately saved failing run.
@@ -44,6 +45,7 @@ static CAMPAIGNS: LazyLock<Campaigns> = LazyLock::new(|| {
     campaigns
 });
 
+/// The temporary directory that holds the results of `CAMPAIGNS`.
 struct Campaigns {
     temp_dir: tempfile::TempDir,
 }

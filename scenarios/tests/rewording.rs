@@ -1,4 +1,5 @@
-//! Reports depend on typed events and causes, not on English text.
+//! Tests that reports depend on typed events and causes, not on English text. Each test replaces
+//! the text in a run's report, and compares the output before and after.
 
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -14,7 +15,7 @@ use zabsim_types::recording::Recording;
 use zabsim_types::run::{RunReport, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
-/// Everything that is derived from a report's timeline.
+/// Renders every output that is derived from a report's timeline.
 fn render_all_views(report: &RunReport, recording: &Recording) -> [String; 6] {
     let page = RunPage {
         report,
@@ -47,7 +48,8 @@ fn rewording_the_timeline_changes_no_report() {
                 ..How::default()
             },
         );
-        // The steps do not depend on the timeline, and make the page slow to compress.
+        // Drop the steps and messages. They do not depend on the timeline, and make the page slow
+        // to compress.
         let mut recording = finished.picture.expect("the run was recorded");
         (recording.steps, recording.messages) = (Vec::new(), Vec::new());
         let mut json = serde_json::to_value(&finished.report).expect("the value serializes");
@@ -71,6 +73,7 @@ fn rewording_the_timeline_changes_no_report() {
     assert!(types.len() >= 17, "{types:?}");
 }
 
+/// Library scenarios that together produce most types of timeline events.
 const SCENARIOS: [&str; 4] = [
     "article-lock-deleted-by-path",
     "article-lock-holder-dies",

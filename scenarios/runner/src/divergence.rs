@@ -1,4 +1,5 @@
-//! Saves and reads `hosts.json`, which explains why a run with real processes did not reproduce.
+//! Saves and reads `hosts.json`, a record of what the real processes of a run did and which files
+//! they read. Comparing it with a replay explains why the run did not reproduce.
 
 use crate::run::Finished;
 use std::path::Path;
@@ -9,7 +10,8 @@ use zabsim_simulator::plan::limits::{Capture, Captured, HostActivity};
 
 pub use zabsim_simulator::divergence::FILE;
 
-/// Calls `run` under `capture`, and adds [`FILE`] to the run's files if it had real processes.
+/// Calls `run` while `capture` records the activity of the simulated hosts. Adds [`FILE`] to the
+/// run's files if the run had real processes.
 pub fn record(capture: Capture, run: impl FnOnce() -> Finished) -> (Finished, Captured) {
     let (mut finished, mut captured) = capture.host_activity().during(run);
     if let Some(json) = to_json(std::mem::take(&mut captured.host_activity)) {

@@ -1,6 +1,7 @@
-//! The comments at the start of a shrunk scenario file, which describe its failure.
+//! The comments at the start of a shrunk scenario file (a minimal scenario that reproduces a
+//! failure). They describe the failure.
 
-/// Starts the comment that gives the cause in a shrunk scenario. Older files lack that comment.
+/// The prefix of the comment that gives the failure's cause. Older files lack that comment.
 pub const CAUSE_REMARK: &str = "Cause ";
 
 /// Returns the comment lines at the start of a scenario file.

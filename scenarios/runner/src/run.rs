@@ -47,7 +47,7 @@ pub struct Finished {
     pub report: RunReport,
     /// The client history.
     pub history: Vec<HistoryEvent>,
-    /// The information about the servers and the end of the run that the history checks used.
+    /// The facts about the servers and the end of the run that were passed to the history checks.
     pub options: Options,
     /// The committed transactions. `None` if the servers' log is not available.
     pub log: Option<CommittedLog>,
@@ -95,11 +95,11 @@ pub fn run_scenario(scenario: &Scenario, named: &str, seed: u64, keep_trace: boo
     run_as(scenario, named, seed, options)
 }
 
-/// Builds the client programs of a generated scenario, in client order. `plan` must come from
-/// [`allowed`](workload::allowed).
+/// Builds the client programs of a generated scenario, in client order. `plan` must be the result
+/// of [`allowed`](workload::allowed) for the scenario's workloads and plan.
 ///
-/// Also returns a guard. Keep it alive until the run ends, because dropping it releases the
-/// clients' open claims.
+/// Also returns a guard. Keep the guard alive until the run ends, because dropping it releases the
+/// resources that the clients still claim to hold.
 pub fn programs_of(generated: &Scenario, plan: &Plan) -> (Vec<Program>, impl Sized + use<>) {
     workload::scripted_programs(
         &generated.workloads,
@@ -109,7 +109,7 @@ pub fn programs_of(generated: &Scenario, plan: &Plan) -> (Vec<Program>, impl Siz
     )
 }
 
-/// The source of a run's external input.
+/// The source of a run's external input, which is any input that the seed does not generate.
 pub enum Outside {
     /// Execute the scenario's programs. This is also the default.
     Programs,
@@ -129,7 +129,8 @@ pub struct How<'a> {
     pub keep_trace: bool,
     /// Whether to record [`Finished::picture`] for diagrams and reports.
     pub draw: bool,
-    /// A corpus to generate the scenario from, in addition to the seed.
+    /// A corpus (stored scenarios that reached new coverage) from which the seed may derive the
+    /// scenario. `None` uses only the seed.
     pub corpus: Option<&'a Corpus>,
     /// Programs that replace the workloads of the first clients, one per client.
     pub instead: Vec<Program>,
@@ -247,7 +248,8 @@ pub fn display_seed(seed: u64) -> String {
     zabsim_reports::seed(&seed_text(seed))
 }
 
-/// Returns the command that reproduces a run. `added` comes from [`added_to`].
+/// Returns the command that reproduces a run. `named` is the scenario's name or path, and `added`
+/// holds the further options that [`added_to`] returns.
 pub fn reproduce(named: &str, seed: &str, corpus: Option<&Path>, added: &str) -> String {
     let named = shell_word(named);
     let mut command = format!("cargo run --release -- run {named} --seed {seed}");
@@ -257,8 +259,9 @@ pub fn reproduce(named: &str, seed: &str, corpus: Option<&Path>, added: &str) ->
     command + added
 }
 
-/// Returns the `--bug` and `--zookeeper` options for a plan, which may have come from the command
-/// line rather than from the scenario file.
+/// Returns the `--bug` and `--zookeeper` options that reproduce `plan`, each with a leading space.
+/// They are needed because these settings may have come from the command line rather than from the
+/// scenario file.
 pub fn added_to(plan: &Plan) -> String {
     let mut options = String::new();
     for bug in plan.bugs.iter() {

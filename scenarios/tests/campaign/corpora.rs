@@ -1,9 +1,11 @@
-//! Tests how campaigns use and extend a corpus.
+//! Tests how campaigns use and extend a corpus: a directory of generated scenarios that reached new
+//! coverage marks, from which later runs are derived.
 
 use super::*;
 
-/// A campaign uses a snapshot of the corpus and adds its discoveries only at the end. Runs are
-/// therefore reproducible, and shards add up to the whole campaign.
+/// A campaign uses a snapshot of the corpus, and adds new entries ("discoveries") only at the end.
+/// Its runs are therefore reproducible, and merging its shards gives the same result as running it
+/// whole.
 #[test]
 fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
     let test_dir = TestDir::new();
@@ -98,8 +100,8 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
     );
 }
 
-/// A campaign that reaches its time limit and is resumed adds the same entries as an uninterrupted
-/// one.
+/// A campaign that reaches its time limit and is resumed adds the same corpus entries as an
+/// uninterrupted campaign.
 #[test]
 fn resuming_does_not_change_what_is_added_to_the_corpus() {
     let test_dir = TestDir::new();

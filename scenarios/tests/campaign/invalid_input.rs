@@ -130,7 +130,7 @@ fn invalid_options_are_rejected_with_the_allowed_values() {
 }
 
 /// These problems must be reported at startup, because finding them at the end would waste the
-/// campaign.
+/// campaign's runs.
 #[test]
 fn an_unusable_corpus_or_directory_is_rejected_at_startup() {
     let test_dir = TestDir::new();

@@ -1,4 +1,6 @@
-//! End-to-end tests of campaigns, with the real binary, worker processes and files.
+//! End-to-end tests of campaigns, which run a scenario with many seeds. The tests use the real
+//! binary, worker processes and files. In their commands, `--plant KIND@SEED` forces a failure of
+//! that kind in the run with that seed.
 
 mod corpora;
 mod invalid_input;
@@ -34,7 +36,7 @@ kind = \"registers\"
 think = [\"50ms\", \"200ms\"]
 ";
 
-/// A scenario that wipes every disk under load, so that every run fails.
+/// A scenario that wipes four of five disks under load, so that every run fails.
 const LOSS: &str = "\
 name = \"loss\"
 servers = 5
@@ -55,7 +57,7 @@ do = { wipe = [\"s1\", \"s2\", \"s3\", \"s4\"] }
 data_loss = true
 ";
 
-/// A temporary directory with the test scenarios.
+/// A temporary directory that contains `SMALL` as `small.toml` and `LOSS` as `loss.toml`.
 struct TestDir {
     temp_dir: tempfile::TempDir,
 }
@@ -109,7 +111,7 @@ impl TestDir {
         serde_json::from_str(&text).expect("a valid summary")
     }
 
-    /// Returns the seeds of the journal's runs, in order.
+    /// Returns the seeds of the runs in the journal of the campaign directory `dir`, in order.
     fn seeds(&self, dir: &str) -> Vec<String> {
         let text = fs::read_to_string(self.path(dir).join("campaign.jsonl")).expect("a journal");
         let lines = text.lines().skip(1);

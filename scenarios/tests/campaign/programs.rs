@@ -5,8 +5,8 @@ mod properties;
 
 use super::*;
 
-/// A scenario in which the copies of a program lead at different times, unless a fault delays the
-/// first one.
+/// A scenario in which the copies of a program lead one after another. Their terms overlap only if
+/// a fault delays the first copy.
 const MASTERS: &str = r#"
 name = "masters"
 duration = "30s"

@@ -1,9 +1,10 @@
-//! Tests shrinking at the end of a campaign and with `zabsim shrink`.
+//! Tests shrinking, which reduces a failing scenario to a minimal one, both at the end of a
+//! campaign and with `zabsim shrink`.
 
 use super::*;
 
-/// The fastest run of each failure is shrunk as time permits, and a resumed campaign continues the
-/// work.
+/// One run of each failure is shrunk at the end of a campaign. A resumed campaign does the
+/// shrinking that was skipped.
 #[test]
 fn failures_are_shrunk_at_the_end() {
     let test_dir = TestDir::new();

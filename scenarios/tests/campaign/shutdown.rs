@@ -51,8 +51,8 @@ fn a_killed_and_resumed_campaign_equals_an_uninterrupted_one() {
     assert_eq!(without_times(killed), without_times(whole));
 }
 
-/// Keeps the default watchdog, because a slow machine needs a while to process a million events at
-/// one instant.
+/// This test keeps the default watchdog limit, because a slow machine needs a while to process the
+/// million events at one instant that show the run to be stuck.
 #[test]
 fn a_run_whose_virtual_time_never_advances_is_stuck() {
     let test_dir = TestDir::new();
@@ -182,8 +182,9 @@ fn an_interrupted_campaign_writes_its_report() {
     }
 }
 
-/// A repeated signal to all processes, as `timeout` sends it, is a single stop request. It neither
-/// fails the in-flight runs nor truncates the report, and earlier failures are saved.
+/// `timeout` sends its signal to all processes, and may repeat it. That counts as a single stop
+/// request, which neither fails the in-flight runs nor truncates the report. Earlier failures are
+/// saved.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_signal_to_all_processes_stops_cleanly_and_saves_failures() {
@@ -257,7 +258,8 @@ fn a_worker_does_not_outlive_its_supervisor() {
     });
 }
 
-/// A kill while saving leaves a partial run, which a resumed campaign saves again.
+/// A kill while a run is being saved leaves its files incomplete. A resumed campaign saves the run
+/// again.
 #[test]
 fn a_partly_saved_failure_is_saved_again_on_resume() {
     let test_dir = TestDir::new();

@@ -7,12 +7,14 @@ use zabsim_types::run::{RunReport, Verdict};
 /// One kind of expectation or claim, with the TOML fragments of a scenario that meets it.
 struct ExpectationKind {
     name: &'static str,
-    /// Tables of the scenario. Keys before the first table belong to its `[[program]]`.
+    /// TOML that follows the scenario's `[[program]]` table. Any keys before the first table header
+    /// therefore belong to that program.
     tables: &'static str,
-    /// Keys of `[expect]`.
+    /// TOML keys for the scenario's `[expect]` table.
     expect: &'static str,
-    /// A text replacement `(from, to)` that prevents the subject, which is the event that the
-    /// expectation is about. If the expectation forbids an event, the replacement causes it.
+    /// A text replacement `(from, to)` that makes the scenario miss the expectation. It prevents
+    /// the expected event (the "subject") or, if the expectation forbids an event, causes that
+    /// event.
     without_subject: (&'static str, &'static str),
     /// Text that the output must contain if the expectation is unmet. Empty for `tree`, whose
     /// message depends on the test.
@@ -20,7 +22,7 @@ struct ExpectationKind {
 }
 
 const LONG_RUNNING_PROGRAM: &str = "['sh', '-c', 'sleep 3; echo leads; sleep 99']";
-/// Crashes client 2, which does the work, instead of the idle client 3.
+/// A text replacement that crashes client 2, which does the work, instead of the idle client 3.
 const CRASH_ACTIVE_CLIENT: (&str, &str) = ("client_crash = [3]", "client_crash = [2]");
 const PROGRAM_NEVER_CLAIMS: (&str, &str) = ("echo leads", "echo follows");
 
@@ -194,6 +196,7 @@ const KINDS: &[ExpectationKind] = &[
 ];
 
 impl ExpectationKind {
+    /// Returns a complete scenario that meets this expectation.
     fn scenario(&self) -> String {
         let ExpectationKind { tables, expect, .. } = self;
         format!(
@@ -204,7 +207,8 @@ impl ExpectationKind {
         )
     }
 
-    /// Runs a variant of the scenario with two seeds, and checks the exit code and the output.
+    /// Runs `command` on `scenario` with two seeds. Asserts that it succeeds exactly if `passes` is
+    /// set, and that its output contains `expected_text`.
     fn assert(&self, command: &str, scenario: &str, passes: bool, expected_text: &str) {
         let test_dir = TestDir::new();
         fs::write(test_dir.path("kind.toml"), scenario).expect("the file is writable");
@@ -253,8 +257,8 @@ fn each_kind_fails_when_its_subject_never_appears() {
     }
 }
 
-/// An injected bug stops the run in the first election. The scenario expects that verdict, so only
-/// the other expectation can fail the command.
+/// An injected bug stops the run in the first election. The scenario expects the verdict `fail`, so
+/// the command can fail only because of the expectation under test.
 #[test]
 fn each_kind_fails_when_the_run_ends_early() {
     let halted = |kind: &ExpectationKind| {
@@ -411,7 +415,8 @@ fn an_operation_of_a_crashed_client_is_a_note_in_one_run_and_fails_a_series() {
     }
     let junit = fs::read_to_string(test_dir.path("night/junit.xml")).expect("the output exists");
     assert!(junit.contains("failures=\"1\""), "{junit}");
-    // Neither shard has enough runs to fail, but together they do.
+    // Missing the operation fails a series only if the series has several runs. Each shard has only
+    // one run, so only the merged result fails.
     for shard in [1, 2] {
         let command = format!("campaign case.toml --seeds 1..2 --shard {shard}/2 --out {shard}");
         test_dir.assert_exit(0, &command);

@@ -1,6 +1,9 @@
-//! Checks on claims that depend on the scenario: that a resource has a holder during fault-free
-//! periods (`held`), that an operation is issued by the current holder (`as_holder_of`), and that a
-//! client does not wait behind its own lock node.
+//! Checks on claims that need the scenario in addition to the history. A claim records that a
+//! client assumes that it holds a resource.
+//!
+//! The checks verify that a resource has a holder during fault-free periods (`held`), and that an
+//! operation is issued by the current holder (`as_holder_of`). This module also explains the
+//! deadlock of a client that waits behind its own lock node.
 
 use zabsim_format::format::{HeldInCalm, Scenario};
 use zabsim_model::CommittedLog;
@@ -13,8 +16,9 @@ use zabsim_types::text::{self, quoted};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Reply, SessionId, Time};
 use zabsim_workloads::Waiting;
 
-/// Returns the first period in which the resource lacked a holder for longer than allowed. Fails if
-/// no fault-free period in `fault_free` is long enough to evaluate that.
+/// Returns the first period in which the resource lacked a holder for longer than `held` allows.
+/// Returns an error if every period in `fault_free` is shorter than the allowed time, so that the
+/// check is impossible.
 fn first_vacancy(
     held: &HeldInCalm,
     history: &[HistoryEvent],
@@ -36,8 +40,9 @@ fn first_vacancy(
     Ok(vacancy(history, &held.what, within_us, fault_free))
 }
 
-/// Returns a violation if operation `op` succeeded although another client had taken over `what`.
-/// Fails if the operation's client had never held `what`.
+/// Returns a violation and its time if the scripted operation with index `op` succeeded after
+/// another client had taken over the resource `what`. Returns an error if the operation's client
+/// had never held `what`.
 fn stale_write(
     generated: &Scenario,
     op: usize,
@@ -140,7 +145,8 @@ pub(crate) fn check_claims(
     (found, unchecked)
 }
 
-/// Describes a deadlock in which a client waits behind another of its own lock nodes.
+/// Describes a deadlock in which a client waits behind another of its own lock nodes, or returns
+/// `None` if no client in `waiting` does.
 pub(crate) fn waits_for_itself(
     waiting: &[Waiting],
     generated: &Scenario,
@@ -166,7 +172,8 @@ pub(crate) fn waits_for_itself(
             return None;
         }
         let lost = create_without_response(generated, *client, before, history);
-        // A lost reply is a different failure than queueing twice.
+        // A second node that was created after a lost reply gets a different fingerprint than one
+        // that the client created deliberately.
         let reply = if lost.is_some() { "lost" } else { "received" };
         let reason = match lost {
             Some(at) => format!(

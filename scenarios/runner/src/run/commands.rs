@@ -14,7 +14,7 @@ const SCHEMA: u32 = 1;
 
 const BYTES_MAX: u64 = 16 << 20;
 
-/// The `PATH` of all runs that were saved without this file.
+/// The `PATH` of all runs that were saved by versions that did not write `commands.json`.
 const FORMER_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 /// The contents of `commands.json`.
@@ -25,7 +25,7 @@ struct File {
     resolved: ResolvedCommands,
 }
 
-/// Resolves the commands of the scenario's programs and real servers.
+/// Finds the executables that the scenario's programs and real servers would start.
 pub fn resolve(scenario: &Scenario) -> Result<ResolvedCommands, SetupError> {
     ResolvedCommands::resolve(&scenario.programs, scenario.plan.ensemble.foreign.as_ref())
 }
@@ -43,7 +43,8 @@ pub(crate) fn to_json(scenario: &Scenario) -> Option<Vec<u8>> {
 }
 
 /// Returns `scenario` with the environment that is recorded in `file`, so that it starts the same
-/// executables from any shell. Returns it unchanged if those executables are not on this machine.
+/// executables from any shell. Returns the scenario unchanged if those executables are not on this
+/// machine.
 pub fn pinned(scenario: &Scenario, file: &Path) -> Scenario {
     let text = read_bounded(file, BYTES_MAX, "list of commands").ok();
     let recorded = text.and_then(|text| serde_json::from_str::<File>(&text).ok());

@@ -1,9 +1,9 @@
 //! Explains a consistency violation by a minimal set of client observations that no order of
 //! operations can satisfy.
 //!
-//! The check that failed the run uses the servers' log and stops at the first response that does
-//! not match it. The history checker (`zabsim check`) needs no log, and reports which observations
-//! contradict each other.
+//! The check that failed the run uses the servers' log, and stops at the first response that does
+//! not match the log. This module also runs the history checker (`zabsim check`), which needs no
+//! log and reports which observations contradict each other.
 
 use std::io;
 use zabsim_model::znode::{self, Conflict, Settings};
@@ -13,8 +13,8 @@ use zabsim_types::{HistoryEvent, ProcessId, Time, phrases};
 /// Maximum number of transactions that the history checker may replay, about a second of work.
 const EFFORT: u64 = 200_000;
 
-/// The maximum number of operations in a history that is searched, because the search needs two
-/// more copies of it. Longer runs keep the evidence that the failed check supplied.
+/// Histories with more operations than this are not searched, because the search needs two more
+/// copies of the history in memory. Such runs keep the evidence that the failed check supplied.
 const OPERATIONS_MAX: usize = 150_000;
 
 /// Adds the contradiction in the run's history to `run_recording`, if there is one. `write`
@@ -46,7 +46,8 @@ pub(crate) fn add_evidence(
 
 /// Converts the parts of a conflict to evidence for the report. `lines` is the serialized history.
 fn evidence(conflict: &Conflict, recording: &Recording, lines: &[&[u8]]) -> Vec<Evidence> {
-    // Process 0 is not a client, so it has no lane in the diagram. The violation mentions it.
+    // Skip process 0, which is not a client and has no lane in the diagram. The violation's message
+    // still mentions it.
     let parts = conflict.parts.iter();
     let parts = parts.filter(|part| part.process != ProcessId(0));
     let parts = parts.map(|part| {
@@ -80,7 +81,8 @@ fn describe_conflict(conflict: &Conflict) -> String {
     }
 }
 
-/// Describes the actual response, the expected response and the preceding operations.
+/// Describes the actual and the expected response of the operation `conflict.parts[culprit]`, and
+/// lists the operations that precede it.
 fn describe_wrong_response(conflict: &Conflict, culprit: usize) -> String {
     let caveat = conflict.caveat();
     let differences = conflict.differences.iter().map(|(what, actual, expected)| {

@@ -1,7 +1,8 @@
 //! Evaluates a scenario's expectations against a finished run, and settles the run's verdict.
 //!
-//! No expectation is skipped silently. Each one is met, missed, or reported as not evaluated, and
-//! the last two make the run fail. A run with the verdict `pass` is therefore always as expected.
+//! No expectation is skipped silently. Each one is met, missed, or reported as not evaluated. A
+//! missed or unevaluated expectation makes the run fail, so a run with the verdict `pass` has met
+//! every expectation.
 
 use super::queue_duplicates::{Processed, processed};
 use super::subjects::Subject;
@@ -21,7 +22,7 @@ use zabsim_types::run::{CheckReport, RunReport, Verdict};
 use zabsim_types::text::quoted;
 use zabsim_workloads::Script;
 
-/// The check name of a run whose outcome contradicts an expectation.
+/// The value of `Violation::check` if the run's outcome contradicts an expectation.
 pub const EXPECTATION: &str = "expectation";
 
 /// Maximum number of findings in one message. `RunReport::unmet` lists all missed expectations.
@@ -32,7 +33,7 @@ const LISTED_MAX: usize = 8;
 struct Findings {
     /// Expectations that the run contradicts.
     wrong: Vec<Diagnosis>,
-    /// Expectations that the run did not reach, or that could not be evaluated.
+    /// Expectations whose situation never occurred in the run, or that could not be evaluated.
     unexercised: Vec<Diagnosis>,
     /// Remarks that do not change the verdict.
     notes: Vec<String>,
@@ -43,6 +44,7 @@ struct Run<'a> {
     scenario: &'a Scenario,
     /// The scenario with this seed's random choices.
     generated: &'a Scenario,
+    /// What the scripted clients recorded about their holds and claims during the run.
     script: &'a Script,
 }
 
@@ -157,6 +159,7 @@ impl Findings {
     }
 }
 
+/// Joins the findings into one message that lists at most `LISTED_MAX` of them.
 fn format_findings(findings: &[String]) -> String {
     match findings.split_at_checked(LISTED_MAX) {
         Some((first, rest @ [_, ..])) => format!("{}; and {} more", first.join("; "), rest.len()),
@@ -164,6 +167,7 @@ fn format_findings(findings: &[String]) -> String {
     }
 }
 
+/// The reason why an expectation could not be evaluated if the run stopped before its planned end.
 const ENDED_EARLY: &str = "the run ended early";
 
 impl Run<'_> {
@@ -230,7 +234,8 @@ impl Run<'_> {
         }
     }
 
-    /// Names the cause if a stuck client waits behind its own lock node.
+    /// If the run is stuck because a client waits behind its own lock node, adds that explanation
+    /// to the violation.
     fn explain_deadlock(&self, outcome: &mut RunOutcome) {
         let report = &mut outcome.report;
         let stuck = report.cause().unwrap_or_default().presentation();
@@ -275,7 +280,8 @@ impl Run<'_> {
         ));
     }
 
-    /// Evaluates the expectations that something ran: programs, triggers, `reach` and `examine`.
+    /// Evaluates the expectations that the run exercised something: that programs could start,
+    /// triggers fired, coverage marks were reached (`reach`) and checks had input (`examine`).
     fn check_coverage(&self, outcome: &RunOutcome, findings: &mut Findings) {
         let (expect, report) = (&self.scenario.expect, &outcome.report);
         // A program that zabsim cannot run must not satisfy `verdict = "crashed"`.
@@ -349,7 +355,8 @@ impl Run<'_> {
                 }
             }
             for (index, allowed) in &expect.holds {
-                // A hold that was cut off looks interrupted, or as if it had never been granted.
+                // If the run ended during a hold, the hold wrongly appears as interrupted or never
+                // granted.
                 let spans = self
                     .script
                     .holds
@@ -397,8 +404,8 @@ impl Run<'_> {
 }
 
 /// Whether `reach` and `examine` come from a scenario that ships with zabsim. These keys describe
-/// the built-in servers, and a user cannot remove them when running the scenario on real servers
-/// with `--zookeeper`.
+/// the built-in servers, and a user cannot remove them when running that scenario on real servers
+/// with `--zookeeper`. Missing them is then only a note.
 fn has_built_in_coverage(scenario: &Scenario) -> bool {
     let library = LIBRARY.iter().map(|entry| (entry.name, entry.text));
     let shipped = library.chain(BUG_SCRIPTS.iter().copied());
@@ -442,7 +449,8 @@ fn configured_kinds(expect: &Expect) -> Vec<&'static str> {
     kinds.map(|(name, _)| name).collect()
 }
 
-/// Adds the number of elements that were processed twice to the `at-least-once` check.
+/// Adds the numbers of processed and twice-processed queue elements to the detail of the
+/// `at-least-once` check.
 fn describe_queues(processed: &Processed, report: &mut RunReport) {
     let mut checks = report.checks.iter_mut();
     let queues = checks.find(|check| check.name == "at-least-once" && check.ok);

@@ -1,4 +1,5 @@
-//! Tests fingerprints against a complete run. `zabsim_types::fingerprint` implements them.
+//! Tests fingerprints (the seed-independent identities of failures) against a complete run.
+//! `zabsim_types::fingerprint` implements them.
 
 use super::fingerprint::{EnsemblePhase, Fingerprint};
 use super::run_scenario;

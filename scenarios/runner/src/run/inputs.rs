@@ -1,4 +1,5 @@
-//! Reads and writes `inputs.jsonl`, the external input that is needed to reproduce a run.
+//! Reads and writes `inputs.jsonl`, which records a run's input from external clients and programs.
+//! The seed does not determine that input, so reproducing the run requires this file.
 //!
 //! The first line has the settings, each following line has one input with its virtual time, and
 //! the last line has the end time. A file without that last line is truncated.
@@ -96,6 +97,7 @@ enum Line {
 }
 
 impl Line {
+    /// Converts an input that arrived at the virtual time `at` to its line.
     fn of(at: Time, input: &ExternalInput) -> Line {
         let at_us = at.0;
         match input {

@@ -1,5 +1,5 @@
-//! Counts the queue elements that were processed twice. An at-least-once queue allows that, so it
-//! is not a violation. A run still reports it, because consumers must tolerate duplicates.
+//! Counts the queue elements that were processed twice. An at-least-once queue allows duplicates,
+//! so they are not a violation. A run still reports them, because consumers must tolerate them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -21,7 +21,7 @@ pub(crate) struct Processed {
 /// One period during which a client processed an element.
 struct Work {
     client: ProcessId,
-    /// The zxid that created the client's claim node.
+    /// The zxid that created the client's claim node, with which the client reserved the element.
     token: Zxid,
     from: Time,
     /// `None` if the client was still processing the element at the end of the run.

@@ -1,9 +1,9 @@
 //! *Subjects* are the parts of a scenario that a run may fail to exercise: scripted faults,
 //! operations, holds, claims and application properties.
 //!
-//! One run that misses a subject only gets a note, because random faults can legitimately prevent
-//! it. A subject that no run of a series exercises fails the series: the scenario does not test
-//! what it describes.
+//! If a single run misses a subject, it only gets a note, because random faults can legitimately
+//! prevent the subject. If every run of a series of seeds misses a subject, the series fails,
+//! because the scenario does not test what it describes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::{FaultOutcome, Scenario};
@@ -29,12 +29,14 @@ enum Kind {
     Fault(String),
     /// An `[[op]]`, by its ID in the history.
     Op(CallId),
+    /// A `[[hold]]`, in which a client holds a lock, a leadership or a claim for some time.
     Hold(Hold),
-    /// A name that at least one `[[op]]` claims, and the operations that queue up for it
-    /// (`in_turn`). Waiting in the queue exercises the claim too.
+    /// The name of a resource that at least one `[[op]]` claims, and the operations that join the
+    /// queue for that resource (`in_turn`). Joining the queue also counts as exercising the claim.
     Name(String, Vec<CallId>),
     /// The `from` pattern of a program's claim.
     Pattern(Box<ClaimSpec>),
+    /// An application property: an assertion, expectation or history check of a program.
     Property(PropertyCheck),
 }
 
@@ -165,7 +167,9 @@ impl Subject {
 /// The calls, claims and lock requests in a history, indexed for lookup.
 #[derive(Default)]
 struct HistoryIndex<'a> {
+    /// The calls that were invoked.
     calls: BTreeSet<CallId>,
+    /// The calls that succeeded.
     succeeded: BTreeSet<CallId>,
     /// Claimed names, each with the claiming client.
     claims: BTreeSet<(&'a str, u32)>,

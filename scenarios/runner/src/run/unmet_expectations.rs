@@ -1,5 +1,5 @@
-//! Describes the expectations that a run did not meet. These include faults that never fired,
-//! because a run that misses its schedule proves nothing.
+//! Describes the expectations that a run did not meet. These include scripted faults that never
+//! fired, because a run without them does not test the intended situation.
 
 use super::queue_duplicates::Processed;
 use super::znodes::znodes;
@@ -63,7 +63,8 @@ pub(crate) fn forbidden_faults(expect: &Expect, plan: &Plan, report: &RunReport)
     triggered.map(describe).collect()
 }
 
-/// Describes the holds whose outcome is not allowed.
+/// Describes the holds (`[[hold]]` tables) whose outcome differs from their `expect` key.
+/// `hold_records` has what happened to each of `holds`.
 pub(crate) fn wrong_hold_outcomes(
     expect: &Expect,
     holds: &[Hold],

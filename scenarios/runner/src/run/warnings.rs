@@ -1,4 +1,5 @@
-//! Collects the warnings of hosts and hints over many runs, so that each is reported only once.
+//! Collects warnings over many runs, so that each is reported only once. A warning comes from the
+//! simulated host of a program, or from a hint (a detector of a likely misuse of ZooKeeper).
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -6,8 +7,8 @@ use zabsim_simulator::plan::Hint;
 use zabsim_simulator::{ExternalInput, HostEvent, RecordedInputs};
 use zabsim_types::run::RunReport;
 
-/// Maximum number of distinct host warnings to report. They can contain generated paths, so every
-/// run could otherwise add more.
+/// Maximum number of distinct host warnings to report. Such warnings can contain generated paths,
+/// so without a limit every run could add a new one.
 const HOST_WARNINGS_MAX: usize = 20;
 
 /// A warning about one run.

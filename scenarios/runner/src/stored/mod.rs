@@ -1,5 +1,6 @@
-//! Recomputes the fingerprints of failures that were stored before violations had codes, so that
-//! they compare equal to the same failures found now.
+//! Recomputes the fingerprints of failures that were stored before violations had codes. A
+//! fingerprint identifies a failure independently of the seed. A recomputed one equals the
+//! fingerprint that this build gives the same failure.
 //!
 //! This is the only place where the message of a violation is parsed for a fingerprint. The
 //! patterns in `messages.tsv` describe stored data and are independent of the current wording.
@@ -12,14 +13,16 @@ use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::{RunReport, Topic};
 
-/// The name of the check that reports a failed program. Its fingerprint needs the program's output.
+/// The name of the check that reports a failed program. The fingerprint of such a failure depends
+/// on the program's output as well as on the message.
 pub const PROGRAM: &str = "program";
 
 /// A line of `messages.tsv`.
 struct Pattern {
     check: &'static str,
     code: &'static str,
-    /// The regular expression that matches the message. Its named groups give the cause's fields.
+    /// The regular expression that matches the message. Its named groups give the cause's fields. A
+    /// group named `name__value` sets the field `name` to the constant `value`.
     source: &'static str,
     compiled: OnceLock<Regex>,
 }
@@ -70,8 +73,8 @@ impl Pattern {
     }
 }
 
-/// The code of a stored message, and the fields that the message contains. Returns `None` if the
-/// message is not recognized.
+/// Recovers the code and fields of a violation of `check` from its stored message. Returns `None`
+/// if the message is not recognized.
 pub fn cause(check: &str, message: &str) -> Option<Cause> {
     let mut patterns = PATTERNS.iter().filter(|pattern| pattern.check == check);
     patterns.find_map(|pattern| pattern.read(message))
@@ -114,11 +117,11 @@ pub fn fails_alike(saved: &RunReport, now: &RunReport) -> bool {
     }
 }
 
-/// Whether `scenario` is an old shrunk scenario whose comments describe the failure with this
-/// fingerprint. A file is old if it has no comment with a cause.
+/// Whether `scenario` is the text of an old shrunk scenario whose header comments describe the
+/// failure with this fingerprint. A file is old if no header comment gives a cause.
 ///
-/// The comments abbreviate the message. If the message is not recognized, only the checks are
-/// compared.
+/// The header comments abbreviate the violation's message. If that message is not recognized, only
+/// the names of the checks are compared.
 pub fn old_remarks_describe(scenario: &str, fingerprint: &Fingerprint) -> bool {
     static SHOWS: LazyLock<Regex> = LazyLock::new(|| {
         let pattern = concat!(
@@ -142,8 +145,8 @@ pub fn old_remarks_describe(scenario: &str, fingerprint: &Fingerprint) -> bool {
         && cause(&shows[1], &shows[2]).is_none_or(|old| Some(old.code) == code)
 }
 
-/// The error of the program that failed at `at_ms`. Returns `None` if the timeline lacks the end of
-/// the program or has truncated the error.
+/// Recovers from the timeline the error that the program `name` printed before it failed at
+/// `at_ms`. Returns `None` if the timeline lacks the program's exit or has truncated the error.
 fn program_error(report: &RunReport, name: &str, at_ms: u64) -> Option<String> {
     let mut output = LastOutput::default();
     let mut end: Option<Time> = None;

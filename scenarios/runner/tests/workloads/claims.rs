@@ -1,4 +1,5 @@
-//! Scripted claims are checked for mutual exclusion.
+//! Tests the checks on scripted claims, with which a scenario states that a client assumes that it
+//! holds a resource.
 
 use zabsim_format::format::Scenario;
 use zabsim_format::library;
@@ -12,6 +13,7 @@ fn run(rest: &str) -> RunReport {
     ))
 }
 
+/// Runs a scenario with seed 1, after asserting that it survives a TOML round trip.
 fn run_toml(text: &str) -> RunReport {
     let scenario = Scenario::parse("own", text).unwrap_or_else(|error| panic!("{error}"));
     let again = Scenario::parse("again", &scenario.to_toml());
@@ -29,7 +31,8 @@ fn violation(report: &RunReport) -> (Verdict, &str, &str) {
     (report.verdict, &found.check, &found.message)
 }
 
-/// Formats an `[[op]]` at second `at_s`, with the additional keys in `rest`.
+/// Formats an `[[op]]` in which `client` executes `what` at second `at_s`, with the additional keys
+/// in `rest`.
 fn op(client: u32, at_s: u32, what: &str, rest: &str) -> String {
     format!("[[op]]\nclient = {client}\nat = \"{at_s}s\"\ndo = {{ {what} }}\n{rest}\n")
 }
@@ -129,7 +132,7 @@ fn a_late_write_of_a_former_holder_fails_the_run() {
                 "set = \"/plan\", data = \"two's\"",
                 "as_holder_of = \"office\"",
             ),
-            // No client holds the resource now, but client 2 has held it since client 1 did.
+            // No client holds the resource at this point, but client 2 held it after client 1 did.
             op(
                 1,
                 9,

@@ -1,4 +1,5 @@
-//! Scripted holds report the claims that a scenario describes.
+//! Tests `[[hold]]` tables, in which a client holds a lock, a leadership or a claim for a given
+//! time.
 
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::run_scenario;
@@ -79,7 +80,8 @@ fn scripted_claims_are_checked() {
     assert!(report.unmet.is_empty(), "{:?}", report.unmet);
 }
 
-/// Runs a scenario in which client 1 holds an election for 15 s, starting at 3 s.
+/// Runs a scenario in which client 1 leads an election for 15 s, starting at 3 s. `fault` is the
+/// TOML of a fault at 8 s, and `expect` is the hold's expected outcome.
 fn run_election(fault: &str, expect: &str) -> zabsim_types::run::RunReport {
     let text = format!(
         r#"

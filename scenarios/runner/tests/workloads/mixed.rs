@@ -1,12 +1,12 @@
-//! The mixed workload issues only the configured operations.
+//! Tests that the `mixed` workload issues only the configured operations.
 
 use std::collections::BTreeSet;
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::run_scenario;
 use zabsim_types::{HistoryKind, Op, OpKind};
 
-/// In particular, the client must not authenticate, because a failure would end the session. It may
-/// always create the workload's directories.
+/// In particular, the client must not authenticate, because a failed authentication would end the
+/// session. The client may always create the workload's parent nodes.
 #[test]
 fn a_client_issues_only_the_configured_operations() {
     for (ops, kinds) in [

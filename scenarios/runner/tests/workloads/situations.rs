@@ -1,4 +1,6 @@
-//! Generated scenarios reach the states that their situations describe.
+//! Tests that generated scenarios reach the states that their situations describe. A situation is a
+//! template in `scenarios/situations`, from which the scenario generator starts a share of its
+//! runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::library;
@@ -56,8 +58,9 @@ fn max_concurrent(
     peak
 }
 
-/// The server would ignore a misspelled quota. The node count quota is never reached, so any
-/// rejection comes from the byte quota.
+/// Verifies that the situation's byte quota takes effect, because the server silently ignores a
+/// misspelled quota. The node count quota is never reached, so any rejection comes from the byte
+/// quota.
 #[test]
 fn the_byte_quota_is_exceeded() {
     assert_reached("limits-of-bytes", |run| {

@@ -1,11 +1,13 @@
 //! Tests how campaigns group failures by fingerprint, recognize known failures and escape untrusted
-//! text.
+//! text. A fingerprint identifies a failure independently of the seed. A *coarse* fingerprint comes
+//! from an old campaign and could not be recomputed.
 
 use crate::TestDir;
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Output;
 
+/// The directory of the data that commit 4983420 stored.
 const RELEASED: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../tests/data/released-4983420"
@@ -40,7 +42,9 @@ impl TestDir {
     }
 }
 
+/// A script that crashes with a Python-style error.
 const KEY_ERROR: &str = "echo 'KeyError: owner' >&2; exit 1";
+/// TOML for two copies of a program, each of which claims NAME by printing `own NAME`.
 const CLAIMS: &str = r"copies = 2
 claims = { from = '^own (?<what>\w+)$', until = '^free$' }";
 
@@ -123,7 +127,8 @@ fn failures_of_a_released_campaign_are_recognized() {
         let output = test_dir.campaign_of(script, keys, out, after);
         assert_eq!(output.status.code(), Some(code), "{out}: {output:?}");
     }
-    // Of the three old crashes, only the one with a saved run has a known error.
+    // The released campaign has three crashes. Only one of them has a saved run, from which its
+    // error can be recovered, so the other two keep a coarse fingerprint.
     for (merged, inputs) in [("all", "released/programs crash claim"), ("again", "all")] {
         let output = test_dir.assert_exit(1, &format!("merge {inputs} --out {merged}"));
         let failures = test_dir.summary(merged).failures;

@@ -3,7 +3,9 @@
 use crate::TestDir;
 use std::fs;
 
-/// Runs a campaign into `out`, and returns its JUnit XML.
+/// Runs a campaign of a program that runs `script`, and asserts that the exit code is `code`.
+/// `keys` is additional TOML for the program. The results go to the directory `out`. Returns the
+/// JUnit XML.
 fn campaign(test_dir: &TestDir, script: &str, keys: &str, code: i32) -> String {
     let scenario = format!(
         "name = 'app'\nservers = 0\nduration = '5s'\n[[program]]\nname = 'app'\n\
