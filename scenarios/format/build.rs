@@ -1,5 +1,5 @@
-//! Embeds the library, the situations and the bug scripts, so that `zabsim run NAME` works from
-//! any directory.
+//! Embeds the scenario files in `library`, `situations` (templates for generated scenarios) and
+//! `bugs` (scripts that expose injected bugs), so that `zabsim run NAME` works from any directory.
 
 use std::path::Path;
 use std::{env, fs};

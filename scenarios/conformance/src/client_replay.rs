@@ -1,7 +1,8 @@
-//! Replays a case in the simulator through the client library.
+//! Replays a conformance case (requests and responses recorded from a real server) in the
+//! simulator, through the client library.
 //!
-//! Each connection of the case is a separate client. `drop` partitions the client, and resuming the
-//! session heals the partition and reconnects.
+//! Each connection of the case is a separate client. A `drop` step partitions the client from the
+//! servers. A step that resumes the session heals the partition and reconnects.
 
 use super::{Attempt, FOREVER, RESUMED_SLEEP, SETTLE};
 use serde_json::Value;
@@ -16,7 +17,8 @@ use zabsim_types::{Op, OpResult, ServerId, SessionChange, WatchEvent, Zxid, text
 pub(super) struct Replay {
     sim: Sim,
     attempt: Attempt,
-    /// Whether the case resumes a session. If so, each sleep lasts [`RESUMED_SLEEP`].
+    /// Whether the case resumes a session. If so, each sleep step lasts [`RESUMED_SLEEP`] instead
+    /// of its recorded duration.
     resumes: bool,
     comparison: Comparison,
     conns: BTreeMap<String, Conn>,
@@ -29,8 +31,8 @@ struct Conn {
     server: ServerId,
     /// Whether the client has seen its session end since the last step.
     closed: bool,
-    /// Whether the connection was cut. The recording lacks the events that a client then generates
-    /// locally.
+    /// Whether a `drop` step cut the connection. The client then generates events locally, and the
+    /// recording lacks those.
     cut: bool,
 }
 
@@ -113,6 +115,7 @@ impl Replay {
         self.compare_received(step, any_order)
     }
 
+    /// Opens a new session on the server that the attempt's placement selects.
     async fn connect(&mut self, step: &Step) {
         let name = &step.conn;
         let server = self.attempt.placement.server(self.conns.len());
@@ -154,7 +157,8 @@ impl Replay {
         Ok(())
     }
 
-    /// Sends one request, and compares its reply and the notifications that precede the reply.
+    /// Sends one request, and compares its reply and the notifications that precede the reply. If
+    /// `any_order` is set, the order of the notifications is ignored.
     async fn request(&mut self, step: &Step, op: &Op, any_order: bool) -> Result<(), Mismatch> {
         if step.reply["closed"] == true {
             let outcome = self.conns[&step.conn].client.submit(op.clone()).await;
@@ -167,8 +171,8 @@ impl Replay {
         }
         let response = self.conns[&step.conn].client.submit(op.clone()).await;
         let (zxid, result) = expect_reply(response)?;
-        // The reply woke this task before anything else arrived, so these notifications preceded
-        // it.
+        // The reply woke this task before any later frame arrived, so these notifications preceded
+        // the reply.
         let before = self.take_events(&step.conn);
         self.comparison
             .events(&step.events_before_reply, &before, any_order)?;
@@ -231,7 +235,8 @@ impl Replay {
         Ok(())
     }
 
-    /// Compares the notifications and closes that each connection received during the step.
+    /// Compares the notifications that each connection received during the step, and whether the
+    /// connection was closed.
     fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
         for (name, conn) in &mut self.conns {
             let actual = conn.take_events();

@@ -1,6 +1,7 @@
-//! Replays a case frame by frame, for behavior that no client library produces: arbitrary
-//! `setWatches` requests, resuming a session with a wrong password or on two connections, a silent
-//! client, or restarting all servers.
+//! Replays a conformance case (requests and responses recorded from a real server) frame by frame.
+//! This is needed for behavior that no client library produces: arbitrary `setWatches` requests,
+//! resuming a session with a wrong password or on two connections, a client that stops pinging, or
+//! restarting all servers.
 //!
 //! As in the recording, a connection's watches and identities end with that connection.
 
@@ -20,7 +21,7 @@ use zabsim_types::{
 /// The tick of the recorded servers, which granted session timeouts of 2 to 20 ticks (500 ms to 5
 /// s).
 pub(super) const TICK: Duration = Duration::from_millis(250);
-/// The ping interval of connections that are not silent.
+/// The interval between pings during a sleep step.
 const PING_EVERY: Duration = Duration::from_millis(100);
 /// The pause between connection attempts while a server is not serving yet.
 const RETRY: Duration = Duration::from_millis(20);
@@ -39,7 +40,7 @@ pub(super) struct Replay<P: Transport> {
 
 /// One connection of the case.
 struct Conn<L> {
-    /// `None` once the connection is dropped or closed.
+    /// The connection to the server, or `None` once it is dropped or closed.
     wire: Option<L>,
     server: ServerId,
     /// The xid of the last request.
@@ -164,14 +165,15 @@ fn check_after_close(request: &Request, response: &Response) -> Result<(), Misma
     }
 }
 
-/// Maps a recorded zxid to this run's. An unmapped zxid is left unchanged, so it precedes all
-/// mapped ones.
+/// Maps a recorded zxid to the corresponding zxid of this run. A zxid without a counterpart is
+/// returned unchanged, which puts it before all mapped zxids.
 fn map_zxid(comparison: &Comparison, recorded: u64) -> Zxid {
     comparison.zxid_for(recorded).unwrap_or(Zxid(recorded))
 }
 
-/// The fixed xids of `auth` and `setWatches` requests. See also [`PING`].
+/// The fixed xid of `auth` requests. See also [`PING`].
 const AUTH: i32 = -4;
+/// The fixed xid of `setWatches` requests.
 const SET_WATCHES: i32 = -8;
 
 impl<P: Transport> Replay<P> {
@@ -247,8 +249,8 @@ impl<P: Transport> Replay<P> {
 
     /// Opens a connection, retrying until the server is serving, and compares the handshake.
     async fn connect(&mut self, step: &Step, connect: &Connect) -> Result<(), Mismatch> {
-        // Reuse the server of the previous connection, because only that server notices the move
-        // immediately.
+        // Reuse the server of the previous connection, because only that server immediately notices
+        // that the session has moved.
         let before = match &connect.resume {
             Some(Resume::Of { conn, .. }) => self.conns.get(conn),
             _ => self.conns.get(&step.conn),
@@ -317,6 +319,7 @@ impl<P: Transport> Replay<P> {
         self.compare_connected(step, connect, reply)
     }
 
+    /// Compares a connect response with the recording, and remembers a newly granted session.
     fn compare_connected(
         &mut self,
         step: &Step,
@@ -363,7 +366,8 @@ impl<P: Transport> Replay<P> {
         }
     }
 
-    /// Sends one request, and compares its reply and the notifications that precede the reply.
+    /// Sends one request, and compares its reply and the notifications that precede the reply. If
+    /// `any_order` is set, the order of the notifications is ignored.
     async fn request(
         &mut self,
         step: &Step,
@@ -377,7 +381,8 @@ impl<P: Transport> Replay<P> {
         let was_open = conn.wire.is_some();
         let xid = conn.send_request(now, &self.comparison, request);
         let Some(response) = conn.response(Some(xid)).await else {
-            // The close is the reply to this request, so do not report it again as an event.
+            // The server responded to this request by closing the connection, so do not report the
+            // close again at the end of the step.
             conn.closed &= !was_open;
             return self.comparison.value("closed", &step.reply["closed"], true);
         };
@@ -431,8 +436,8 @@ impl<P: Transport> Replay<P> {
         }
         match stream.next() {
             None => Ok(()),
-            // What follows a session close varies between runs, and the close of the connection is
-            // compared separately.
+            // The frames that follow a `closeSession` vary between runs, so ignore them. Whether
+            // the connection closed is compared separately.
             Some(_) if session_ended => Ok(()),
             Some(more) => Err(Mismatch::new("stream", more, "the end of the stream")),
         }
@@ -477,13 +482,15 @@ impl<P: Transport> Replay<P> {
         Ok(())
     }
 
-    /// Compares the notifications and closes that each connection received during the step.
+    /// Compares the notifications that each connection received during the step, and whether the
+    /// connection was closed.
     fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
         for (name, conn) in &mut self.conns {
             conn.drain();
             let mut recorded = step.events_of(name);
             if name == &step.conn {
-                // A pipelined step records the close in its stream.
+                // A pipelined step records a closed connection among its replies instead of its
+                // events.
                 let stream = step.stream(name).iter();
                 recorded.extend(stream.filter(|item| item["kind"] == "closed").cloned());
             }

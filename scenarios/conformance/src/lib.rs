@@ -1,6 +1,9 @@
-//! Replays cases recorded from a real ZooKeeper server against a simulated three-server ensemble or
-//! against external servers. It compares every reply and notification, including their order. Zxids
-//! are compared by rank, and times are ignored.
+//! Replays conformance cases against a simulated three-server ensemble or against external servers.
+//! A *case* is a sequence of steps (requests, connections and sleeps) with the responses that a
+//! real ZooKeeper server gave.
+//!
+//! Every reply and notification is compared with the recording, including their order. Zxids are
+//! compared by their relative order rather than their values, and times are ignored.
 //!
 //! Between steps, every commit has time to reach every server, so it does not matter where a client
 //! is attached. `client_replay` uses the client library. `frame_replay` handles the cases that a
@@ -31,8 +34,9 @@ use zabsim_types::run::{RunReport, Verdict};
 const TICK: Duration = Duration::from_millis(200);
 /// The pause after each step, long enough for a few round trips and fsyncs to reach every server.
 const SETTLE: Duration = Duration::from_millis(50);
-/// The interval between sweeps of containers and TTL nodes. It is long enough for a case to read a
-/// node before it is swept, and at least a tick shorter than the sleeps that wait for a sweep.
+/// The interval between the leader's sweeps, which delete empty containers and expired TTL nodes.
+/// It is long enough for a case to read a node before the node is swept. It is also at least a tick
+/// shorter than the sleeps in which cases wait for a sweep.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(600);
 /// The session timeout of a case that specifies none.
 const TIMEOUT_MS: i64 = 4_000;
@@ -40,15 +44,16 @@ const TIMEOUT_MS: i64 = 4_000;
 const RESUMED_TIMEOUT_MS: i64 = 3_000;
 /// How long a client waits before it resumes an expired session.
 ///
-/// The recording has the server's rejection, so the server must have expired the session by then,
-/// which takes at most the timeout plus a tick and a ping. The client must not have given up yet,
-/// which it does at 4/3 of the timeout.
+/// The recording shows the server rejecting the session, so the wait must be long enough for the
+/// server to expire it: the timeout plus a tick and a ping interval. The wait must also be shorter
+/// than 4/3 of the timeout, at which point the client gives up by itself.
 const RESUMED_SLEEP: Duration = Duration::from_millis(3_500);
 /// The maximum number of attempts to reproduce the recorded outcome of a race.
 const RACES_MAX: u32 = 64;
 /// The amount by which the pause between racing requests grows with each attempt.
 const RACE_PAUSE_STEP: Duration = Duration::from_millis(2);
-/// The number of distinct pauses that attempts cycle through. The longest outlasts a commit.
+/// The number of distinct pauses that attempts cycle through. The longest pause exceeds the time
+/// that a commit takes.
 const RACE_PAUSE_COUNT: u32 = 8;
 /// A duration longer than any case.
 const FOREVER: Duration = Duration::from_secs(3_600);
@@ -97,8 +102,9 @@ pub fn run_over_tcp(case: &Case, placement: Placement, seed: u64) -> OnEnsemble 
     run_attempts(case, placement, seed, run_once_over_tcp)
 }
 
-/// Calls `run_once` until an attempt matches the recording or fails a check. If neither happens,
-/// reports the first attempt. Only a case with a race is retried.
+/// Calls `run_once` until an attempt matches the recording or fails one of the simulator's checks,
+/// and reports that attempt. If no attempt does either, reports the first. Only a case with a race
+/// gets more than one attempt.
 fn run_attempts(
     case: &Case,
     placement: Placement,
@@ -126,7 +132,7 @@ fn run_attempts(
     })
 }
 
-/// The parameters of one attempt.
+/// The parameters of one attempt to replay a case.
 #[derive(Clone, Copy)]
 struct Attempt {
     placement: Placement,
@@ -153,6 +159,7 @@ struct AttemptResult {
     is_legal: bool,
 }
 
+/// Makes one attempt in the simulator, with the client library if that can replay the case.
 fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
     let use_frames = replay_mode::needs_frames(case);
     let found: Arc<Mutex<Vec<Difference>>> = Arc::default();
@@ -187,6 +194,7 @@ fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
     with_verdict(case, differences, &outcome.report)
 }
 
+/// Makes one attempt over TCP, against an in-process `zabsim serve`.
 fn run_once_over_tcp(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
     let change = |plan: &mut Plan| {
         plan.ensemble.tick_ms = frame_replay::TICK.as_millis() as u32;
@@ -256,8 +264,8 @@ fn resumes_session(case: &Case) -> bool {
     steps.any(|step| matches!(&step.action, Action::Connect(connect) if connect.resume.is_some()))
 }
 
-/// Returns the session timeout for a case. All clients of a run share one, so this is the shortest
-/// that the case requests.
+/// Returns the session timeout for a case, in milliseconds. All clients of a run share one timeout,
+/// so this is the shortest that the case requests.
 fn timeout_ms(case: &Case) -> i64 {
     if resumes_session(case) {
         return RESUMED_TIMEOUT_MS;

@@ -1,4 +1,5 @@
-//! Replays recorded cases against real or ZooKeeper-compatible servers in real time.
+//! Replays conformance cases (requests and responses recorded from a real server) against real or
+//! ZooKeeper-compatible servers, in real time.
 //!
 //! Each case was recorded on fresh servers, whereas these servers are only emptied between cases.
 //! The root node still counts earlier changes, so cases that can observe its counters run only if a
@@ -19,7 +20,8 @@ use zabsim_types::{
     ServerId, SessionId, Time, Xid, ZPath, Zxid,
 };
 
-/// The number of attempts for a race. It is low because each takes real time.
+/// The number of attempts to reproduce the outcome of a race. It is low because each attempt takes
+/// real time.
 const ATTEMPTS: u32 = 8;
 const _: () = assert!(ATTEMPTS <= RACES_MAX);
 
@@ -47,6 +49,7 @@ pub struct RealServers {
     addresses: Vec<String>,
     /// The shell command that resets the servers' database, if any.
     reset_command: Option<String>,
+    /// The instant that counts as time zero.
     began: Instant,
     /// Whether the servers include a zxid in notifications.
     has_event_zxids: bool,
@@ -102,8 +105,9 @@ impl RealServers {
         }
     }
 
-    /// Connects to the servers at `addresses`. They must be empty, because all nodes are deleted
-    /// between cases. `reset_command` is an optional shell command that resets their database.
+    /// Connects to the servers at `addresses`. The servers must have no nodes, because all nodes
+    /// are deleted between cases. `reset_command` is an optional shell command that resets their
+    /// database.
     ///
     /// # Errors
     /// Fails if no server is serving, or if the servers have nodes.
@@ -219,6 +223,7 @@ impl RealServers {
         }))
     }
 
+    /// Replays the case as the attempt with this 0-based `number`, and returns the differences.
     fn replay_once(&self, case: &Case, number: u32) -> Vec<Difference> {
         let attempt = Attempt::new(Placement::Apart, 0, number);
         let comparison = match self.has_event_zxids {
@@ -246,7 +251,7 @@ impl RealServers {
 }
 
 /// Returns the first child of the root other than `zookeeper` on the first reachable server, or
-/// `None` if the tree is empty.
+/// `None` if the tree is empty. Stops waiting for a server once `is_over` returns true.
 pub fn first_node(
     servers: &[SocketAddr],
     is_over: &dyn Fn() -> bool,
@@ -336,6 +341,7 @@ impl AdminSession<'_> {
         ))
     }
 
+    /// Sends a request and waits for its result. Fails if the connection closes.
     fn call(&mut self, op: Op) -> Result<OpResult, String> {
         self.xid += 1;
         let xid = Xid(self.xid);

@@ -1,4 +1,5 @@
-//! Decides whether a client library can replay a case, or whether it needs raw frames.
+//! Decides whether the client library can replay a conformance case (requests and responses
+//! recorded from a real server), or whether the case needs raw frames.
 
 use zabsim_model::Settings;
 use zabsim_model::conformance::{Action, Case, Request, Resume, Step};
@@ -13,7 +14,8 @@ pub(super) fn needs_frames(case: &Case) -> bool {
         // An oversized request closes the connection, and a client library would reconnect.
         Request::Op(op) => frame_len(op) > Settings::MAX_FRAME,
     };
-    // A client library restores its identities and watches when it reconnects.
+    // A client library restores its identities and watches when it reconnects, whereas the recorded
+    // client did not.
     let is_restored_on_reconnect = |request: &Request| match request {
         Request::Op(Op::AddWatch { .. } | Op::AddAuth { .. }) => true,
         Request::Op(

@@ -1,7 +1,9 @@
-//! Replays cases over TCP, against an in-process `zabsim serve` or against real servers.
+//! The TCP transport for replaying conformance cases, against an in-process `zabsim serve` or
+//! against real servers.
 //!
-//! For in-process servers the case advances virtual time in steps, so no timeout depends on machine
-//! load. A connection waits for a reply by advancing time itself, so its futures are always ready.
+//! With in-process servers, the replay advances virtual time explicitly, so no timeout depends on
+//! machine load. A connection that waits for a reply blocks and advances the time itself, so its
+//! futures are always ready.
 
 use super::transport::{Connection, Transport};
 use std::cell::RefCell;
@@ -24,14 +26,14 @@ const STEP: Duration = Duration::from_millis(1);
 /// The timeout for a reply.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The clock and the error sink of a socket connection.
+/// The environment of a socket connection: a clock, and a place to report protocol errors.
 pub(super) trait Host {
     fn now(&self) -> Time;
 
     /// Advances virtual time by `time`, or sleeps for real servers.
     fn pass(&self, time: Duration);
 
-    /// Reports a malformed or missing reply. The connection is closed.
+    /// Reports a malformed or missing reply. The caller has closed the connection.
     fn protocol_error(&self, what: String);
 }
 

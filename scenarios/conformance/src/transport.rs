@@ -1,5 +1,5 @@
-//! The transport abstraction for frame-level replay, implemented by the simulator and by TCP
-//! sockets.
+//! The connections over which conformance cases are replayed frame by frame. The simulator
+//! implements these traits here, and TCP sockets implement them in `tcp.rs`.
 
 use std::time::Duration;
 use zabsim_model::conformance::Unreadable;
@@ -72,8 +72,9 @@ impl Connection for RawConnection {
         RawConnection::send(self, frame);
     }
 
-    /// Sends a ping instead. Over TCP, the wire layer rejects a malformed request itself and only
-    /// asks the server for its current zxid, so the server sees the equivalent of a ping.
+    /// Sends a ping instead, because the simulator has no malformed frames. This is equivalent for
+    /// the server: over TCP, the wire codec rejects a malformed request itself, and passes only a
+    /// ping to the server.
     fn send_unreadable(&self, _: Xid, _: &Unreadable) -> Xid {
         RawConnection::send(self, ClientFrame::Ping);
         Xid(PING)

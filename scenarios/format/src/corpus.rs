@@ -1,16 +1,18 @@
-//! A corpus of generated scenarios that reached rare coverage, for coverage-guided mutation.
+//! A corpus: generated scenarios that reached rare coverage marks, kept for coverage-guided
+//! mutation. A coverage mark names a rarely executed code path.
 //!
-//! A corpus is a directory of scenario files. Each is named by the hash of its text and lists the
-//! marks that it reached as expectations. A modified or truncated file is rejected, because a run
-//! must be a function of the corpus and the seed.
+//! A corpus is a directory of scenario files. Each file is named by the hash of its text, and lists
+//! the marks that it reached as expectations. A modified or truncated file is rejected, because a
+//! run must be a function of the corpus and the seed.
 //!
 //! Half of the seeds generate a scenario from scratch, so that a corpus never confines a campaign
 //! to known behavior. The others mutate a corpus entry. Either way, the result is a concrete
 //! scenario before the run starts.
 //!
-//! A campaign copies the corpus into its directory and records the hash in its journal. At the end
-//! it adds the run with the fewest events for each new pair of marks. That choice depends only on
-//! the set of runs, so sharding, order and `--resume` do not affect it.
+//! A campaign (a series of runs with many seeds) copies the corpus into its directory, and records
+//! the corpus's hash in its journal. At the end, for each pair of marks that was newly reached
+//! together, the campaign adds the run with the fewest events. That choice depends only on the set
+//! of runs, so sharding, order and `--resume` do not affect it.
 
 use super::format::{BYTES_MAX, Expect, Scenario};
 use super::library::{has_extension, read_bounded};
@@ -166,10 +168,10 @@ impl Entry {
         if entry_file_name(&text) != name
             && let Ok(scenario) = Scenario::parse(&name, &text)
         {
-            // Normalize the text, because editors change whitespace and line endings.
+            // Normalize the text, because an editor may have changed whitespace or line endings.
             text = scenario.to_toml();
             if entry_file_name(&text) != name {
-                // The first release used this name for the section.
+                // The first release named this section `[climate]`, which gives a different hash.
                 text = text.replacen("\n[environment]\n", "\n[climate]\n", 1);
             }
         }
@@ -221,8 +223,9 @@ pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(),
     replace(&dir.join(entry_file_name(&text)), &text)
 }
 
-/// Undoes a campaign's additions, which are the entries in the directory `added`. Deletes each from
-/// `added`. Also deletes it from the corpus in `dir`, unless the snapshot `frozen` already had it.
+/// Undoes a campaign's additions to the corpus in `dir`. The directory `added` holds a copy of each
+/// added entry, and `frozen` is the snapshot from before the campaign. Each entry is deleted from
+/// `added`, and from `dir` unless `frozen` already had it.
 pub fn take_back(dir: &Path, added: &Path, frozen: &Path) -> Result<(), String> {
     for entry in &Corpus::read(added)?.entries {
         if !frozen.join(&entry.name).exists() {

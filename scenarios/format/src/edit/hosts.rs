@@ -1,4 +1,5 @@
-//! Rewrites the names of hosts in a scenario's faults.
+//! Rewrites the names of programs and their copies in a scenario's faults, for when copies are
+//! removed or renumbered.
 
 use zabsim_simulator::plan::fields::Field;
 use zabsim_simulator::plan::{Action, HostTarget, Target};
@@ -28,11 +29,14 @@ pub(crate) fn names_host(action: &Action, name: &String) -> bool {
             .contains(&HostTarget::Program(name.clone()))
 }
 
+/// Renames each target, and removes those whose host no longer exists. Returns false if none
+/// remains.
 fn rename_list(targets: &mut Vec<Target>, rename: Rename<'_>) -> bool {
     targets.retain_mut(|target| rename_target(target, rename));
     !targets.is_empty()
 }
 
+/// Renames the programs in `target`. Returns false if the target no longer refers to any host.
 fn rename_target(target: &mut Target, rename: Rename<'_>) -> bool {
     let renamed = match (target.as_hosts(), &mut *target) {
         (Some(HostTarget::Program(name)), _) => rename(&name).map(HostTarget::Program),

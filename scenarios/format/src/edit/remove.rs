@@ -1,8 +1,8 @@
 //! Removes faults, operations, clients, workloads or servers from a scenario.
 //!
 //! References to a removed part are repaired or removed too. A fault that waited for a removed
-//! fault inherits its trigger, clients are renumbered, and a removed server is replaced by one that
-//! remains.
+//! fault inherits the removed fault's trigger. Clients are renumbered, and a removed server is
+//! replaced by one that remains.
 
 use super::hosts::{names_host, rename_hosts};
 use super::visit::{each_client_list, each_target};
@@ -21,7 +21,8 @@ pub fn without_faults(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
-/// Removes the fault at index `at`, and any dependents that cannot inherit its trigger.
+/// Removes the fault at index `at`. Also removes the faults and operations that waited for it and
+/// cannot inherit its trigger.
 fn remove_fault(scenario: &mut Scenario, at: usize) {
     if at >= scenario.plan.faults.len() {
         return;
@@ -92,8 +93,9 @@ pub fn without_holds(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
-/// Like [`without_ops`], and proportionally reduces the count of each trigger that waits for the
-/// nth event. Returns the scenario unchanged if no count decreases.
+/// Like [`without_ops`], but also lowers `nth` in each fault that waits for the nth occurrence of
+/// an event. Fewer operations cause fewer events, so `nth` is reduced in proportion. Returns the
+/// original scenario if no `nth` decreases.
 pub fn without_ops_and_events(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = without_ops(scenario, indices);
     let (few, all) = (out.plan.ops.len(), scenario.plan.ops.len().max(1));
@@ -136,8 +138,8 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     for hold in &mut out.holds {
         hold.client = renumbered(hold.client);
     }
-    // An empty list means all clients or any client. If a list becomes empty, remove the workload,
-    // fault or setting that has it.
+    // An empty list of clients means all clients or any client. If a list becomes empty here, its
+    // workload, fault or setting must therefore be removed.
     let is_orphan = |before: &[u32], after: &[u32]| !before.is_empty() && after.is_empty();
     let before = out.plan.read_only_clients.clone();
     remove_and_renumber(&mut out.plan.read_only_clients);
@@ -192,7 +194,8 @@ pub fn handed_over(scenario: &Scenario, pair: usize) -> Option<Scenario> {
     Some(out)
 }
 
-/// Whether a property of `program` could fail merely because some program has fewer copies.
+/// Whether an expectation or check of `program` could fail merely because some program has fewer
+/// copies.
 fn counts_copies(program: &ProgramSpec) -> bool {
     let host = program.host();
     let is_fixed = |expectation: &Expectation| match expectation {
@@ -203,9 +206,9 @@ fn counts_copies(program: &ProgramSpec) -> bool {
     host.kind == Some(ProgramKind::Check) || host.expectations.iter().any(is_fixed)
 }
 
-/// Reduces the copies of a program. `at` enumerates three candidates per program: one copy, half of
-/// them, and one fewer. Returns `Some(None)` if the candidate is not a reduction, and `None` after
-/// the last program.
+/// Returns the shrinking candidate number `at`, in which one program has fewer copies. There are
+/// three candidates per program: one copy, half of the copies, and one copy fewer. Returns
+/// `Some(None)` if this candidate should be skipped, and `None` after the last program.
 pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenario>> {
     let program = scenario.programs.get(at / 3)?;
     let copies = [1, program.copies / 2, program.copies - 1][at % 3];
@@ -269,7 +272,8 @@ pub fn fewer_servers(plan: &Plan) -> Vec<(u8, u8)> {
     sizes
 }
 
-/// Returns the scenario without its last joiner, or `None` if it has no joiners.
+/// Returns the scenario without its last joiner (a server that is not in the initial
+/// configuration), or `None` if it has no joiners.
 pub fn with_fewer_joiners(scenario: &Scenario) -> Option<Scenario> {
     let mut out = scenario.clone();
     out.plan.ensemble.joiners = out.plan.ensemble.joiners.checked_sub(1)?;

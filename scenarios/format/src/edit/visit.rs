@@ -83,7 +83,8 @@ pub fn each_time(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut u64)) {
 }
 
 /// Visits the duration settings that differ from their defaults, passing both ends of a range
-/// together. Skipping defaults ensures that a setting only decreases or returns to its default.
+/// together. Defaults are skipped so that shrinking never changes a setting that the scenario did
+/// not set.
 ///
 /// The tick is excluded because guarantees are expressed in ticks, and no ensemble can meet them
 /// with a tiny tick.

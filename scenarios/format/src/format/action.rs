@@ -1,5 +1,5 @@
-//! Reads and writes the action of a fault, `do = { … }`. Exactly one key selects a row of the fault
-//! table, and that row defines the other keys.
+//! Reads and writes the action of a fault, `do = { … }`. Exactly one key names the action. That key
+//! selects a row of `Action::ROWS`, which defines the other keys.
 
 use super::field;
 use super::reader::{FormatError, Table, Value};
@@ -36,7 +36,7 @@ pub(super) fn read(table: Table<'_>) -> Result<Action, FormatError> {
 }
 
 /// Returns the action for the key `name`, with default fields. If `value` names programs, returns
-/// the equivalent action for programs.
+/// the variant of that action that targets programs.
 fn default_action(name: &str, value: &Value<'_>) -> Result<Action, FormatError> {
     let row = Action::ROWS.iter().find(|row| row.keys.contains(&name));
     let action = (row.expect("every action key has a row").blank)();

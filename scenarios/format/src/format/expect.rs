@@ -51,7 +51,8 @@ impl Default for Expect {
     }
 }
 
-/// The outcome of a hold.
+/// The outcome of a `[[hold]]`, in which a client tries to hold a lock, a leadership or a claim for
+/// a given time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HoldOutcome {
     /// The client was the holder for the full duration, in a single term. A brief disconnection
@@ -170,6 +171,7 @@ pub(super) fn read(table: Table<'_>, scenario: &mut Scenario) -> Result<(), Form
     table.finish()
 }
 
+/// Reads one entry of `held`, which is a resource's name or a table with `what` and `within`.
 fn read_held(value: &Value<'_>) -> Result<HeldInCalm, FormatError> {
     if value.is_str() {
         return Ok(HeldInCalm {
@@ -248,7 +250,8 @@ impl Expect {
         }
     }
 
-    /// Formats the body of `[expect]`, without the table header.
+    /// Formats the body of `[expect]`, without the table header. `data_loss` is passed in because
+    /// the plan stores that key.
     pub(super) fn write(&self, data_loss: bool) -> String {
         let mut out = String::new();
         let mut line = |text: String| {

@@ -5,7 +5,8 @@ use super::{duration_text, quoted, target};
 use zabsim_simulator::plan::fields::Field;
 use zabsim_simulator::plan::{Target, Unsynced};
 
-/// The keywords of `unsynced`. If a value has several, the writer uses the first.
+/// The keywords of a crash's `unsynced` key, which selects what happens to unsynced writes. If a
+/// value has several keywords, the first is written.
 const UNSYNCED: [(&str, Unsynced); 5] = [
     ("drawn", Unsynced::Drawn),
     ("random", Unsynced::Drawn),

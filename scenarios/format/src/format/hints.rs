@@ -1,4 +1,5 @@
-//! Reads and writes the `hints` key of `[[program]]`: one level for all hints, or a table.
+//! Reads and writes the `hints` key of `[[program]]`. A hint detects a likely misuse of ZooKeeper.
+//! The value is one level for all hints, or a table with a level per hint.
 
 use super::reader::{FormatError, Value};
 use zabsim_simulator::plan::{Hint, HintLevel};

@@ -1,4 +1,5 @@
-//! Reads and writes the keys of `[[program]]` that configure its hosts.
+//! Reads and writes the keys of `[[program]]` that configure its hosts (the simulated machines on
+//! which its copies run): files, start order, readiness, supervision, limits and security.
 
 use super::reader::{FormatError, Table, Value};
 use super::{duration_text, hints, properties, quoted};
@@ -7,6 +8,7 @@ use zabsim_simulator::plan::{
     FileSource, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
 };
 
+/// The keywords of `restart_on`. The first is the default.
 const POLICIES: [(&str, RestartPolicy); 4] = [
     ("failure", RestartPolicy::Failure),
     ("success", RestartPolicy::Success),
@@ -20,6 +22,8 @@ const KINDS: [(&str, ProgramKind); 3] = [
     ("check", ProgramKind::Check),
 ];
 
+/// Reads the host keys of a `[[program]]`. `budget` limits the total size of the scenario's regular
+/// expressions.
 pub(super) fn read(
     table: &Table<'_>,
     budget: &mut PatternBudget,
@@ -238,7 +242,8 @@ mod tests {
         require = ["x509", "sasl"]
     "#;
 
-    /// Parsing also rejects any fault that a protected program or the lack of servers rules out.
+    /// Parsing the generated scenarios also verifies their faults, because the parser rejects a
+    /// fault that targets a protected program or needs servers.
     #[test]
     fn settings_and_random_faults_survive_a_round_trip() {
         let (scenario, mut keys) = (

@@ -10,12 +10,15 @@ use zabsim_simulator::plan::limits::RANDOM_FAULT_TICKS_MAX;
 // The maximum number of workloads per client. Their cost is quadratic, because a client polls all
 // of its tasks whenever one of them wakes.
 const WORKLOADS_PER_CLIENT_MAX: usize = 100;
+/// The maximum number of holds per client, and also of operations with claim keys. Each runs as a
+/// task of that client.
 const TASKS_PER_CLIENT_MAX: usize = 2_000;
 
 /// The maximum number of faults that add delays or target programs. Overlapping slowdowns add up,
 /// so each one adds work to every message or disk operation.
 const SLOWDOWNS_MAX: usize = 10_000;
 
+/// Fails if the scenario exceeds any limit of this module.
 pub(super) fn validate(
     scenario: &Scenario,
     locations: &SourceLocations<'_>,

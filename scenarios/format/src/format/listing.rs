@@ -1,5 +1,5 @@
-//! Generates the sections of `format.toml` that come from the tables of settings and faults, and
-//! tests that they are current.
+//! Generates the sections of `format.toml` (the annotated example of every key) that come from the
+//! tables of settings and faults, and tests that those sections are current.
 
 use super::field;
 use super::spelling::EVERY_KEY;
@@ -45,7 +45,7 @@ fn document_fault<T>(row: &Row<T>, mut action: Action) -> String {
     out
 }
 
-/// Returns the example of a row's first kind as a comment line.
+/// Returns the example of the row's first fault kind, as a comment line.
 fn example(row: &Row<Action>) -> String {
     format!("# {}\n", row.kinds[0].1)
 }

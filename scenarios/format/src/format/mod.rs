@@ -156,8 +156,8 @@ impl Scenario {
         }
     }
 
-    /// Checks what no single table can show: references to servers, clients or labels that do not
-    /// exist, and conflicting faults.
+    /// Checks the constraints that span several tables. For example, every server, client and label
+    /// that is referred to must exist, and faults must not conflict.
     fn validate(&self, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
         zabsim_simulator::validate_entries(&self.plan)
             .map_err(|invalid| locations.error(invalid.entry, invalid.message))?;
@@ -365,7 +365,8 @@ fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
                 ))
             })
     };
-    // The groups and weights of a `zoo_cfg` apply only to its own voters.
+    // The groups and weights from a `zoo_cfg` apply only if the scenario keeps its number of
+    // voters.
     let has_same_voters = voters == defaults.voters;
     let groups = match top.get("groups") {
         None if has_same_voters => defaults.groups.clone(),
@@ -403,6 +404,7 @@ fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
     })
 }
 
+/// Reads each of `settings` that `table` contains into `plan`.
 fn read_settings(
     table: &Table<'_>,
     settings: &[Setting],
@@ -515,6 +517,7 @@ fn read_workload(table: Table<'_>) -> Result<Workload, FormatError> {
     Ok(workload)
 }
 
+/// Reads the `[[hold]]` tables, and stores their `expect` keys in `expect`.
 fn read_holds(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Hold>, FormatError> {
     let mut holds = Vec::new();
     for value in optional_list(top, "hold")? {
@@ -550,6 +553,7 @@ fn read_holds(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Hold>, FormatE
     Ok(holds)
 }
 
+/// Reads the `[[fault]]` tables, and stores their `expect` keys in `expect`.
 fn read_faults(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Fault>, FormatError> {
     let Some(list) = top.get("fault") else {
         return Ok(Vec::new());
@@ -590,7 +594,8 @@ fn read_faults(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Fault>, Forma
     Ok(faults)
 }
 
-/// Reads the explicit operations, and their claim keys by index.
+/// Reads the `[[op]]` tables, and stores their `expect` keys in `expect`. Returns the operations,
+/// and the claim keys of each operation that has some, by index.
 fn read_ops(
     top: &Table<'_>,
     expect: &mut Expect,

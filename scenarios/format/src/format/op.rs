@@ -1,4 +1,5 @@
-//! Explicit operations: `do = { create = "/a", data = "x", mode = "ephemeral" }`.
+//! Reads the request of an explicit operation (`[[op]]`), such as `do = { create = "/a", data =
+//! "x", mode = "ephemeral" }`.
 
 use super::acl;
 use super::reader::{FormatError, Table, Value};

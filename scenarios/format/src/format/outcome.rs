@@ -1,6 +1,6 @@
 //! The expected outcomes of explicit operations: `expect = "ok"`, `expect = { data = "x" }`, or a
-//! list of alternatives. They verify that a script actually produced the schedule that it was
-//! written for.
+//! list of alternatives. They verify that a scripted scenario produced the sequence of events that
+//! it was written for.
 
 use super::quoted;
 use super::reader::{FormatError, Value};
@@ -154,8 +154,11 @@ enum Actual<'a> {
     NotInvoked,
     Ok(&'a Reply),
     Error(ErrorCode),
+    /// The request was sent, but ended with this client-side error instead of a response.
     Unknown(ErrorCode),
+    /// The request ended with this client-side error before it was sent.
     Unsent(ErrorCode),
+    /// The request was still in flight at the end of the run.
     Pending,
 }
 

@@ -36,7 +36,8 @@ pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
             .map_or(Ok(Vec::new()), |v| read_claims(v, &mut budget))?;
         let mut host = host::read(&table, &mut budget)?;
         (program.claims, host.claims) = claims.into_iter().unzip();
-        // A program with only plain claims must equal one that was built without host options.
+        // Store no options if every claim has the defaults, so that the program equals one that was
+        // built without host options.
         if host
             .claims
             .iter()
@@ -76,8 +77,9 @@ pub(super) fn expand_program_names(
     let programs = &scenario.programs;
     let all = ProgramSpec::all_names(programs);
     for (index, fault) in scenario.plan.faults.iter_mut().enumerate() {
-        // A generated client fault must still target clients when its scenario is read back. Expiry
-        // is the exception, because it is generated only for programs.
+        // A randomly generated fault on clients must still target clients when its scenario is
+        // parsed again, so it is not converted. A session expiry is converted, because it is
+        // generated only for programs.
         let is_generated = fault.label.starts_with(RANDOM_PREFIX)
             && !matches!(fault.action, Action::ClientExpire { .. });
         if let Some(of_any) = action::of_any_program(&fault.action)
@@ -249,6 +251,7 @@ fn read_claim(
     Ok((claim, options))
 }
 
+/// Reads when a claim ends by itself: after the lease `for`, or with its session.
 fn read_expiry(table: &Table<'_>) -> Result<Option<Lapse>, FormatError> {
     let with_session = table.get("with_session").map_or(Ok(false), |v| v.bool())?;
     let Some(lease) = table.get("for") else {
