@@ -1,5 +1,5 @@
-//! Generates the concrete scenario for a seed: its random faults or, for a fully generated
-//! scenario, all of it.
+//! Generates the concrete scenario for a seed. An ordinary scenario gets its random faults. A fully
+//! generated scenario (`generate_all`) also gets its ensemble, environment and workloads.
 
 use super::format::Scenario;
 use super::{random, situations};

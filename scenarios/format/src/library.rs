@@ -15,7 +15,8 @@ pub static LIBRARY: &[Entry] = include!(concat!(env!("OUT_DIR"), "/library.rs"))
 #[doc(hidden)]
 pub static BUG_SCRIPTS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/bugs.rs"));
 
-/// The fully generated scenario, which campaigns and bug hunts use by default.
+/// The name of the fully generated scenario, in which the seed determines everything. Campaigns and
+/// bug hunts use it by default.
 pub const GENERATOR: &str = "swarm";
 
 /// A scenario in the built-in library.

@@ -1,5 +1,8 @@
-//! Mutates a corpus entry or a situation into a scenario that runs in place of a fully generated
-//! one.
+//! Derives a new scenario by mutating a corpus entry (a stored scenario that reached rare coverage)
+//! or a situation (a hand-written starting point). The result runs in place of a fully generated
+//! scenario.
+//!
+//! Call `begin`, `change` and `finish`, in that order.
 
 use super::edit::hosts::rename_hosts;
 use super::edit::remove::without_faults;
@@ -26,8 +29,9 @@ pub(super) fn begin(base: &Scenario, scenario: &Scenario) -> Scenario {
     out
 }
 
-/// Applies `changes` random mutations. Each removes faults, changes a fault's timing, adds new
-/// faults or faults from `all`, or regenerates the environment or limits.
+/// Applies `changes` random mutations to `out`. Each mutation removes faults, changes a fault's
+/// timing, adds new faults, copies faults from one of the scenarios in `all`, or regenerates the
+/// environment or limits.
 pub(super) fn change(
     mut out: Scenario,
     all: &[&Scenario],
@@ -47,8 +51,8 @@ pub(super) fn change(
     out
 }
 
-/// Gives the mutated scenario the name, injected bugs and expectations of `scenario`, which it
-/// replaces.
+/// Gives the mutated scenario `out` the name, injected bugs and expectations of `scenario`, in
+/// whose place it runs.
 pub(super) fn finish(mut out: Scenario, scenario: &Scenario, seed: u64) -> Scenario {
     out.plan.name.clone_from(&scenario.plan.name);
     out.plan.about.clone_from(&scenario.plan.about);
@@ -122,7 +126,8 @@ fn mutate_fault(fault: &mut Fault, tick_us: u64, stream: &mut Stream) {
     }
 }
 
-/// Copies a few random faults from `from`, together with the faults that their triggers depend on.
+/// Copies a few randomly chosen faults from `from`, together with the faults that their triggers
+/// depend on. `number` identifies the mutation in the new labels.
 fn copy_faults(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Stream) {
     if from.is_empty() {
         return;

@@ -31,7 +31,8 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     let safety_us = (stream.range((30, 90)) * tick_us).clamp(10_000_000, 40_000_000);
     let clients = 1 + stream.below(6) as u32;
     let session_timeout_ms = ensemble.tick_ms * stream.range((5, 20)) as u32;
-    // `leave_broken` chooses among the initial members, so it cannot be combined with joiners.
+    // `leave_broken` keeps some servers down after the fault period. It chooses among the initial
+    // members, so it cannot be combined with joiners.
     let leave_broken = stream.per_mille(150) && ensemble.joiners == 0;
     let some = |_: &u32| stream.per_mille(500);
     let read_only_clients = match ensemble.read_only_mode {
@@ -140,8 +141,9 @@ struct OpGenerator {
     ops: Vec<ScriptedOp>,
 }
 
-/// The super user's credentials. `SUPER_DIGEST` is the hash that servers are configured with.
+/// The super user's credentials.
 const SUPER: &str = "super:test";
+/// The hash of `SUPER`, with which the servers are configured.
 const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 
 /// The time of the first authentication, in microseconds.
@@ -152,7 +154,7 @@ const AUTH_LEAD_US: u64 = 200_000;
 
 impl OpGenerator {
     /// Schedules the reconfigurations, authentication and quotas. Configures the super user in
-    /// `ensemble` if they need one.
+    /// `ensemble` if any of these operations needs one.
     fn schedule_all(&mut self, ensemble: &mut Ensemble) {
         let may_change = ensemble.joiners > 0;
         if may_change || self.stream.per_mille(100) {
@@ -323,7 +325,7 @@ fn sample_environment(stream: &mut Stream, ensemble: &Ensemble) -> Environment {
         link_us: capped(*stream.pick(&[(50, 200), (200, 1_000), (200, 20_000), (5_000, 40_000)])),
         client_link_us: *stream.pick(&[(1_000, 3_000), (1_000, 10_000), (5_000, 30_000)]),
         fsync_us: capped(*stream.pick(&[(0, 100), (500, 3_000), (500, 3_000), (2_000, 30_000)])),
-        // Slow reads let the state change while a read is in progress.
+        // Slow disk reads let a server's state change while a read is in progress.
         read_us: *stream.pick(&[(200, 2_000), (200, 2_000), (2_000, 80_000)]),
         stage_us: *stream.pick(&[(0, 0), (0, 200), (0, 200), (0, 4_000)]),
         restart_us: *stream.pick(&[(100_000, 500_000), (500_000, 3_000_000)]),
@@ -380,8 +382,8 @@ const READS: [OpKind; 4] = [
     OpKind::GetChildren,
 ];
 
-/// Sometimes makes a subset of the clients read-only. They never block on a write, so they keep
-/// using a server that can no longer commit.
+/// Sometimes makes a subset of the clients issue only reads. Such clients never block on a write,
+/// so they keep using a server that can no longer commit.
 fn add_read_only_clients(stream: &mut Stream, clients: u32, workloads: &mut Vec<Workload>) {
     let some = stream.per_mille(400);
     let (readers, others): (Vec<u32>, Vec<u32>) =

@@ -1,4 +1,5 @@
-//! Situations: hand-written starting points for `swarm` that reach rare states.
+//! Situations: hand-written scenarios that reach rare states. They are starting points for `swarm`,
+//! the scenario that generates everything from the seed.
 //!
 //! Each file in `scenarios/format/situations` combines settings, load and faults that matter only
 //! together. Sampled independently, they would coincide in one run out of thousands. Some seeds of
@@ -15,13 +16,14 @@ use zabsim_support::streams;
 /// Name and TOML text of each situation, sorted by name.
 static SITUATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
-/// The number of seeds per 1,000 that start from a given situation. The goal is to reach its state
-/// in 20 runs per 1,000, and the margin allows for mutations that undo it.
+/// The number of seeds per 1,000 that start from a given situation. The goal is to reach the
+/// situation's state in 20 runs per 1,000. The margin allows for mutations that prevent that state.
 const EACH_PER_MILLE: u32 = 24;
 /// The number of seeds per 1,000 for a situation that targets a coverage mark. It is higher because
 /// only some of those runs reach the mark.
 const FOR_A_MARK_PER_MILLE: u32 = 36;
-/// The distribution of the number of mutations. It is low so that the situation usually survives.
+/// The number of mutations to apply to a situation is picked uniformly from this list. The numbers
+/// are low so that the situation's state is usually still reached.
 const MUTATION_COUNTS: [u64; 5] = [0, 0, 0, 1, 2];
 /// The number of situation runs per 1,000 that also get random faults.
 const RANDOM_FAULTS_PER_MILLE: u32 = 200;

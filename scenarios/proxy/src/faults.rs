@@ -21,6 +21,7 @@ pub struct Command {
     pub(crate) what: FaultKind,
     /// The 0-based indices of the affected servers.
     pub(crate) servers: Vec<usize>,
+    /// How long a `cut` or `delay` lasts.
     duration: Duration,
 }
 
@@ -32,6 +33,7 @@ pub(crate) enum FaultKind {
     Delay(Duration),
     /// Breaks the open connections.
     Reset,
+    /// Ends any cut or delay.
     Heal,
 }
 
@@ -96,12 +98,14 @@ impl Command {
 #[derive(Clone, Copy, Default)]
 struct ServerFaults {
     cut_until: Option<Instant>,
+    /// The added delay, and the time at which the fault ends.
     delay: Option<(Duration, Instant)>,
 }
 
 /// The active faults of all servers.
 pub(crate) struct Faults {
     servers: Mutex<Vec<ServerFaults>>,
+    /// Notified when a fault is injected or healed.
     changed: Condvar,
 }
 

@@ -38,7 +38,7 @@ pub struct Recorder<W: Write> {
     began: Instant,
     connections: BTreeMap<u64, Connection>,
     clients: BTreeMap<SessionId, Client>,
-    /// The totals so far, which also supply the client and call numbers.
+    /// The totals so far. New clients and calls are numbered from these counts.
     counts: Counts,
     /// The number of connections opened so far, which is also the latest connection ID.
     opened: u64,
@@ -56,7 +56,8 @@ struct Client {
     connection_id: Option<u64>,
     /// The number of connections that the session has used.
     connections: u32,
-    /// The number of requests in the session so far, which supplies the recorded xids.
+    /// The number of requests in the session so far. Each request is recorded with this count as
+    /// its xid.
     requests: i32,
 }
 
@@ -69,6 +70,7 @@ struct Connection {
     /// The pending requests, by their position among the frames that the client sent on this
     /// connection.
     waiting: BTreeMap<u64, Waiting>,
+    /// Whether unreadable traffic on this connection has been reported.
     has_warned: bool,
     /// The subject of the client's TLS certificate, until it is recorded.
     certificate_subject: Option<String>,
@@ -81,8 +83,9 @@ enum State {
     /// The client has sent its handshake and awaits the response.
     Attaching(ConnectRequest),
     Attached(SessionId),
-    /// The session has moved or ended, so further requests here get no response. `None` if the
-    /// session has ended or is unknown, in which case requests are not recorded.
+    /// The session has moved to another connection or ended, so further requests on this connection
+    /// get no response. The value is `None` if the session has ended or is unknown, in which case
+    /// requests are not recorded.
     Detached(Option<SessionId>),
 }
 
@@ -151,6 +154,8 @@ impl<W: Write> Recorder<W> {
         self.decode(id, |tap| tap.server_says(bytes));
     }
 
+    /// Passes bytes to the connection's decoder through `feed`, and records the frames that they
+    /// complete.
     fn decode(&mut self, id: u64, feed: impl FnOnce(&mut Tap) -> Vec<Heard>) {
         let Some(connection) = self.connections.get_mut(&id) else {
             return;
@@ -192,7 +197,7 @@ impl<W: Write> Recorder<W> {
         std::mem::take(&mut self.warnings)
     }
 
-    /// Closes the remaining connections, writes the last line and returns the totals.
+    /// Closes the remaining connections, writes the history's end marker and returns the totals.
     pub fn end(mut self) -> io::Result<Counts> {
         let open: Vec<u64> = self.connections.keys().copied().collect();
         open.into_iter().for_each(|id| self.close(id));
@@ -212,8 +217,8 @@ impl<W: Write> Recorder<W> {
         if let Some(connection) = connection.filter(|connection| !connection.has_warned) {
             connection.has_warned = true;
             let server = connection.server;
-            // The checker may later find a change that no recorded client made. This note explains
-            // why.
+            // The checker may later find a change that no recorded client made. This note in the
+            // history tells the checker that such changes are possible.
             self.note("unread-connection");
             self.warnings.push(format!(
                 "forwarding traffic to {server} without recording it: {reason}"
@@ -239,6 +244,8 @@ impl<W: Write> Recorder<W> {
         self.record(session, HistoryKind::Session { change });
     }
 
+    /// Records a frame from the client. `number` is its position among the client's frames on this
+    /// connection.
     fn on_client_frame(&mut self, id: u64, number: u64, frame: ClientFrame) {
         let connection = self
             .connections
@@ -307,6 +314,7 @@ impl<W: Write> Recorder<W> {
         connection.waiting.insert(number, waiting);
     }
 
+    /// Records a request that will get no response, with an unknown outcome.
     fn record_lost_request(&mut self, session: SessionId, request: Op) {
         let Some(client) = self.clients.get_mut(&session) else {
             return;
@@ -397,9 +405,9 @@ impl<W: Write> Recorder<W> {
             }
             return;
         }
-        // Clients are identified by their session. If a server wrongly returns another client's
-        // session, it would look as if that client had reconnected, so record the event for the
-        // requester too.
+        // Clients are identified by their session. If a server wrongly grants another client's
+        // session, the history would only show that other client reconnecting. Record the event for
+        // the requesting client too, so that the checker sees the error.
         if let Some(requester) = known.filter(|_| reply.session != request.session) {
             let change = SessionChange::Connected {
                 server,
@@ -417,7 +425,7 @@ impl<W: Write> Recorder<W> {
             let written = self.writer.event(&event);
             self.write_error = self.write_error.take().or(written.err());
         }
-        // The session has left its previous connection, even if that is still open.
+        // The session has left its previous connection, even if that connection is still open.
         let former = self
             .clients
             .get(&reply.session)

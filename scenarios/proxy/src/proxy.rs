@@ -50,6 +50,7 @@ pub struct Proxy<W: Write> {
 
 /// Handles to both sockets of a connection, for resetting or closing it.
 struct SocketPair {
+    /// The server's index in `Proxy::targets`.
     server: usize,
     sockets: [TcpStream; 2],
 }
@@ -126,7 +127,8 @@ impl<W: Write + Send> Proxy<W> {
                 return;
             }
             let Ok(client) = client else {
-                // Descriptors have probably run out, so wait for a connection to close.
+                // The process has probably run out of file descriptors, so wait for a connection to
+                // close.
                 std::thread::sleep(Duration::from_millis(50));
                 continue;
             };
@@ -216,7 +218,8 @@ impl<W: Write + Send> Proxy<W> {
         });
     }
 
-    /// Forwards one direction of a connection until it ends.
+    /// Forwards one direction of the connection `id` until that direction ends. `server` is the
+    /// server's index in `targets`.
     fn forward_all(
         &self,
         id: u64,
@@ -274,7 +277,7 @@ impl<W: Write + Send> Proxy<W> {
     }
 
     /// Forwards the handshake and waits for its response. Some clients pipeline requests after the
-    /// handshake, and their session is unknown until then.
+    /// handshake, and those requests cannot be recorded until the response names their session.
     fn forward_handshake(
         &self,
         id: u64,

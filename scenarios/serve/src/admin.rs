@@ -1,5 +1,5 @@
-//! The internal client with which the control API creates and deletes nodes as the super user. It
-//! connects like any external client, so its requests appear in the history.
+//! The internal client with which the control API of `zabsim serve` creates and deletes nodes as
+//! the super user. It connects like any external client, so its requests appear in the history.
 
 use std::collections::VecDeque;
 use zabsim_simulator::{ConnectionId, ExternalInput, Live};
@@ -8,8 +8,9 @@ use zabsim_types::{
     Zxid,
 };
 
-/// The default super user's digest. `SUPER_CREDENTIAL` is the matching credential.
+/// The digest of the default super user.
 pub(crate) const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
+/// The user name and password that match `SUPER_DIGEST`.
 const SUPER_CREDENTIAL: &str = "super:test";
 
 /// The maximum number of in-flight requests.
@@ -84,7 +85,8 @@ impl Admin {
                     .zip(errors)
                     .find(|(_, error)| **error != ErrorCode::Ok),
                 (Ok(_), _) => None,
-                // The node expired or was swept in the meantime.
+                // The node is already gone, for example because it was ephemeral or an empty
+                // container.
                 (Err(ErrorCode::NoNode), Op::Delete { .. }) => None,
                 (Err(error), op) => Some((op, error)),
             };

@@ -1,5 +1,5 @@
-//! Parses control commands. Faults use the scenario syntax (`crash = "leader"`), and other commands
-//! are space-separated words.
+//! Parses the commands of the control API of `zabsim serve`. Faults use the scenario syntax
+//! (`crash = "leader"`), and other commands are space-separated words.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,12 +29,15 @@ const COMMANDS: &str = "\n\
 pub(crate) enum Command {
     /// Injects a fault, for a limited time if a duration is given.
     Fault(Action, Option<Duration>),
-    /// A fault on clients that are identified by session or by ephemeral node.
+    /// Injects a fault into clients that are identified by session or by ephemeral node, for a
+    /// limited time if a duration is given.
     ClientFault(Vec<Client>, ProgramFault, Option<Duration>),
     /// Expires the client's session.
     Expire(Client),
-    /// Starts a claim. The duration is its grace period.
+    /// Starts a claim, which records that a holder assumes it holds a resource. The duration is the
+    /// holder's grace period after a pause, or `None` for the default.
     Claim(ClaimKey, ClaimExpiry, Option<Duration>),
+    /// Ends a claim.
     Release(ClaimKey),
     /// Ends all faults, claims and sessions, and restores the initial tree.
     Reset,
@@ -71,6 +74,7 @@ impl ClaimKey {
 pub(crate) enum ClaimExpiry {
     /// The claim lasts until its holder releases it.
     OnRelease,
+    /// The claim is a lease of this duration.
     For(Duration),
     /// The claim ends with this client's session.
     Session(Client),

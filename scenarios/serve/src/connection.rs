@@ -21,11 +21,12 @@ pub(super) struct Client {
     /// The simulated connection. `None` before the handshake and after either side closes.
     pub(super) id: Option<ConnectionId>,
     pub(super) accepted_at: Instant,
-    /// The socket's last known readiness.
+    /// Whether the socket may have input, as of the last readiness event or read.
     pub(super) is_readable: bool,
+    /// Whether the socket may accept output, as of the last readiness event or write.
     pub(super) is_writable: bool,
-    /// When closing began, or when the client last read output after that. `None` while the
-    /// connection is open.
+    /// The time at which closing began, updated whenever the socket accepts more of the remaining
+    /// output. `None` while the connection is open.
     pub(super) closing_since: Option<Instant>,
     /// Whether all output is written and the write half is shut down, so that only the client's
     /// close is pending.
@@ -52,8 +53,8 @@ impl Client {
         Ok(())
     }
 
-    /// Writes as much output as the socket accepts, and starts closing it if the connection has
-    /// ended. Fails if the socket should be dropped.
+    /// Writes as much output as the socket accepts, and starts closing the socket if the connection
+    /// has ended. Fails if the socket should be dropped.
     pub(super) fn write(&mut self) -> io::Result<()> {
         if self.wire.codec.ending() == Some(Ending::Reset) {
             let _ = SockRef::from(&self.socket).set_linger(Some(Duration::ZERO));

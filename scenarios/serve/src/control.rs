@@ -1,5 +1,6 @@
-//! Executes control commands (see [`super::command_parser`]) against a live run. A command that
-//! cannot complete immediately becomes a [`Task`], which is polled whenever the run advances.
+//! Executes control commands (see [`super::command_parser`]) against the simulation that
+//! `zabsim serve` runs. A command that cannot complete immediately becomes a [`Task`], which is
+//! polled whenever the simulation advances.
 
 use super::admin::Admin;
 use super::command_parser::{
@@ -51,12 +52,14 @@ impl Response {
     }
 }
 
-/// A pending command, with its deadline in virtual time.
+/// A pending command. Each `Time` is a deadline in virtual time.
 pub(crate) enum Task {
+    /// A command that waits for a condition.
     Wait(Condition, Time),
-    /// A reset that waits for these expired sessions to end before it restores the tree.
+    /// The first stage of a reset: waiting for the expired sessions to end. The list is empty until
+    /// the faults have ended and the sessions have been expired.
     Sessions(Vec<SessionId>, Time),
-    /// A reset that is restoring the tree through the internal client.
+    /// The second stage of a reset: restoring the tree through the internal client.
     Nodes(Admin),
 }
 
@@ -148,8 +151,8 @@ impl Control {
                 // ones.
                 let since = live.now().plus(1);
                 live.advance(since);
-                // If all clients have left, check their history now, so that `end` need not check
-                // it again.
+                // If all clients have left, check their history now, so that `end` has only this
+                // test's history to check.
                 if live.is_recorded() && live.is_at_rest() {
                     live.judge(since);
                 }
@@ -307,8 +310,8 @@ fn deadline_after(now: Time, duration: Duration) -> Time {
     now.plus(Time::micros(duration))
 }
 
-/// Converts the result of a simulator input to a response. `rejection` is the error message if
-/// `result` is `None`, which means that the command had no target.
+/// Converts the result of a simulator input to a response. `result` is `None` if the command had no
+/// target, in which case `rejection` is the error message.
 fn input_response(result: Option<Result<String, String>>, rejection: &str) -> Response {
     match result {
         Some(Ok(what)) => Response::done(what),

@@ -13,7 +13,7 @@ use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_support::{clock, nonblocking};
 use zabsim_types::Time;
 
-/// The first poll token of the control sockets, which belongs to the listener.
+/// The poll token of the control listener. Control connections get the tokens above it.
 pub(crate) const FIRST_TOKEN: usize = 1 << 40;
 
 /// The maximum number of concurrent control connections.
@@ -22,6 +22,7 @@ pub const CLIENTS_MAX: usize = 100;
 /// The control listener and its connections.
 pub(crate) struct ControlSockets {
     listener: TcpListener,
+    /// The connections, by poll token.
     clients: BTreeMap<usize, Client>,
     next_token: usize,
     control: Control,
@@ -188,6 +189,7 @@ impl Client {
         }
     }
 
+    /// Polls the connection's pending command, and starts the response if the command has finished.
     fn advance(&mut self, live: &mut Live<'_>, now: Time, tree: &Nodes) {
         match std::mem::replace(&mut self.state, State::Receiving(Vec::new())) {
             State::Waiting(task) => match task.advance(live, now, tree) {

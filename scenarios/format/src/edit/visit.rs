@@ -83,8 +83,8 @@ pub fn each_time(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut u64)) {
 }
 
 /// Visits the duration settings that differ from their defaults, passing both ends of a range
-/// together. Defaults are skipped so that shrinking never changes a setting that the scenario did
-/// not set.
+/// together. Settings at their defaults are skipped. During shrinking, a setting can therefore only
+/// decrease or return to its default, where it stays.
 ///
 /// The tick is excluded because guarantees are expressed in ticks, and no ensemble can meet them
 /// with a tiny tick.

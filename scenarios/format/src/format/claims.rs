@@ -1,6 +1,6 @@
 //! Reads and writes the claim keys of an explicit operation (`[[op]]`). `claims` states that the
 //! client holds a resource once the operation succeeds, and `releases` ends that claim.
-//! `as_holder_of` states that the client must still be the holder when it issues the operation.
+//! `as_holder_of` states that the client assumes it is the holder when it issues the operation.
 
 use super::reader::{FormatError, Table, Value};
 use super::source_locations::{SourceLocations, in_table};

@@ -1,4 +1,6 @@
-//! Reads and writes the application properties of a `[[program]]`. The simulator validates them.
+//! Reads and writes the application properties of a `[[program]]`: its expectations (`expect`), the
+//! model for its history (`history`), and the options of its claims. The simulator validates the
+//! values.
 
 use super::reader::{FormatError, Table, Value};
 use super::{duration_text, quoted};
@@ -135,7 +137,8 @@ fn read_poll(value: &Value<'_>) -> Result<Poll, FormatError> {
     Ok(poll)
 }
 
-/// The `key = value` pairs of an inline table. Unset values are omitted.
+/// A builder for the `key = value` pairs of an inline table. Each method appends one pair, unless
+/// the value is `None` or false.
 #[derive(Default)]
 struct Pairs(Vec<String>);
 

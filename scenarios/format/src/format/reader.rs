@@ -37,7 +37,8 @@ impl fmt::Display for FormatError {
 pub(crate) struct Source<'a> {
     pub(crate) file: &'a str,
     pub(crate) text: &'a str,
-    /// The names of the programs and their copies, which are valid targets once they are read.
+    /// The names of the scenario's programs and their copies, which faults may use as targets.
+    /// Unset until the programs have been read.
     hosts: OnceCell<BTreeSet<String>>,
 }
 
@@ -50,6 +51,7 @@ impl<'a> Source<'a> {
         }
     }
 
+    /// Builds an error located at the line on which the byte range `at` starts.
     pub(crate) fn error(&self, at: Range<usize>, message: impl Into<String>) -> FormatError {
         let start = at.start.min(self.text.len());
         let line = self.text.as_bytes()[..start]
@@ -109,7 +111,9 @@ pub(crate) struct Table<'a> {
     source: &'a Source<'a>,
     table: &'a DeTable<'a>,
     span: Range<usize>,
+    /// The table's name for messages, as in `[[fault]]`.
     what: &'static str,
+    /// The keys that have been requested, which are the keys that the table may have.
     requested: RefCell<Vec<&'static str>>,
 }
 
@@ -165,6 +169,7 @@ impl<'a> Table<'a> {
         }
     }
 
+    /// Like `get`, but fails if the key is missing.
     pub(crate) fn require(&self, key: &'static str) -> Result<Value<'a>, FormatError> {
         self.get(key)
             .ok_or_else(|| self.error(format!("{} lacks the key `{key}`", self.what)))
@@ -305,6 +310,7 @@ impl<'a> Value<'a> {
             .collect())
     }
 
+    /// Reads a table. `what` names the table in messages, as in `[[fault]]`.
     pub(crate) fn table(&self, what: &'static str) -> Result<Table<'a>, FormatError> {
         let table = self
             .value
@@ -478,6 +484,7 @@ pub(crate) mod tests {
         static REQUESTED: RefCell<BTreeSet<(&'static str, &'static str)>> = const { RefCell::new(BTreeSet::new()) };
     }
 
+    /// Records that `key` was requested from the table named `what`.
     pub(super) fn requested(what: &'static str, key: &'static str) {
         REQUESTED.with_borrow_mut(|requested| requested.insert((what, key)));
     }

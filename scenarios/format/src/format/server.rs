@@ -54,7 +54,7 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<ForeignServer>, FormatError
     Ok(Some(server))
 }
 
-/// Reads one entry of the server's configuration file.
+/// Reads one entry of `configuration`, which becomes a line of the real servers' `zoo.cfg`.
 fn read_setting(key: &str, value: &Value<'_>) -> Result<String, FormatError> {
     if ["dataDir", "dataLogDir", "clientPort"].contains(&key) {
         let reason = "the simulator requires the data directory `data` and the client port 2181\nhint: \

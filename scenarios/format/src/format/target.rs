@@ -70,7 +70,8 @@ pub(super) fn read(value: &Value<'_>) -> Result<Target, FormatError> {
     };
     parse(text).or_else(program).ok_or_else(|| {
         let allowed: Vec<_> = TARGETS.iter().map(|(name, _)| *name).collect();
-        // Substitute the user's number into the known names, so that the suggestion contains it.
+        // Substitute the user's number for `N` in the known names, so that a misspelled `follower2`
+        // gets the suggestion `follower-2`.
         let number: String = text.chars().filter(char::is_ascii_digit).collect();
         let number = if number.is_empty() { "1" } else { &number };
         let fixed = allowed.iter().filter(|name| !name.contains("NAME"));
@@ -86,6 +87,7 @@ pub(super) fn read(value: &Value<'_>) -> Result<Target, FormatError> {
     })
 }
 
+/// Parses a target, except for the bare name of a program. Returns `None` for other text.
 fn parse(text: &str) -> Option<Target> {
     if let Some(hosts) = HostTarget::parse(text) {
         return Some(hosts.into());

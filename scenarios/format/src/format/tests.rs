@@ -219,8 +219,8 @@ fn a_fault_on_a_server_that_does_not_exist_is_refused() {
     }
 }
 
-/// Errors from validating the whole scenario also point at the offending key, wherever it is in its
-/// table.
+/// Errors from validating the whole scenario also point at the line of the offending key, not at
+/// the start of its table.
 #[test]
 fn unknown_references_are_reported_at_their_key() {
     for (rest, line, expected) in [
@@ -336,7 +336,8 @@ fn format_toml_parses_and_has_every_key() {
     for op in OPS {
         assert!(spelling::EVERY_KEY.contains(&format!("{{ {op} = ")), "{op}");
     }
-    // The documented defaults are the most likely part to become outdated.
+    // Compare the documented defaults with the real ones, because they are the most likely part to
+    // become outdated.
     let minimal = parse("").expect("`name` is enough");
     assert_eq!(scenario.plan.climate, minimal.plan.climate);
     assert_eq!(scenario.plan.safety_us, minimal.plan.safety_us);

@@ -1,8 +1,10 @@
-//! The `tree` key, which starts the servers from a real server's data or a history's initial tree.
+//! The `tree` key, which names the data that the servers start with: a real server's data
+//! directory, or a history file with an initial tree.
 //!
 //! Parsing stores only the path, so a saved run opens even if the directory is gone. `Scenario` is
-//! a released exhaustive struct, so the path is stored in `Rules::first_configuration`, which no
-//! scenario key sets. Call [`Scenario::take_tree_source`] before passing the plan to the simulator.
+//! in the released API and cannot gain a field, so the path is stored in
+//! `Rules::first_configuration`, which no scenario key sets. Call [`Scenario::take_tree_source`]
+//! before passing the plan to the simulator.
 
 use super::Scenario;
 use super::reader::{FormatError, Table};
@@ -15,6 +17,7 @@ use zabsim_model::{InitialTree, znode};
 use zabsim_simulator::StartingTree;
 use zabsim_types::CONFIG_NODE;
 
+/// Marks a value of `Rules::first_configuration` as the path of a tree.
 const PREFIX: &str = "tree=";
 
 /// A tree that has been read.
@@ -87,7 +90,8 @@ fn read_history(path: &Path) -> Result<InitialTree, String> {
     if tree.node(CONFIG_NODE).is_none() {
         return Ok(tree);
     }
-    // A recording includes the real ensemble's members, but the built-in servers list their own.
+    // Drop the configuration node. It lists the recorded ensemble's members, and the built-in
+    // servers must list their own.
     let nodes = tree.nodes().iter().filter(|it| &*it.path != CONFIG_NODE);
     let (zxid, sessions) = (tree.zxid(), tree.sessions().clone());
     InitialTree::new(zxid, sessions, nodes.cloned().collect()).map_err(|error| invalid(&error))

@@ -1,5 +1,5 @@
-//! Reads and writes triggers: `at = "5s"`, `after = "label"` with `delay`, or `when = { send =
-//! "NEWLEADER", … }`.
+//! Reads and writes triggers, which determine when a fault fires or an operation is issued:
+//! `at = "5s"`, `after = "label"` with `delay`, or `when = { send = "NEWLEADER", … }`.
 
 use super::duration_text;
 use super::quoted;
@@ -49,6 +49,7 @@ pub(super) fn after<'a>(table: &Table<'a>) -> Result<Value<'a>, FormatError> {
     }
 }
 
+/// Reads the table of `when`, which describes an event to wait for.
 fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
     let given: Vec<_> = EVENTS
         .iter()
@@ -119,7 +120,8 @@ fn keywords(names: &[&'static str]) -> Vec<(&'static str, &'static str)> {
     names.iter().map(|name| (*name, *name)).collect()
 }
 
-/// The notes that a trigger can wait for: the protocol's notes and the coverage marks.
+/// The values that `when = { note = … }` accepts: the events that servers report, and the coverage
+/// marks.
 fn notes() -> Vec<(&'static str, &'static str)> {
     let marks = zabsim_simulator::marks();
     let marks = marks.iter().map(|(name, _)| *name);

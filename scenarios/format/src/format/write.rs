@@ -1,7 +1,8 @@
 //! Serializes a scenario to TOML.
 //!
-//! Keys that have an alias are written under their released names. A corpus names and samples its
-//! entries by the hash of this text, so other names would change which run a seed produces.
+//! Keys that have an alias are written under their originally released names. A corpus (a directory
+//! of generated scenarios) names and samples its entries by the hash of this text, so other key
+//! names would change which run a seed produces.
 
 use super::{Scenario, action, claims, duration_text, field, outcome, quoted, trigger};
 use zabsim_simulator::plan::Plan;

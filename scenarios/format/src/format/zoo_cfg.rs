@@ -29,7 +29,8 @@ pub(super) fn read(file: &Path) -> Result<Ensemble, String> {
     let mut ensemble = match settings.get("dynamicConfigFile") {
         None => members(&settings).map_err(|reason| located(file, reason))?,
         Some((_, path)) => {
-            // The absolute path refers to the server's machine, so prefer a copy in this directory.
+            // The configured path refers to the server's machine, so prefer a file of the same name
+            // next to `zoo.cfg`.
             let copy = file.with_file_name(Path::new(path).file_name().unwrap_or_default());
             let dynamic = if copy.is_file() {
                 &copy
@@ -44,13 +45,15 @@ pub(super) fn read(file: &Path) -> Result<Ensemble, String> {
     Ok(ensemble)
 }
 
-/// Parses the text of a `zoo.cfg` that lists its servers itself.
+/// Parses the text of a `zoo.cfg` that lists the servers directly, without a dynamic configuration
+/// file.
 pub fn parse_zoo_cfg(text: &str) -> Result<Ensemble, String> {
     let settings = properties(text);
     let mut ensemble = members(&settings)?;
     apply_settings(&settings, &mut ensemble).map(|()| ensemble)
 }
 
+/// Parses Java's properties syntax.
 fn properties(text: &str) -> Properties {
     let (mut found, text) = (Properties::new(), text.replace("\r\n", "\n"));
     let mut lines = (1..).zip(text.split(['\n', '\r']).map(str::trim));
@@ -66,7 +69,8 @@ fn properties(text: &str) -> Properties {
         let end = line.find(['=', ':', ' ', '\t']).unwrap_or(line.len());
         let value = line[end..].trim_start();
         let value = value.strip_prefix(['=', ':']).unwrap_or(value).trim();
-        // The server turns unknown keys into system properties with this prefix.
+        // Remove the prefix `zookeeper.`, which the server adds to unknown keys to make them system
+        // properties.
         let key = line[..end].trim_start_matches("zookeeper.");
         found.insert(key.to_owned(), (number, value.replace('\\', "")));
     }

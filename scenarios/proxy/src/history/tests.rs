@@ -148,8 +148,9 @@ fn proxied_traffic_gives_a_checkable_history() {
     assert!(checked(b"y").conflict.is_some());
 }
 
-/// A server that was paused accepts an abandoned connection and takes over the session. A write
-/// on the client's current connection is then rejected, which uses a zxid.
+/// A server that was paused accepts a connection that the client has abandoned, and takes over the
+/// session. A write on the client's current connection is then rejected, and the rejection consumes
+/// a zxid.
 #[test]
 fn a_write_on_an_abandoned_connection_may_use_a_zxid() {
     let mut file = Vec::new();
@@ -184,7 +185,7 @@ fn a_write_on_an_abandoned_connection_may_use_a_zxid() {
 
 #[test]
 fn a_server_that_returns_another_session_fails_the_check() {
-    // The client's own session, another client's, and a new one.
+    // The server grants the client's own session, another client's, or a new one.
     for (granted, is_legal) in [(0x100, true), (0x101, false), (0x102, false)] {
         let mut file = Vec::new();
         let mut fixture = fixture(&mut file);
