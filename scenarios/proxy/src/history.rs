@@ -218,7 +218,7 @@ impl<W: Write> Recorder<W> {
             connection.has_warned = true;
             let server = connection.server;
             // The checker may later find a change that no recorded client made. This note in the
-            // history tells the checker that such changes are possible.
+            // history shows the user that unrecorded traffic is a possible cause.
             self.note("unread-connection");
             self.warnings.push(format!(
                 "forwarding traffic to {server} without recording it: {reason}"

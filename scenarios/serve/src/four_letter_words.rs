@@ -1,4 +1,5 @@
-//! Responds to four-letter words in ZooKeeper 3.9's format, which monitors and clients parse.
+//! Responds to four-letter words (admin commands such as `ruok` and `mntr`) in ZooKeeper 3.9's
+//! format, which monitors and clients parse.
 //!
 //! Source: `FourLetterCommands`, and the responses of a 3.9.5 ensemble.
 
@@ -17,13 +18,13 @@ pub(crate) struct Traffic<'a> {
     pub(crate) uptime_ms: u64,
     /// The server's open connections, including the one that sent the four-letter word.
     pub(crate) connections: Vec<&'a ConnectionStatistics>,
-    /// The totals of all its connections, open and closed.
+    /// The totals of all connections to this server, open and closed.
     pub(crate) totals: Counters,
     /// The number of open sessions in the whole ensemble.
     pub(crate) global_sessions: usize,
     pub(crate) port: u16,
     pub(crate) tick_ms: u32,
-    /// The minimum and maximum session timeout.
+    /// The minimum and maximum session timeout, in milliseconds.
     pub(crate) session_timeout_ms: (u32, u32),
 }
 

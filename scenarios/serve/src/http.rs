@@ -93,8 +93,8 @@ fn header<'a>(head: &'a Head<'_, '_>, name: &str) -> Option<&'a str> {
     Some(std::str::from_utf8(found.value).unwrap_or("?").trim())
 }
 
-/// Whether `host` is an IP address or `localhost`, with an optional port. DNS rebinding cannot
-/// produce such a host.
+/// Whether `host` is an IP address or `localhost`, with an optional port. A request made through
+/// DNS rebinding has the attacker's domain as its host instead.
 fn is_ip_or_localhost(host: &str) -> bool {
     let name = match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),
@@ -122,7 +122,7 @@ pub fn response(status: u16, body: &serde_json::Value) -> Vec<u8> {
     .into_bytes()
 }
 
-/// The client's read timeout, which exceeds the default timeout of every command.
+/// The read timeout of `ask`, which exceeds the default timeout of every command.
 const READ_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Sends a command to the control address `at` and returns the body of the response.

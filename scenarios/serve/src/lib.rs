@@ -1,5 +1,8 @@
-//! Serves a simulated ensemble over TCP. Virtual time follows the wall clock or, in tests, advances
-//! on request.
+//! Serves a simulated ensemble over TCP, for `zabsim serve`. Virtual time follows the wall clock
+//! or, in tests, advances on request.
+//!
+//! Client input is recorded, so that the run can be checked and reproduced. A separate HTTP port,
+//! the control API, accepts commands such as injecting a fault.
 
 mod admin;
 mod command_parser;
@@ -27,11 +30,12 @@ use tree::Nodes;
 use zabsim_simulator::{Live, RecordedInputs};
 use zabsim_types::ServerId;
 
-/// The default size limit of the saved recording. Client activity past the limit is not checked.
+/// The default size limit of the recorded client activity, in bytes. Activity past the limit is not
+/// checked.
 pub const RECORD_BYTES_MAX: u64 = 1 << 30;
 
-/// The virtual time allowed for the first election, which runs at full speed. If it takes longer,
-/// the scenario is presumably delaying it on purpose.
+/// The virtual time allowed for the first election, in microseconds. The election runs at full
+/// speed. If it takes longer, the scenario is presumably delaying it on purpose.
 const ELECTION_US: u64 = 60_000_000;
 
 /// The state of the ensemble when it starts accepting clients.
@@ -52,9 +56,10 @@ pub enum ServeEvent {
     RecordFull(RecordedInputs),
 }
 
-/// Drives a live run: completes the first election, creates `nodes`, and serves clients until
-/// `is_over` returns true for the elapsed time. Reports the end of startup, measured from `began`,
-/// to `sender`.
+/// Drives a served run: completes the first election, creates `nodes`, and then serves clients.
+/// Serving ends when `is_over`, which is given the elapsed wall-clock time, returns true.
+///
+/// The result of startup is sent to `sender`, with its duration measured from `began`.
 pub fn drive(
     live: &mut Live<'_>,
     mut sockets: Sockets,

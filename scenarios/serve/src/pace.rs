@@ -1,4 +1,4 @@
-//! Maps wall-clock time, or explicit steps, to the virtual time of a live run.
+//! Maps wall-clock time, or the explicit steps of a test, to the virtual time of a served run.
 
 use super::stepped_clock::Steps;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use zabsim_types::Time;
 /// The poll timeout in stepped mode. It is only a fallback, because each step wakes the loop.
 const STEPPED_POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The clock that a live run follows.
+/// The clock that a served run follows.
 pub(crate) struct Pace {
     began: Instant,
     /// The virtual time at `began`.
@@ -35,8 +35,8 @@ impl Pace {
         self.began.elapsed()
     }
 
-    /// Runs `work` without counting its duration as virtual time. No client is served meanwhile, so
-    /// counting it could expire sessions.
+    /// Runs `work` without counting its duration as virtual time. No client is served during
+    /// `work`, so counting that time could expire sessions.
     pub(crate) fn while_paused<T>(&mut self, work: impl FnOnce(&Pace) -> T) -> T {
         let since = clock::now();
         let result = work(self);

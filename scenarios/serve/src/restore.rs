@@ -1,8 +1,10 @@
 //! Brings the servers' tree to the state that `--tree` describes, at startup and on `reset`.
 //!
 //! Only nodes that differ are changed. Afterward every node has its initial data, ACL, versions and
-//! sequence counter. Zxids and timestamps are not restored. A tree from a data directory gets
-//! back only its data and ACLs, without its ephemeral nodes.
+//! sequence counter. Zxids and timestamps are not restored.
+//!
+//! If the tree came from a real server's data directory, only data and ACLs are restored, and its
+//! ephemeral nodes are not recreated.
 
 use super::admin::Admin;
 use super::tree::{Nodes, SYSTEM};
@@ -35,8 +37,8 @@ pub(crate) fn load(live: &mut Live<'_>, nodes: &Nodes) -> Result<(), String> {
     {
         live.advance(next);
         live.take_outputs(&mut outputs);
-        // Without latency virtual time would not advance, which the simulator reports as a
-        // livelock.
+        // Advance by a microsecond. Links may have no latency, and the simulator reports a livelock
+        // if virtual time stands still for too many events.
         let now = live.now().plus(1);
         for output in outputs.drain(..) {
             match output {
@@ -134,7 +136,8 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
     ops
 }
 
-/// The requests that give `server` the data and ACLs of `tree`, in order.
+/// The requests that give `server` the data and ACLs of `tree`, in order. `tree` was loaded from a
+/// real server's data.
 fn requests_for_tree(live: &Live<'_>, server: ServerId, tree: &InitialTree) -> Vec<Op> {
     let (version, mut kept) = (-1, BTreeSet::new());
     let (mut ops, mut updates) = (Vec::new(), Vec::new());

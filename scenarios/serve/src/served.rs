@@ -38,7 +38,7 @@ impl Served {
     }
 }
 
-/// Ends the run when dropped, even if the client function panics.
+/// Ends the run when dropped, even if the `client` function of `serve_in_steps` panics.
 struct EndOnDrop<'a>(&'a Steps);
 
 impl Drop for EndOnDrop<'_> {
@@ -90,7 +90,7 @@ pub(crate) fn serve_tree_in_steps<T>(
     let drive = move |live: &mut Live<'_>| {
         let is_over = |_: Duration| loop_steps.is_over();
         drive(live, sockets, nodes, &is_over, (began, sender));
-        // Unblock the client if the run ended by itself.
+        // If the run ended by itself, unblock the thread that runs `client`.
         loop_steps.end();
     };
     let options = How {

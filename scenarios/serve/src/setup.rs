@@ -1,8 +1,8 @@
 //! Builds the scenario for `zabsim serve` by filling in defaults for unset keys.
 //!
 //! The defaults remove simulated delays, which would only slow down users' tests, and enable
-//! optional server features that real clients use. They are written into the scenario that is saved
-//! with the run.
+//! optional server features that real clients use. The defaults are written into the scenario that
+//! is saved with the run.
 
 use super::admin::SUPER_DIGEST;
 use std::ffi::OsStr;

@@ -1,9 +1,9 @@
-//! The event loop that connects real TCP clients to a live run.
+//! The event loop that connects real TCP clients to a running simulation.
 //!
-//! One loop on the run's thread does everything. It waits for socket activity or the run's next
-//! event, passes on the input, advances virtual time to match the wall clock and writes the
-//! servers' output. Only this loop assigns times to inputs, so the recorded inputs reproduce the
-//! run.
+//! One loop on the simulation's thread does everything. It waits for socket activity or the next
+//! simulated event, passes on the input, advances virtual time to match the wall clock and writes
+//! the servers' output. Only this loop assigns times to inputs, so the recorded inputs reproduce
+//! the run.
 //!
 //! Several limits isolate clients from each other. [`Limits`] applies to each connection. A
 //! connection reads at most `READ_BYTES` and submits requests for at most `TIME_SLICE` before the
@@ -31,7 +31,7 @@ use zabsim_support::clock;
 use zabsim_types::ServerId;
 use zabsim_wire::{Event, Limits, Word};
 
-/// The maximum number of bytes that a connection reads per turn.
+/// The maximum number of bytes to read from one connection before serving the next.
 const READ_BYTES: usize = 64 * 1024;
 
 /// How long a connection may submit requests before it yields to the others. A single request may
@@ -54,6 +54,7 @@ const WAKER: Token = Token(usize::MAX - 1);
 struct Endpoint {
     server: ServerId,
     listener: TcpListener,
+    /// The totals of all connections to this server, open and closed.
     totals: Counters,
 }
 
@@ -63,12 +64,14 @@ pub struct Sockets {
     endpoints: Vec<Endpoint>,
     /// The open connections, by poll token.
     clients: BTreeMap<usize, Client>,
+    /// The poll token of the socket that belongs to each simulated connection.
     token_by_connection: BTreeMap<ConnectionId, usize>,
     /// Pending four-letter words, each with the token of its connection.
     pending: Vec<(usize, Word)>,
     /// The control API.
     pub(crate) control_sockets: ControlSockets,
     next_token: usize,
+    /// The read buffer, which all connections share.
     buffer: Vec<u8>,
     /// Limits on client connections.
     pub bounds: ConnectionLimits,
@@ -84,6 +87,7 @@ pub struct Sockets {
     pub security: Security,
     /// Called once with each distinct warning about a failed authentication.
     pub on_auth_warning: Box<dyn Fn(String) + Send>,
+    /// The warnings that have been passed to `on_auth_warning`.
     auth_warnings: BTreeSet<String>,
 }
 
@@ -192,7 +196,8 @@ impl Sockets {
                 if token >= control_sockets::FIRST_TOKEN {
                     let (registry, control_sockets) =
                         (self.poll.registry(), &mut self.control_sockets);
-                    // Ending a test checks its history, which can take a while.
+                    // A command such as `end` checks a history, which can take a while, so stop the
+                    // virtual clock.
                     pace.while_paused(|pace| {
                         control_sockets.on_ready(token, registry, live, pace.now())
                     });
@@ -242,6 +247,7 @@ impl Sockets {
         }
     }
 
+    /// Accepts all pending connections of the listener with this index in `endpoints`.
     fn accept(&mut self, endpoint: usize, live: &Live<'_>) {
         let limits = Limits {
             frame_bytes: live.ensemble().rules.frame_bytes_max,
@@ -288,7 +294,8 @@ impl Sockets {
         }
     }
 
-    /// Serves one connection for one turn. Returns whether it may have more work.
+    /// Reads from one connection and submits its requests for up to `TIME_SLICE`. Returns whether
+    /// the connection may have more work.
     fn serve_connection(&mut self, token: usize, live: &mut Live<'_>, pace: &Pace) -> bool {
         let Some(client) = self.clients.get_mut(&token) else {
             return false;
@@ -398,6 +405,7 @@ impl Sockets {
         }
     }
 
+    /// Collects the socket statistics of `server` for the response to a four-letter word.
     fn traffic(&self, server: ServerId, live: &mut Live<'_>, pace: &Pace) -> Traffic<'_> {
         let is_open =
             |client: &&Client| client.server == server && client.wire.codec.ending().is_none();
@@ -465,9 +473,10 @@ impl Sockets {
         touched
     }
 
-    /// Drops connections that exceeded the handshake or closing timeout. Also retries `accept`,
-    /// which may have run out of file descriptors. Edge-triggered polling does not report the
-    /// waiting connections again.
+    /// Drops connections that exceeded the handshake or closing timeout.
+    ///
+    /// Also retries `accept`, in case it ran out of file descriptors. Polling is edge-triggered, so
+    /// it would not report the waiting connections again.
     fn enforce_timeouts(&mut self, live: &mut Live<'_>, pace: &Pace) {
         (0..self.endpoints.len()).for_each(|endpoint| self.accept(endpoint, live));
         let ConnectionLimits {

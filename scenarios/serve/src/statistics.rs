@@ -1,11 +1,13 @@
-//! Traffic statistics of servers and connections, which four-letter words report.
+//! Traffic statistics of servers and connections, which admin commands such as `stat` and `cons`
+//! (four-letter words) report.
 
 use std::collections::VecDeque;
 use std::fmt;
 use std::net::SocketAddr;
 use zabsim_types::{ClientFrame, Op, ServerFrame, SessionId, Time};
 
-/// Packet counts and request latencies since the start, or since `srst` or `crst`.
+/// Packet counts and request latencies since the start, or since they were reset with `srst` or
+/// `crst`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Counters {
     pub(crate) received: u64,
@@ -113,7 +115,8 @@ impl ConnectionStatistics {
 
     /// Returns this connection's line in the response to `stat`, without the closing parenthesis.
     pub(crate) fn summary(&self) -> String {
-        // The number in brackets is the socket's NIO interest set: 1 while the server reads.
+        // In ZooKeeper, the number in brackets is the socket's Java NIO interest set, which is 1
+        // while the server reads from the socket.
         let is_read = u8::from(self.session != SessionId::NONE);
         let Counters { received, sent, .. } = self.counters;
         let (peer, queued) = (self.peer, self.outstanding());

@@ -7,7 +7,9 @@ use std::time::Duration;
 /// The state shared by the test's thread and the socket loop.
 pub(crate) struct Steps {
     state: Mutex<State>,
+    /// Notified when a step completes or the run ends.
     changed: Condvar,
+    /// Interrupts the socket loop's poll.
     waker: Waker,
 }
 
@@ -42,7 +44,7 @@ impl Steps {
         self.state().is_over
     }
 
-    /// Returns the step that the test is waiting for, if any.
+    /// Returns the number of the step that the test is waiting for, if any.
     pub(crate) fn pending(&self) -> Option<u64> {
         let state = self.state();
         (state.requested_steps > state.completed_steps).then_some(state.requested_steps)

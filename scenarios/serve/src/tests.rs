@@ -157,8 +157,8 @@ fn send_and_wait(served: &Served, command: &str) -> Value {
     })
 }
 
-/// Runs `test` between `begin` and `end`. Returns the verdict, the violated check and whether
-/// claims were checked.
+/// Runs `test` between the commands `begin` and `end`. Returns the verdict, the violated check
+/// (empty if there is none) and whether claims were checked.
 fn run_test(served: &Served, name: &str, test: impl FnOnce()) -> (String, String, bool) {
     assert_done(served, &format!("begin {name}"));
     test();
@@ -351,7 +351,7 @@ fn a_fault_without_a_target_is_rejected_with_a_reason() {
     assert_eq!(reasons.len(), 2);
 }
 
-/// A connection on which a four-letter word was sent.
+/// A connection on which a four-letter word (an admin command) was sent.
 struct FourLetterRequest(TcpStream);
 
 impl FourLetterRequest {
@@ -365,6 +365,7 @@ impl FourLetterRequest {
         FourLetterRequest(socket)
     }
 
+    /// Returns what the server has sent so far, without blocking.
     fn response(&mut self) -> String {
         let mut response = String::new();
         let _ = self.0.read_to_string(&mut response);

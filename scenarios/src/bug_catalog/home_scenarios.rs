@@ -1,4 +1,5 @@
-//! Maps each bug to its *home*, the scenario in which hunts search for it.
+//! Maps each injectable bug to its *home*: the scenario that `zabsim bugs hunt` runs with many
+//! seeds to detect the bug.
 
 use zab::Bug;
 use zabsim_format::format::{FormatError, Scenario};

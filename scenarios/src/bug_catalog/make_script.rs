@@ -1,9 +1,10 @@
-//! Turns a run that detected a bug into a script that detects it with most seeds.
+//! Turns a run that detected an injected bug into a *script*: a small scenario that detects the bug
+//! with most seeds.
 //!
-//! A shrunk scenario may fail only with its own seed, so shrinking has two passes. The first
-//! preserves the fingerprint, as usual. The second preserves *robustness*: at least 17 of the seeds
-//! 1 to 20 must fail the check. It starts from the last robust scenario that the first pass
-//! produced. If there was none, [`remove_seed_dependence`] derives one.
+//! A shrunk scenario may fail only with its own seed, so shrinking has two passes. The first pass
+//! preserves the failure's fingerprint, as usual. The second preserves *robustness*: at least 17 of
+//! the seeds 1 to 20 must fail the check. The second pass starts from the last robust scenario that
+//! the first pass produced. If there was none, [`remove_seed_dependence`] derives one.
 
 use super::remove_seed_dependence;
 use super::scripts::{self, MUST_FAIL, SEEDS, with_bugs};
@@ -38,12 +39,12 @@ pub(crate) struct Script {
 /// The approximate number of intermediate scenarios that are tested for robustness.
 const SAMPLES: usize = 12;
 
-/// How many of the 20 seeds must fail while shrinking. This exceeds [`MUST_FAIL`] to leave a margin
-/// for changes to the code.
+/// How many of the 20 seeds must fail for a scenario to count as robust. This exceeds [`MUST_FAIL`]
+/// to leave a margin for later changes to the simulator.
 const ROBUST_MIN: u64 = 17;
 
-/// Derives a script from a run that exposes `bug`. `budget` limits the runs of the first shrinking
-/// pass and the attempts of the second.
+/// Derives a script that fails `check` from a run that exposes `bug`. `budget` limits the runs of
+/// the first shrinking pass and the attempts of the second.
 pub(crate) fn script(
     bug: Bug,
     check: &str,
@@ -140,7 +141,8 @@ fn for_storage(bug: Bug, best: &Scenario) -> Scenario {
     script
 }
 
-/// Returns the last robust scenario among a sample of `steps`, with its index.
+/// Returns the last robust scenario among a sample of `steps`, with its index. `steps` holds the
+/// successive results of shrinking.
 fn last_robust(steps: &[Scenario], robust: &RobustRunner<'_>) -> Option<(usize, Scenario)> {
     let step = steps.len().div_ceil(SAMPLES).max(1);
     let indices = (1..steps.len()).rev().step_by(step).chain([0]);
@@ -150,8 +152,9 @@ fn last_robust(steps: &[Scenario], robust: &RobustRunner<'_>) -> Option<(usize, 
     found.map(|(at, scenario)| (at, scenario.clone()))
 }
 
-/// Returns the first robust draft (see [`remove_seed_dependence`]) of the last scenario in `steps`.
-/// If it has none, tries the scenario in the middle of `steps`.
+/// Returns the first robust variant of the last scenario in `steps`, among those that
+/// [`remove_seed_dependence`] generates. If none is robust, tries the variants of the scenario in
+/// the middle of `steps`.
 fn first_robust_draft(
     steps: &[Scenario],
     target: &Fingerprint,
@@ -175,8 +178,9 @@ fn failing_without_bug(script: &Scenario, runner: &dyn Runner) -> Vec<u64> {
     SEEDS.filter(|seed| !passes(seed)).collect()
 }
 
-/// A runner that counts a failure only if it disappears without the injected bug. Shrinking can
-/// turn a buggy application's requests into explicit operations, which fail even without the bug.
+/// A runner that counts a failure only if the failure disappears without the injected bug. This is
+/// needed because shrinking can turn a buggy application's requests into explicit operations, which
+/// then fail even without the bug.
 struct RequiresBug<'a>(&'a dyn Runner);
 
 impl Runner for RequiresBug<'_> {
@@ -234,6 +238,7 @@ impl RobustRunner<'_> {
         self.is_robust_on(0, scenario)
     }
 
+    /// Whether at least `ROBUST_MIN` seeds fail the check, using the worker with this index.
     fn is_robust_on(&self, worker: usize, scenario: &Scenario) -> bool {
         let spare = SEEDS.count() as u64 - ROBUST_MIN;
         let mut passing = SEEDS.filter(|seed| !self.fails(worker, scenario, *seed));
@@ -260,7 +265,8 @@ impl Runner for RobustRunner<'_> {
         if failure.violation.check != self.check || !self.is_robust_on(worker, candidate) {
             return Attempt::Otherwise(None);
         }
-        // Any failure of the check will do, so report the wanted fingerprint.
+        // Any failure of the check is acceptable, so report it with the fingerprint that the
+        // shrinker is looking for.
         let fingerprint = target
             .cloned()
             .unwrap_or_else(|| failure.fingerprint.clone());

@@ -1,9 +1,9 @@
 //! Makes a scenario that fails with one seed fail with nearly all, by pinning its random choices.
 //!
 //! A shrunk run may depend on what its seed chose: the order of two messages, a client's server, or
-//! the loss of unsynced data. A *draft* samples these choices once and writes them into the
-//! scenario. It also jitters the scripted times, which now determine the interleaving. A draft that
-//! fails does so with nearly every seed.
+//! the loss of unsynced data. A *draft* is a copy of the scenario in which these choices are
+//! sampled once and written in. The scripted times then determine the interleaving, so a draft also
+//! jitters them. If a draft fails with one seed, it fails with nearly all.
 
 use zabsim_format::format::Scenario;
 use zabsim_simulator::Stream;
@@ -14,8 +14,8 @@ use zabsim_types::{ServerId, Time};
 /// The number of drafts generated for a scenario.
 const DRAFTS: u64 = 500;
 
-/// The times at which clients are moved to their servers, in microseconds: before or after the
-/// first election.
+/// The possible times for moving clients to their servers, in microseconds: one before the first
+/// election ends and one after.
 const CLIENT_MOVE_TIMES_US: [u64; 2] = [1_000, 700_000];
 
 /// Returns the valid drafts of a scenario. The result is deterministic.

@@ -1,6 +1,9 @@
 //! Reads and writes `tests/results/bugs.json`, which has one entry per measured bug in catalog
-//! order. A hunt replaces only the entries of its own bugs, and rewrites the file atomically after
-//! each one.
+//! order.
+//!
+//! A *hunt* measures an injected bug. It splits its seeds into nine ranges, and searches each range
+//! for the first seed that detects the bug. A hunt replaces only the entries of its own bugs, and
+//! rewrites the file atomically after each bug.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,8 +42,8 @@ pub(crate) struct Measurement {
     /// The median number of seeds to detection over the nine ranges. `None` if fewer than five
     /// detected the bug.
     pub(crate) seeds_median: Option<u64>,
-    /// The check that the bug's script fails. If there is no script, the check that detected the
-    /// bug most often.
+    /// The check that the bug's script (the scenario written to expose it) fails. If there is no
+    /// script, the check that detected the bug most often.
     pub(crate) check: Option<String>,
     /// The path of the bug's script relative to the repository root, if it has one.
     pub(crate) scenario: Option<String>,
@@ -57,7 +60,7 @@ pub(crate) struct Measurement {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Detection {
-    /// The seed with which the bug's home scenario fails.
+    /// The seed with which the hunted scenario fails.
     pub(crate) seed: u64,
     /// The 1-based position of the seed in its range.
     pub(crate) after: u64,
@@ -88,8 +91,8 @@ impl Measurement {
         }
     }
 
-    /// Returns the check that detects the bug in hunts: the script's check if any range failed it,
-    /// and otherwise the most frequent one.
+    /// Returns the check that detects the bug in hunts. This is the script's check if that check
+    /// failed in any range, and otherwise the check that failed most often.
     pub(crate) fn detected_by(&self) -> Option<String> {
         let checks = self.catches.iter().map(|catch| &*catch.check);
         match checks
@@ -102,6 +105,7 @@ impl Measurement {
     }
 
     /// Returns this entry updated with the result of a hunt that had `seeds` seeds per range.
+    /// `catches` has up to five detections, in ascending order of the seeds that they took.
     pub(crate) fn measured(&self, seeds: u64, catches: Vec<Catch>) -> Measurement {
         let caught = catches.len() >= MAJORITY;
         let median = catches.last().map(|catch| catch.after);
@@ -272,7 +276,7 @@ mod tests {
         );
         let measurement = before.measured(100, Vec::new());
         assert_eq!(measurement.detected_by().as_deref(), Some("by-script"));
-        // The script's check wins if any range failed it.
+        // The script's check is preferred if it failed in any range.
         let catches = vec![catch(1, 1, "a"), catch(2, 2, "a"), catch(3, 3, "by-script")];
         let measurement = before.measured(100, catches);
         assert_eq!(measurement.detected_by().as_deref(), Some("by-script"));

@@ -1,6 +1,6 @@
 //! The bug scripts in `scenarios/bugs/`. Each is a scenario that passes with every seed, but fails
-//! the recorded check with most seeds once its bug is injected. A script does not inject the bug
-//! itself.
+//! with most seeds once its bug is injected. The check that must fail is recorded in
+//! `tests/results/bugs.json`. A script does not inject the bug itself.
 
 use super::home_scenarios;
 use super::results::Results;
@@ -64,7 +64,8 @@ pub(crate) struct Verification {
     pub(crate) runs_with_bug: u64,
     /// The number of runs with the bug that failed the expected check.
     pub(crate) detections: u64,
-    /// The seeds that failed the check without reaching the bug's injection point.
+    /// The seeds that failed the check without reaching the bug's injection point (the code that
+    /// the bug changes).
     pub(crate) unreached: Vec<u64>,
     /// A description of each run with the bug that did not fail the check.
     pub(crate) undetected: Vec<String>,
@@ -162,7 +163,7 @@ impl fmt::Display for Verification {
 /// The maximum number of runs that search for a bug's injection point.
 const REACH_RUNS_MAX: u64 = 2_000;
 
-/// Whether any run of the bug's home scenario reaches its injection point.
+/// Whether any run of the scenario in which the bug is hunted reaches the bug's injection point.
 pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
     let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
     let home = with_bugs(&home, InjectedBugs::of(&[bug]));

@@ -1,4 +1,5 @@
-//! Renders the bug catalog as plain text, or as the Markdown table in `docs/reference/bugs.md`.
+//! Renders the catalog of injectable bugs as plain text, or as the Markdown table in
+//! `docs/reference/bugs.md`.
 
 use super::home_scenarios;
 use super::results::{Measurement, Results};
@@ -64,7 +65,8 @@ impl Group {
     }
 }
 
-/// Returns the bug's component, or its home scenario if that is not `swarm`.
+/// Returns the bug's component or, if the bug is hunted in a scenario other than `swarm`, that
+/// scenario's name.
 fn component(bug: Bug) -> &'static str {
     match home_scenarios::name(bug) {
         GENERATOR => bug.entry().room.name(),
@@ -106,7 +108,7 @@ fn summary_line(kind: &str, bugs: &[(Bug, Measurement)]) -> String {
     )
 }
 
-/// Formats the median, or the number of seeds tried without detection.
+/// Formats the median number of seeds to detection, or the number of seeds tried without detection.
 fn format_seeds(measurement: &Measurement) -> String {
     match (measurement.seeds_median, measurement.seeds) {
         (Some(median), _) => median.to_string(),
@@ -202,7 +204,8 @@ fn push_line(out: &mut String, line: &str) {
     writeln!(out, "{line}").expect("writing to a String cannot fail");
 }
 
-/// Returns `page` with the table between its markers. `home` is as for [`markdown`].
+/// Returns `page` with the text between its markers replaced by the table. `home` is as for
+/// [`markdown`].
 pub(crate) fn put_into(page: &str, results: &Results, home: &str) -> Result<String, String> {
     let missing = |mark: &str| {
         format!(

@@ -1,5 +1,5 @@
-//! `zabsim adopt`: saves a shrunk failure as a regression scenario, which must pass once the bug is
-//! fixed.
+//! `zabsim adopt`: saves a failure that has been shrunk to a minimal scenario as a regression
+//! scenario, which must pass once the bug is fixed.
 
 use super::saved_run::reject_campaign;
 use super::{MEMORY_MIB, Output, require_directory};
@@ -171,7 +171,8 @@ fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
     }
 }
 
-/// Returns the file for the regression `name` in the directory `into`, after validating both.
+/// Returns the file for the regression `name` in the directory `into`. Fails if the directory is
+/// missing or the name is invalid.
 fn regression_path(into: &Path, name: &str) -> Result<PathBuf, String> {
     require_directory(into, "a directory with --into")?;
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';

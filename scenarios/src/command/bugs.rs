@@ -1,5 +1,5 @@
-//! `zabsim bugs`: prints the catalog of injectable bugs, and dispatches to the subcommands that
-//! measure detection and maintain each bug's script.
+//! `zabsim bugs`: prints the catalog of injectable bugs. Its subcommands measure how quickly each
+//! bug is detected, and maintain each bug's script (a small scenario that exposes it).
 
 mod adopt;
 mod check;

@@ -149,9 +149,11 @@ fn print_summary(
     Ok(())
 }
 
-/// Returns 0 if no run failed, and otherwise the exit code of the most severe failure: a violated
-/// check, then a crash, a divergence and a stuck run. With `allow_known`, only the failures that
-/// the summary marks as new count.
+/// Returns 0 if no run failed, and otherwise the exit code of the most severe failure. From most to
+/// least severe, the failures are a violated check, a crash, a divergence and a stuck run. Any
+/// other failure gives 6 (undecided).
+///
+/// With `allow_known`, only the failures that the summary marks as new count.
 pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
     let new = summary.new_failures.as_ref().filter(|_| allow_known);
     let counts = |failure: &&Failure| new.is_none_or(|new| new.contains(&failure.fingerprint));
@@ -226,8 +228,8 @@ fn parse_options(arguments: &Arguments, output: &mut Output<'_>) -> Result<Wante
 /// Upper limit for `--jobs`. A larger value is probably a typo.
 const JOBS_MAX: usize = 1_024;
 
-/// Loads the scenarios named on the command line. `None` means that the resumed campaign's
-/// scenarios apply.
+/// Loads the scenarios named on the command line. Returns `None` if the campaign is resumed and
+/// should use the scenarios in its journal.
 fn load_scenarios(
     arguments: &Arguments,
     output: &mut Output<'_>,

@@ -1,7 +1,8 @@
 //! `zabsim check`: checks recorded histories for consistency.
 //!
 //! The first line of a file selects the checker: `znodes` for ZooKeeper histories, and `objects`
-//! for all others. Both print a summary before the search, which may be slow, and then the verdict.
+//! for all others. Both checkers print a summary of the input, then search for an order of
+//! operations that explains it, and then print the verdict. The search may be slow.
 
 mod hints;
 mod html;

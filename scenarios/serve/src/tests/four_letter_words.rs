@@ -1,4 +1,5 @@
-//! The responses to four-letter words have the fields of ZooKeeper 3.9.5, in the same order.
+//! Tests that the responses to four-letter words have the fields of ZooKeeper 3.9.5, in the same
+//! order.
 
 use super::*;
 
@@ -13,7 +14,7 @@ fn response(served: &Served, server: usize, word: &str) -> String {
     response
 }
 
-/// The text before `separator` in each item.
+/// Returns the text before `separator` in each item, joined by commas.
 fn keys<'a>(items: impl Iterator<Item = &'a str>, separator: char) -> String {
     let keys = items.filter_map(|item| Some(item.split_once(separator)?.0));
     keys.collect::<Vec<_>>().join(",")

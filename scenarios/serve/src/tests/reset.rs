@@ -1,5 +1,5 @@
-//! `--tree` creates the initial nodes, and `reset` restores them. The test fixtures rely on `reset`
-//! to isolate tests.
+//! Tests that `--tree` creates the initial nodes, and that the command `reset` restores them.
+//! Users' test fixtures rely on `reset` to isolate their tests.
 
 use super::*;
 use crate::served::serve_tree_in_steps;
@@ -51,7 +51,8 @@ fn describe(client: &mut TestClient<'_>, path: &str) -> Vec<String> {
     lines
 }
 
-/// Changes every property of the tree. Returns the names of two sequential nodes.
+/// Changes every property of the tree. Returns the replies to two sequential creates, whose paths
+/// reveal the sequence counters.
 fn change_everything(client: &mut TestClient<'_>) -> [Reply; 2] {
     let mut call = |op: Op| {
         client

@@ -1,4 +1,5 @@
-//! `zabsim bugs adopt`: turns runs that detected a bug into scripts.
+//! `zabsim bugs adopt`: shrinks runs that detected an injected bug into scripts, which are small
+//! scenarios that expose the bug with most seeds.
 
 use super::super::{MEMORY_MIB, Output, cores, require_directory};
 use super::resolve_names;
@@ -119,8 +120,9 @@ fn adopt_one(
     Ok(None)
 }
 
-/// Returns runs that expose the bug, each with the check that it fails. The hunt's runs come first,
-/// smallest first, followed by library scenarios.
+/// Returns runs that expose the bug, each with the check that it fails. The runs that
+/// `zabsim bugs hunt` recorded come first, in ascending order of size, followed by runs of library
+/// scenarios.
 fn exposing_runs(
     arguments: &Arguments,
     bug: Bug,
@@ -134,8 +136,8 @@ fn exposing_runs(
             .collect());
     }
     let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
-    // Keep the runs that fail the check that the bug catalog lists for this bug. Fewer events mean
-    // a smaller run.
+    // Keep only the runs that fail the check listed in the bug catalog, and sort them by their
+    // number of events.
     let mut catches = measurement.catches.clone();
     let detected_by = measurement.detected_by();
     catches.retain(|catch| Some(&catch.check) == detected_by.as_ref());

@@ -1,4 +1,5 @@
-//! `zabsim bugs check`: verifies that each script fails with its bug and passes without it.
+//! `zabsim bugs check`: verifies that each bug's script (the scenario that exposes it) fails with
+//! the bug injected and passes without it.
 
 use super::super::{Output, cores};
 use super::{read_results, resolve_names};
@@ -74,8 +75,8 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     Ok(u8::from(failed > 0))
 }
 
-/// Verifies that some run reaches the injection point of a bug without a script. Returns the
-/// problems, and increments `unscripted_count` if there are none.
+/// For a bug without a script, verifies that some run reaches the code that the bug changes.
+/// Returns the problems, and increments `unscripted_count` if there are none.
 fn check_unscripted(bug: Bug, unscripted_count: &mut u64) -> Result<Vec<String>, String> {
     if is_reached(bug)? {
         *unscripted_count += 1;
@@ -86,8 +87,9 @@ fn check_unscripted(bug: Bug, unscripted_count: &mut u64) -> Result<Vec<String>,
     ])
 }
 
-/// Returns how many of `count` seeds must fail with the bug. A script that meets the threshold for
-/// the first twenty seeds also meets it for any subset of them.
+/// Returns how many of `count` seeds must fail with the bug. At least five seeds may always pass,
+/// so a script that meets the threshold for seeds 1 to 20 also meets it for any subset of more than
+/// five of them.
 fn must_fail(count: u64) -> u64 {
     let spare = SEEDS.count() as u64 - MUST_FAIL;
     count.saturating_sub(spare.max(count / 4)).max(1)

@@ -1,4 +1,5 @@
-//! `zabsim bugs hunt`: measures how many seeds it takes to detect each injected bug.
+//! `zabsim bugs hunt`: measures how many seeds it takes to detect each injected bug. The seeds are
+//! split into nine ranges, and the result is the median over the ranges.
 
 use super::super::{MEMORY_MIB, Output, cores, require_directory};
 use super::resolve_names;
@@ -167,7 +168,8 @@ fn report_undetected(undetected: &[&str], output: &mut Output<'_>) -> u8 {
     1
 }
 
-/// Returns the runs that detect `bug`, or `None` if the hunt was interrupted.
+/// Hunts `bug` with at most `seeds` seeds per range. Returns the runs that detect it, or `None` if
+/// the hunt was interrupted.
 fn hunt_one(
     arguments: &Arguments,
     bug: Bug,

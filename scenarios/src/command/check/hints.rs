@@ -1,5 +1,5 @@
-//! Remarks that accompany a verdict: other models that would accept the history, assumptions that
-//! the check made, and warnings that it verified little.
+//! Remarks that accompany the verdict of `zabsim check`: other models that would accept the
+//! history, assumptions that the check made, and warnings that it verified little.
 
 use super::model::Model;
 use serde_json::Value;
@@ -10,13 +10,15 @@ use zabsim_model::intake::verdict::Counterexample;
 use zabsim_model::intake::{CallInput, brief, by_key, inferred_initial_values};
 use zabsim_model::linear::Effort;
 
+/// The warning for a history without a successful operation.
 pub(super) const NO_SUCCESS: &str = "no operation succeeded, so nothing was checked";
 
-/// The largest semaphore that a hint suggests.
+/// The maximum number of permits of a semaphore that a hint suggests.
 const PERMITS_MAX: u32 = 64;
 
-/// An option with which a rejected history would be linearizable. `None` if none was found.
-/// `is_inferred` says whether the model was inferred from the operations.
+/// Returns a hint that names a command-line option with which the rejected history would be
+/// linearizable, or `None` if none was found. `is_inferred` is true if the model was inferred from
+/// the operations.
 pub(super) fn alternative(
     calls: &Calls,
     (model, is_inferred): (Model, bool),
@@ -40,8 +42,8 @@ pub(super) fn alternative(
         Model::Object(Object::Queue) if is_inferred => {
             suggest(Model::Object(Object::UnorderedQueue), effort)
         }
-        // Suggest alternatives even if the user passed `--model mutex`, because Knossos uses that
-        // name for a mutex without an owner.
+        // Suggest alternatives even if the user passed `--model mutex`, because the Knossos checker
+        // uses that name for a mutex without an owner.
         Model::Object(Object::Mutex) => suggest(Model::Object(Object::OwnerlessMutex), effort)
             .or_else(|| suggest(Model::Lock(CountingLock::Reentrant), effort))
             .or_else(|| suggest(smallest_semaphore(calls, effort)?, effort)),
@@ -69,8 +71,9 @@ pub(super) fn alternative(
     }
 }
 
-/// The semaphore with the fewest permits that accepts the history. `None` if there is none, or if
-/// the history has fencing tokens, which a semaphore would ignore or mistake for permits.
+/// The semaphore with the fewest permits that accepts the history. `None` if there is none with at
+/// least two permits. Also `None` if the history has fencing tokens, which a semaphore would ignore
+/// or mistake for permits.
 fn smallest_semaphore(calls: &Calls, effort: Effort) -> Option<Model> {
     let groups = by_key(calls, Object::Mutex).ok()?;
     let has_token =
@@ -90,10 +93,10 @@ fn smallest_semaphore(calls: &Calls, effort: Effort) -> Option<Model> {
     (lock.permits() > Some(1)).then_some(Model::Lock(lock))
 }
 
-/// Returns a warning if the history has no observations, because a linearizable verdict then proves
-/// little. Otherwise returns `None`.
+/// Returns a warning if no operation in the history observed any state, because a linearizable
+/// verdict then proves little. Otherwise returns `None`.
 pub(super) fn warning(calls: &Calls, object: Object) -> Option<&'static str> {
-    // A long history almost always has a successful read, and then needs no second pass.
+    // Fast path: a long history almost always has a successful read.
     let is_read = |f: &str| matches!(f, "read" | "get" | "contains");
     if (calls.calls.iter()).any(|call| call.fate == Fate::Ok && is_read(&call.f)) {
         return None;

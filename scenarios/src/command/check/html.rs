@@ -1,5 +1,5 @@
-//! Builds the HTML report of a checked history: selects the operations for the diagram and the
-//! text.
+//! Builds the HTML report of `zabsim check`: selects the operations for the diagram, and writes the
+//! verdict and explanation.
 
 use std::collections::BTreeSet;
 use zabsim_model::intake::calls::{Calls, Fate, RawCall};
@@ -13,8 +13,8 @@ const CONTEXT_OPERATIONS: usize = 5;
 /// The number of operations to show if there is no counterexample.
 const PREVIEW_OPERATIONS: usize = 60;
 
-/// Renders the report for a history of objects. `understood` is the summary of the input.
-/// `part_label` names the key or element with the violation.
+/// Renders the report for a history of objects other than znodes. `understood` is the summary of
+/// the input. `part_label` names the key or element with the violation.
 pub(super) fn render_object_report(
     name: &str,
     understood: &str,
