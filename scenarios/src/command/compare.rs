@@ -99,7 +99,8 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     Ok(1)
 }
 
-/// Returns the history before the final reads, which only runs on real servers perform.
+/// Returns the history up to the final reads. Only runs on real servers end by reading each
+/// server's state, so those reads must not be compared.
 fn before_last_reads(run: &Finished) -> &[HistoryEvent] {
     let mut lines = run.report.timeline.iter();
     let begin = lines.find(|line| matches!(line.event(), TimelineEvent::FinalReads { .. }));
@@ -107,6 +108,8 @@ fn before_last_reads(run: &Finished) -> &[HistoryEvent] {
     &run.history[..run.history.partition_point(is_before)]
 }
 
+/// Whether two runs have the same verdict, the same violated check and the same number of unmet
+/// expectations.
 fn same_outcome(one: &RunReport, other: &RunReport) -> bool {
     let violated = |report: &RunReport| report.violation.as_ref().map(|one| one.check.clone());
     let end = |report: &RunReport| (report.verdict, violated(report), report.unmet.len());
@@ -177,7 +180,8 @@ fn describe_reply(reply: &Reply) -> String {
     cause.map_or("failed", |error| error.name()).to_string()
 }
 
-/// Returns `None` for watch registrations, which are not compared.
+/// Names a session event for the comparison. Returns `None` for watch registrations, which are not
+/// compared.
 fn describe_session_change(change: &SessionChange) -> Option<&'static str> {
     Some(match change {
         SessionChange::Connected {
@@ -212,7 +216,8 @@ impl Sides {
         only.map(|(_, seen)| seen.first.0)
     }
 
-    /// Renders the kinds of events that only one side showed with the shared seeds.
+    /// Renders the kinds of events that occurred on only one side, in the seeds that both sides
+    /// ran.
     fn table(&self) -> String {
         let kinds: BTreeSet<&String> = self.simulated.0.keys().chain(self.real.0.keys()).collect();
         let mut rows = String::new();

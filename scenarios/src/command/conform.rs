@@ -1,5 +1,6 @@
-//! `zabsim conform`: replays cases recorded from a real ZooKeeper server against the reference
-//! model, a simulated ensemble or external servers, and prints the differences.
+//! `zabsim conform`: replays cases (requests and responses recorded from a real ZooKeeper server)
+//! against the reference model, a simulated ensemble or external servers, and prints the
+//! differences.
 
 use super::input::Input;
 use super::{Output, USAGE};

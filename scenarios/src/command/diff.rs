@@ -35,7 +35,8 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         SavedRun::read(&arguments.other)?,
     ];
     // The traces of long runs do not fit in memory. The first pass keeps the start of each trace
-    // and periodic checkpoints. If the traces diverge later, a second pass captures that window.
+    // and periodic checkpoints. If the traces diverge later, a second pass captures the events
+    // around the first checkpoint that differs.
     let mut pass = rerun(&runs, TRACE_WINDOW_EVENTS);
     if let Some(end) = second_pass_end(&pass) {
         drop(pass);

@@ -57,6 +57,7 @@ pub(super) fn reject_server_data(path: &Path) -> Result<(), String> {
     ))
 }
 
+/// Returns the znode or session whose transactions to list, or `None` if neither was requested.
 fn subject(arguments: &Arguments) -> Result<Option<Subject>, String> {
     if let Some(path) = &arguments.znode {
         validate(path).map_err(|reason| format!("invalid path {path:?} for --znode: {reason}"))?;

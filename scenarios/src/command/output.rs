@@ -11,7 +11,7 @@ pub struct Output<'a> {
     pub out: &'a mut dyn Write,
     /// Receives errors, progress and remarks (stderr).
     pub err: &'a mut dyn Write,
-    /// The first error in writing to `out` other than a broken pipe, such as a full disk.
+    /// The first error from writing to `out`, such as a full disk. A broken pipe does not count.
     pub(super) failed: Option<std::io::Error>,
     /// Whether this process is the `zabsim` binary, which may spawn itself as a worker and install
     /// signal handlers. False if a library user or a test calls the command.

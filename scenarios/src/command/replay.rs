@@ -69,6 +69,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     Ok(Verdict::Diverged.exit_code())
 }
 
+/// Describes the first line in which the saved trace `old` and the replay's trace `new` differ.
 fn difference(old: &str, new: &str) -> String {
     let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
     let Some(at) = first_difference(&old, &new) else {

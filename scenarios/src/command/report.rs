@@ -162,8 +162,9 @@ pub(super) fn may_replace(out: &Path, format: Format) -> Result<(), String> {
     }
 }
 
-/// Resolves a path from a summary relative to `campaign_dir`. Returns `None` if it could leave
-/// `campaign_dir`, because a summary from an untrusted source may name any file.
+/// Resolves `named`, a path from a campaign's summary, relative to `campaign_dir`. Returns `None`
+/// if the path could lead outside `campaign_dir`, because a summary from an untrusted source may
+/// name any file.
 fn resolve_within(campaign_dir: &Path, named: &str) -> Option<PathBuf> {
     let mut parts = Path::new(named).components();
     let is_below = parts.all(|part| matches!(part, Component::Normal(_)));
@@ -190,7 +191,8 @@ fn identify_source(path: &Path) -> Result<Source, String> {
             "{0} contains both a run and a campaign\nhint: pass {0}/run.json or {0}/{SUMMARY}",
             path.display()
         )),
-        // `SavedRun::read` fails with a message that explains what to do with such a run.
+        // The run hung or aborted, so it has no report. `SavedRun::read` fails with a message that
+        // explains what to do.
         (false, false) if lacks_report(path) => saved(),
         (false, false) => Err(format!(
             "{} contains neither a saved run (run.json) nor a campaign ({SUMMARY})\n\

@@ -129,7 +129,8 @@ fn run_one(
             .as_ref()
             .map_or(Detail::Short, Detail::Full);
         output.print(&render(&finished.report, detail));
-        // Workloads report their own claims, so they need no hint.
+        // Suggest `claims` if clients compete for a node without any check of mutual exclusion.
+        // Workloads report their own claims, so they need no such hint.
         if let Some(node) = unjudged_lock(&finished.report, &finished.history)
             && scenario.workloads.is_empty()
             && finished.report.verdict == Verdict::Pass
@@ -176,9 +177,9 @@ pub(super) fn json(finished: &Finished) -> Result<String, String> {
         .map_err(|error| format!("cannot serialize the report: {error}"))
 }
 
-/// Runs a range of seeds and prints the unexpected results and a summary. Returns the exit code of
-/// the first unexpected result. Otherwise returns 1 if several runs all missed the same part of the
-/// scenario.
+/// Runs a range of seeds, and prints the unexpected results and a summary. Returns the exit code of
+/// the first unexpected result. If there is none, returns 1 if there were several runs and some
+/// part of the scenario was exercised by none of them, and otherwise 0.
 fn run_several(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -235,7 +236,7 @@ fn run_several(
     }
     let missed = missed.iter().map(|index| &subjects[*index]);
     let never_fired: Vec<&str> = missed.clone().filter_map(Subject::fault).collect();
-    // A single run can miss a trigger by chance, so that is only a note, as with `--seed`.
+    // A single run can miss a trigger by chance, so that gets only a note, as with `--seed`.
     let is_unreached = runs > 1 && !never_fired.is_empty();
     if !arguments.json {
         let counts: Vec<_> = verdicts

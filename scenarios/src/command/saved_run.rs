@@ -1,8 +1,8 @@
 //! Loads a saved run from `run.json` or its directory.
 //!
 //! Details that the files do not store are recovered by executing the run again. Another build may
-//! produce a different run from the same scenario and seed. It may also produce the same run but
-//! hash it differently. [`SavedRun::rerun`] distinguishes these cases by comparing the client
+//! produce a different run from the same scenario and seed, or may produce the same run with a
+//! different trace hash. [`SavedRun::rerun`] distinguishes these cases by comparing the client
 //! histories. If the run differs, commands show the stored data and print a remark.
 
 pub(super) mod excerpt;
@@ -152,7 +152,8 @@ impl SavedRun {
             options,
         );
         let mut finished = Box::new(finished);
-        // The pinned environment belongs to this machine, not to the scenario.
+        // Restore the saved scenario text, because the pinned environment variables belong to this
+        // machine and not to the scenario.
         if !self.scenario.programs.is_empty() || self.scenario.plan.ensemble.foreign.is_some() {
             finished
                 .report
@@ -460,8 +461,9 @@ pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
 /// The maximum number of transactions described for a violation.
 const WRITES_MAX: usize = 3;
 
-/// Describes the transactions in the violation's message, except for known client writes. That
-/// leaves session transactions, writes without a response, and uncommitted proposals.
+/// Describes the transactions whose zxids appear in the violation's message. Client writes that got
+/// a response are skipped, which leaves session transactions, writes without a response, and
+/// uncommitted proposals.
 pub(super) fn describe_writes(finished: &Finished) -> Vec<String> {
     let (Some(violation), Some(recording)) = (&finished.report.violation, &finished.picture) else {
         return Vec::new();

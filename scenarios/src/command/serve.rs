@@ -1,8 +1,8 @@
 //! `zabsim serve`: serves a simulated ensemble to external ZooKeeper clients, with virtual time
 //! paced by the wall clock.
 //!
-//! Client input is recorded, so the session ends like any other run: with a verdict, an exit code
-//! and a saved run.
+//! Client input is recorded, so serving ends like any other run: with a verdict, an exit code and a
+//! saved run.
 
 #[cfg(test)]
 mod tests;
@@ -305,8 +305,8 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     Ok(exit_code(&finished))
 }
 
-/// Applies `--tree`, which replaces the scenario's `tree`. Returns the nodes of a TOML file, which
-/// the caller must create.
+/// Applies `--tree`, which replaces the scenario's `tree`. If the option names a TOML file, returns
+/// that file's nodes, which the caller must create. Otherwise returns no nodes.
 fn read_tree(
     arguments: &Arguments,
     scenario: &mut Scenario,
@@ -395,8 +395,8 @@ fn print_report(
     Ok(())
 }
 
-/// Returns the output directory. Called at startup, so that an unusable directory does not lose a
-/// finished session.
+/// Returns the output directory. This is called at startup, so that an unusable directory is
+/// reported before anything is recorded.
 fn out_dir(arguments: &Arguments, scenario: &str, seed: u64) -> Result<PathBuf, String> {
     let Some(dir) = &arguments.out else {
         return Ok(PathBuf::from(DEFAULT_OUT_DIR));

@@ -198,7 +198,8 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
             shell_word(path)
         ));
     }
-    // A run saved by another build may diverge, provided that it still fails in the same way.
+    // A run that another build saved may diverge on this build. That is acceptable if the run still
+    // fails in the same way.
     if let Rerun::Other {
         finished,
         why: reason,
@@ -222,7 +223,7 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
 /// Rate-limits progress messages.
 #[derive(Default)]
 struct ProgressLog {
-    /// The run count from which the next message may be printed.
+    /// The next message is printed only once this number of runs has been reached.
     next_report_run: u64,
     /// The scenario size in the last message.
     last_sizes: String,

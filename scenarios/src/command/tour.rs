@@ -37,7 +37,8 @@ pub(super) fn tour(output: &mut Output<'_>) -> Result<u8, String> {
     let scenario = library::find(SCENARIO).map_err(|error| error.to_string())?;
     output.print(INTRODUCTION);
     let finished = run_scenario(&scenario, SCENARIO, SEED, false);
-    // Only `run` accepts `-v`. The full command is printed below.
+    // Omit the hint to add `-v`, which only `zabsim run` accepts. The full command is printed
+    // below.
     output.print(&render_without_hints(&finished.report));
     output.print(EXPLANATION);
     output.print(NEXT_STEPS);

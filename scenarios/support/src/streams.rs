@@ -1,5 +1,8 @@
-//! Names of the random streams that scenario generation and the example applications use.
-//! **Changing a name changes every run that uses the stream.**
+//! Names of the random streams that scenario generation and the example applications use. Each
+//! stream is derived from the run's seed and its name, so **changing a name changes every run that
+//! uses the stream.**
+//!
+//! `swarm` is the scenario in which the seed determines everything.
 //!
 //! See `sim/simulator/src/plan/streams.rs` for the simulator's streams.
 
@@ -11,7 +14,8 @@ pub const SWARM_CLIMATE: &str = "swarm climate";
 pub const SWARM_RUN: &str = "swarm run";
 /// Workloads of a `swarm` scenario.
 pub const SWARM_WORKLOADS: &str = "swarm workloads";
-/// Whether a `swarm` scenario starts from a situation, and from which.
+/// Whether a `swarm` scenario starts from a situation (a hand-written starting point), and from
+/// which.
 pub const SWARM_SITUATION: &str = "swarm situation";
 /// Which clients of a `swarm` scenario are read-only.
 pub const SWARM_READERS: &str = "swarm readers";

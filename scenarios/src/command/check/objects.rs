@@ -1,4 +1,5 @@
-//! Reads and checks histories of objects other than znodes.
+//! Reads and checks histories of objects other than znodes, such as registers, queues and locks,
+//! for `zabsim check`.
 
 mod render;
 
@@ -117,7 +118,7 @@ pub(super) fn check(
     }
     let page = arguments.html.as_ref().map(|_| {
         let part = match &found {
-            // The diagram already shows which registers are involved.
+            // Omit the label, because the diagram already shows which registers are involved.
             _ if history.object == Object::MultiRegister => "",
             Verdict::Legal { .. } => "",
             Verdict::Illegal(reason) => &reason.part,
@@ -160,7 +161,8 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
     let name = files.join(", ");
     let (mut calls, mut pairs) = (Calls::default(), Pairs::new(model.map(Model::object)));
     let (mut format, mut marks_end) = (Format::Edn, true);
-    // The entries of all files with their times, for a merge that preserves each file's order.
+    // The entries of all files, each with its time and its file's index. The times never decrease
+    // within a file, so sorting by time preserves each file's order.
     let mut timed: Vec<(i64, usize, Entry)> = Vec::new();
     let is_single_file = inputs.len() == 1;
     for (file_index, input) in inputs.into_iter().enumerate() {
@@ -238,7 +240,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         ));
     }
     let (object, reason) = match model {
-        // The history has only nemesis entries.
+        // The history has only non-client entries, such as those of Jepsen's fault injector.
         None if calls.calls.is_empty() => (
             Object::Register,
             "the default, because there are no client operations",

@@ -1,4 +1,5 @@
-//! Adapts a command that works in the user's shell to a simulated host.
+//! Adapts a command that works in the user's shell to a simulated host, for `zabsim init`. Local
+//! paths get the placeholder `{here}`, and local ZooKeeper addresses become `{servers}`.
 
 use regex::Regex;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! What a program did in its trial run.
+//! What a program did in the trial run of `zabsim init`, which has no faults.
 
 use std::collections::BTreeSet;
 use zabsim_model::TxnKind;
@@ -72,6 +72,7 @@ impl<'a> Observations<'a> {
         }
     }
 
+    /// Records the ephemeral nodes that a committed transaction created or deleted.
     fn add_effect(&mut self, effect: &'a TxnKind) {
         match effect {
             TxnKind::Create {

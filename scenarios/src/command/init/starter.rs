@@ -1,4 +1,5 @@
-//! Writes the starter scenario. Observations become settings, and guesses become comments.
+//! Writes the starter scenario of `zabsim init`. Facts observed in the trial run become settings,
+//! and guesses become commented-out settings.
 
 use super::observations::Observations;
 use zabsim_types::parent_of;
@@ -7,7 +8,8 @@ use zabsim_types::text::quoted;
 /// The `duration` of the starter scenario and of the trial run.
 pub(super) const DURATION: &str = "60s";
 
-/// The longest job that can restart and still finish in the 30 s after the faults end.
+/// The maximum duration of a job that can restart and still finish in the 30 s after the faults
+/// end, in milliseconds.
 const JOB_MAX_MS: u64 = 25_000;
 
 /// Word prefixes in a line that announces a lock or leadership.
@@ -68,7 +70,8 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
         + "\n# Next, state what the program promises: see docs/guides/properties.md.\n"
 }
 
-/// Suggests a claim if the output mentions a lock or leadership.
+/// Suggests a `claims` key, which checks mutual exclusion, if the output mentions a lock or
+/// leadership.
 fn suggest_claim(name: &str, lines: &[&str]) -> String {
     let release = |line: &&str| phrase_around_keyword(name, line, &RELEASE_WORDS);
     let mut rest = lines.iter();

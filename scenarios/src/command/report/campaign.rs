@@ -18,7 +18,7 @@ use zabsim_types::campaign::Summary;
 /// The maximum number of earlier campaigns in the trend.
 const EARLIER_MAX: usize = 30;
 
-/// The maximum size of a minimal scenario.
+/// The maximum size of a minimal (shrunk) scenario file, in bytes.
 const MINIMAL_BYTES_MAX: u64 = 64 << 20;
 
 /// Writes the report to `file` and returns a remark for everything that was omitted.
@@ -83,8 +83,8 @@ fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result
     }))
 }
 
-/// Writes an HTML report into the directory of each saved run and returns their fingerprints. Adds
-/// a remark for each report that fails.
+/// Writes an HTML report into the directory of each saved run. Returns the fingerprints of the
+/// failures that got a report, and adds a remark for each report that could not be written.
 fn write_run_reports(
     campaign_dir: &Path,
     summary: &Summary,

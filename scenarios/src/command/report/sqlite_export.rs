@@ -148,6 +148,7 @@ fn source_of(version: &str) -> String {
     }
 }
 
+/// Converts a run's line in a campaign journal to a row.
 fn row_of_line(
     line: &RunLine,
     header_index: &HeaderIndex,

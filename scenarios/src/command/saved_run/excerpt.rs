@@ -1,4 +1,5 @@
-//! Chooses which part of a long run a command records, and tells the user about it.
+//! Chooses which part of a long run to record in detail, because all of its events may not fit in
+//! memory. Also formats the notes that tell the user what was omitted.
 
 use zabsim_simulator::plan::limits::{Capture, Captured, StepWindow};
 use zabsim_types::Time;
@@ -33,14 +34,14 @@ pub(crate) fn trace_note(captured: &Captured) -> Option<String> {
 /// Returns the time that an excerpt should include. In order of preference: the violation, the
 /// first failover, the first fault.
 pub(crate) fn focus(report: &RunReport) -> Time {
-    // A violation records only its millisecond, so include all of it.
+    // A violation's time is rounded down to a millisecond, so use the end of that millisecond.
     let violation = report.violation.as_ref();
     let violation = violation.map(|violation| Time::from_ms(violation.at_ms + 1));
     let fault = || Some(Time::from_ms(report.faults.first()?.at_ms));
     (violation.or_else(|| first_failover(report)).or_else(fault)).unwrap_or(Time::ZERO)
 }
 
-/// When the second leader was established.
+/// The time at which the second leader was established, or `None` if there was no failover.
 pub(crate) fn first_failover(report: &RunReport) -> Option<Time> {
     let entries = report.timeline.iter();
     let mut leaders = entries.filter(|entry| entry.topic == Topic::Leader);

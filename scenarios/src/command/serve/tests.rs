@@ -497,7 +497,7 @@ fn clients_are_served_after_the_recording_is_full() {
     assert_eq!(report["clients"], 1);
     assert!(out.join("inputs.jsonl").exists() && out.join("history.jsonl").exists());
 
-    // The session cannot be regenerated from its seed, so overwriting it requires `--force`.
+    // A served run cannot be regenerated from its seed, so overwriting it requires `--force`.
     let out_dir = out.to_str().expect("a UTF-8 path");
     let again = ["serve", "--port", "0", "--for", "1ms", "--out", out_dir];
     let mut stderr = Vec::new();

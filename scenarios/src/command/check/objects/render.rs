@@ -150,7 +150,8 @@ impl History {
             ),
         };
         let _ = write!(text, "  {core}");
-        // Omit the prefix if the explanation is about a different violation than the earliest.
+        // Omit the longest linearizable prefix if the explanation concerns a different violation
+        // than the one that ends the prefix.
         let next = reason.prefix.next;
         if reason.is_plain && !reason.calls.contains(&next) && !reason.named.contains(&next) {
             return text;
