@@ -1,5 +1,6 @@
-//! Runs that are driven by an async test. The test connects clients and injects faults, and the
-//! safety phase ends when it returns.
+//! Directed tests: runs that an async test drives. The test connects clients and injects faults.
+//! The safety phase, the part of a run in which faults are injected, ends when the test returns.
+//! The run then finishes with the same checks as any other run.
 
 pub(crate) mod raw_connection;
 pub(crate) mod sim;
@@ -15,8 +16,9 @@ use std::future::Future;
 /// Limit on a test's virtual time, in microseconds. A test that exceeds it is assumed to be stuck.
 const TEST_US_MAX: u64 = 3_600_000_000;
 
-/// A test that has not started. It is `Send` even if the closure that created it is not.
+/// A directed test that has not started. It is `Send` even if the closure that created it is not.
 pub struct Directed {
+    /// Carries the test's requests to the simulator.
     channel: TestChannel,
     body: BoxFuture,
 }
@@ -45,7 +47,8 @@ impl Directed {
         plan
     }
 
-    /// Runs the test to its verdict. If `draw` is set, the outcome includes the run's diagram.
+    /// Runs the test to its verdict. If `draw` is set, the outcome includes the data for rendering
+    /// the run's diagram.
     ///
     /// # Panics
     /// Panics if [`validate`](crate::validate) rejects the plan.

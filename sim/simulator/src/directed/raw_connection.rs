@@ -1,8 +1,9 @@
 //! Raw client connections, on which a test sends and receives individual frames.
 //!
-//! They cover behavior that no client library has, such as resuming a session with a wrong
-//! password, setting arbitrary watches on reconnect, or staying silent. Their traffic is not in the
-//! history, so a run that uses one skips the history checks and checks only the server invariants.
+//! Raw connections let a test do what no client library does, such as resume a session with a wrong
+//! password, set arbitrary watches on reconnect, or stay silent. Their traffic is not in the
+//! history of client operations. A run that uses a raw connection therefore skips the history
+//! checks and checks only the server invariants.
 
 use crate::simulator::test_requests::{Mailbox, TestChannel, TestRequest, TestResponse};
 use std::task::Poll;
@@ -10,11 +11,14 @@ use zabsim_types::{ClientFrame, ServerFrame, ServerId};
 
 /// The test's end of a raw connection to a server. Dropping it closes the connection.
 pub struct RawConnection {
+    /// Carries the test's requests to the simulator.
     channel: TestChannel,
+    /// Receives the server's frames.
     mailbox: Mailbox,
 }
 
 impl RawConnection {
+    /// Connects to `server` and waits until the attempt has succeeded or failed.
     pub(crate) async fn open(channel: TestChannel, server: ServerId) -> RawConnection {
         match channel.request(TestRequest::Connect(server)).await {
             TestResponse::Connected(mailbox) => {

@@ -14,6 +14,7 @@ use zabsim_types::{ServerId, Time};
 /// A test's handle to the simulation. Clones refer to the same simulation.
 #[derive(Clone)]
 pub struct Sim {
+    /// Carries the test's requests to the simulator.
     pub(super) channel: TestChannel,
 }
 
@@ -52,7 +53,7 @@ impl Sim {
         }
     }
 
-    /// Waits for a leader, crashes it and returns its ID. It stays down until
+    /// Waits for a leader, crashes it and returns its ID. The server stays down until
     /// [`restart`](Self::restart) or [`heal`](Self::heal).
     pub async fn crash_leader(&self) -> ServerId {
         let leader = self.leader().await;
@@ -117,7 +118,7 @@ impl Sim {
     }
 
     /// Makes the leader expire a client's session immediately, as an administrator can. The client
-    /// finds out from the next server that it reaches.
+    /// learns of the expiry from the next server that it reaches.
     pub async fn expire_session(&self, client: &Client) {
         self.leader().await;
         self.request(TestRequest::Expire(client.clone())).await;
@@ -158,6 +159,7 @@ impl Sim {
         RawConnection::open(self.channel.clone(), ServerId(server)).await
     }
 
+    /// The former name of `raw_connection`.
     #[doc(hidden)]
     pub async fn wire(&self, server: u8) -> RawConnection {
         self.raw_connection(server).await

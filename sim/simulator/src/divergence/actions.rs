@@ -1,10 +1,11 @@
-//! Finds the first action in which two executions of a run differ.
+//! Finds the first action in which a replay differs from the saved run. An action is something that
+//! a host, the simulated machine of a program or real server, was recorded doing.
 
 use crate::plan::limits::HostAction;
 use std::collections::BTreeMap;
 
-/// Describes the earliest difference, or returns `None` if there is none. Hosts are compared
-/// separately, because each runs ahead of the others by a varying amount.
+/// Describes the earliest difference, or returns `None` if there is none. Each host's actions are
+/// compared separately, because hosts run ahead of each other by varying amounts.
 pub(super) fn first_difference(saved: &[HostAction], replay: &[HostAction]) -> Option<String> {
     let mut hosts: BTreeMap<&str, [Vec<&HostAction>; 2]> = BTreeMap::new();
     for (side, actions) in [saved, replay].into_iter().enumerate() {
@@ -29,6 +30,7 @@ pub(super) fn first_difference(saved: &[HostAction], replay: &[HostAction]) -> O
     ))
 }
 
+/// Formats an action with its time and system call. `None` means that the host has no more actions.
 fn describe(action: Option<&HostAction>) -> String {
     let Some(HostAction {
         at_us, call, what, ..

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use xxhash_rust::xxh3::Xxh3;
 
-/// A digest covers at most this prefix of a file.
+/// Maximum number of bytes of a file that are hashed. The rest of the file is ignored.
 const DIGEST_BYTES_MAX: u64 = 1 << 30;
 
 /// The maximum number of files listed for each kind of change.
@@ -17,19 +17,24 @@ const LISTED_MAX: usize = 10;
 /// File versions by path.
 pub(super) type Versions = BTreeMap<String, Version>;
 
-/// Digests of the names in directories, by path.
+/// For each directory that a run listed, a digest of the names in it.
 pub(super) type Listings = BTreeMap<String, u64>;
 
+/// The properties of a file that are compared between two runs.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Version {
+    /// The XXH3 digest of the contents, in hexadecimal.
     xxh3: String,
+    /// The size of the file.
     bytes: u64,
-    /// Programs can see the modification time, and Python validates its caches with it.
+    /// The modification time, in seconds since the Unix epoch. It can affect a run, because
+    /// programs can read it. For example, Python uses it to validate its caches.
     modified_s: u64,
 }
 
 impl Version {
-    /// Returns `None` unless `path` is a readable regular file.
+    /// Reads the current version of a file. Returns `None` unless `path` is a readable regular
+    /// file.
     fn of(path: &Path) -> Option<Version> {
         let metadata = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
         let mut contents = File::open(path)
@@ -53,7 +58,8 @@ impl Version {
     }
 }
 
-/// Returns the current versions of `paths`. A directory stands for the files below it.
+/// Returns the current versions of `paths`. For a directory, returns the versions of all files
+/// below it.
 pub(super) fn versions(paths: &BTreeSet<PathBuf>) -> Versions {
     let mut pending: Vec<PathBuf> = paths.iter().cloned().collect();
     let mut versions = Versions::new();
@@ -102,6 +108,7 @@ pub(super) fn changed_listings(saved: &Listings, replay: &Listings) -> String {
     list("changed directory", saved.keys().filter(differs).collect())
 }
 
+/// Formats one `kind: path` line for each of the first `LISTED_MAX` paths, and counts the rest.
 fn list(kind: &str, paths: Vec<&String>) -> String {
     let mut text = String::new();
     for path in paths.iter().take(LISTED_MAX) {

@@ -1,7 +1,8 @@
 //! Explains why a run with programs or real servers did not reproduce.
 //!
-//! A saved run has a `hosts.json` with digests of the files that its hosts read, and with their
-//! actions. A replay collects the same data and compares the two.
+//! Each program or real server runs on a simulated machine, its *host*. A saved run has a
+//! `hosts.json` file with the hosts' actions and with digests of the files that they read. A replay
+//! collects the same data, and this module compares it with the saved file.
 
 mod actions;
 mod files;
@@ -10,12 +11,13 @@ use crate::plan::limits::{HostAction, HostActivity};
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 
-/// The file's name in the directory of a run.
+/// The name of the file, in a saved run's directory, that records the hosts' activity.
 pub const FILE: &str = "hosts.json";
 
 /// The version of the file's format.
 const SCHEMA: u32 = 1;
 
+/// The contents of `hosts.json`.
 #[derive(Serialize, Deserialize)]
 struct Record {
     schema: u32,

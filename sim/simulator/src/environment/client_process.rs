@@ -1,5 +1,5 @@
-//! The state of a client process: its session state machine, the port to its program, and whether
-//! it is running, paused or crashed. `simulator/clients.rs` handles its events.
+//! The state of a client process: its session state machine, the channel to its program, and
+//! whether it is running, paused or crashed. `simulator/clients.rs` handles the process's events.
 
 use crate::environment::executor::Outcome;
 use crate::environment::external::ConnectionId;
@@ -14,15 +14,16 @@ use zabsim_types::{CallId, ProcessId, ProgramId, ServerId, SessionId};
 pub(crate) enum DeferredEvent {
     /// An input for the session, and the link on which it arrived, if any.
     Input { link: Option<u32>, input: Input },
-    /// A session timer expiry. It is ignored if the timer is reset first.
+    /// A session timer expiry. It is ignored if the timer is reset before the client resumes.
     Timer { generation: u32 },
-    /// The end of a program's sleep.
+    /// The end of a program's sleep. `sleeper` identifies the sleep.
     Wake { sleeper: u32 },
     /// A scripted operation, deferred because a paused client sends no requests.
     Op { op: usize },
 }
 
-/// A simulated or external client process.
+/// A client process. It is either simulated or *external*, which means that the client runs outside
+/// the simulator and only its frames pass through.
 pub(crate) struct ClientProcess {
     pub(crate) id: ProcessId,
     pub(crate) session: Session,
@@ -31,13 +32,14 @@ pub(crate) struct ClientProcess {
     pub(crate) session_before: SessionId,
     /// The channel between the client's program and its session.
     pub(crate) port: Port,
-    /// The outcome of the client's program, or `None` if the client has no program.
+    /// Records how the client's program ended, once it has. `None` if the client has no program.
     pub(crate) program: Option<Outcome>,
     /// The state of an external client, or `None` for a simulated one. An external client manages
     /// its own session, so `session` and `port` are unused.
     pub(crate) external: Option<Box<ExternalClient>>,
     /// Whether a test controls this client, in which case the simulator does nothing on its behalf.
     pub(crate) is_test_client: bool,
+    /// Whether the process is up, including while it is paused.
     pub(crate) alive: bool,
     /// Number of active faults that pause the client.
     pub(crate) paused: u16,
@@ -47,6 +49,7 @@ pub(crate) struct ClientProcess {
     pub(crate) link: Option<u32>,
     /// A second connection, on which the client probes another server.
     pub(crate) probe: Option<u32>,
+    /// The timer of the session state machine.
     pub(crate) timer: TimerSlot,
     /// History IDs of the in-flight requests, in order.
     pub(crate) open_calls: Vec<CallId>,
@@ -116,7 +119,8 @@ pub(crate) struct ExternalClient {
     pub(crate) requests: u32,
     /// Number of active faults that keep the client's frames from reaching servers.
     pub(crate) stalls: u16,
-    /// The unmodified program that owns this client, if any.
+    /// The unmodified program (a user's binary that runs under the simulator) that owns this
+    /// client, if any.
     pub(crate) program: Option<ProgramId>,
 }
 

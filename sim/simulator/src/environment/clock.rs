@@ -14,7 +14,7 @@ pub(crate) struct Clock {
     ppm: i32,
     /// The drift without faults, in parts per million.
     base_ppm: i32,
-    /// Drifts caused by faults, as (injection, ppm). The newest one applies.
+    /// Drifts caused by faults, as (ID of the fault injection, ppm). The newest drift applies.
     drifts: Vec<(u32, i32)>,
 }
 
@@ -30,8 +30,8 @@ impl Clock {
         }
     }
 
-    /// Moves the clock's origin from `old_start_us` to `start_us` and keeps its offset. Call it
-    /// only at the start of the run.
+    /// Shifts the clock so that the run starts at `start_us` instead of `old_start_us`. The clock
+    /// keeps its own offset from that start. Call this only at the start of the run.
     pub(crate) fn start_at(&mut self, start_us: u64, old_start_us: u64) {
         self.local = (self.local + start_us).saturating_sub(old_start_us);
     }
@@ -61,7 +61,8 @@ impl Clock {
         self.virtual_time = now.0;
     }
 
-    /// Sets the drift to `ppm` until `injection` ends or a newer one overrides it.
+    /// Sets the drift to `ppm` until the fault injection with the ID `injection` ends, or until a
+    /// newer drift overrides this one.
     pub(crate) fn drift(&mut self, now: Time, injection: u32, ppm: i32) {
         self.drifts.push((injection, clamp_drift(ppm)));
         self.change_rate(now);

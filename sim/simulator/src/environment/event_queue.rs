@@ -7,15 +7,16 @@ use zabsim_types::Time;
 
 /// A scheduled event. Events are small because payloads stay in their links, disks and ports.
 ///
-/// `server` and `client` are zero-based indexes. An event that could outlive a restart or a timer
-/// reset carries the incarnation or timer generation to which it applies.
+/// `server` and `client` are zero-based indexes. An event that could outlive a restart carries the
+/// process's `incarnation`, which each crash increments. Likewise, a timer event carries the
+/// timer's `generation`. An event with an outdated value is ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event {
     /// The first item in one direction of a link arrives.
     Link { link: u32, direction: u8 },
     /// A connection attempt times out, unless it has already succeeded.
     ConnectTimeout { link: u32 },
-    /// An election message arrives.
+    /// An election message arrives. `slot` is its index among the in-flight messages.
     Datagram { slot: u32 },
     /// A server's timer expires.
     Timer {
@@ -31,11 +32,12 @@ pub(crate) enum Event {
     },
     /// A disk's oldest queued operation completes.
     Disk { server: u8, incarnation: u32 },
-    /// A host has a packet, an effect, a timer or a step due.
+    /// A host (the machine of a program or real server) has a packet, an effect, a timer or a step
+    /// due.
     Host { host: u32 },
-    /// The simulator has frames or orders for the hosts of programs.
+    /// The simulator has frames or fault orders to pass to the hosts of programs.
     Exchange,
-    /// The supervisor starts a server.
+    /// The supervisor, which restarts stopped processes, starts a server.
     Start { server: u8, incarnation: u32 },
     /// A client's session timer expires.
     ClientTimer { client: u32, generation: u32 },
@@ -53,7 +55,7 @@ pub(crate) enum Event {
     Continue { injection: u32, step: u32 },
     /// A scripted operation is passed to its client.
     Op { op: u32 },
-    /// A client's duplicate connection closes.
+    /// A second connection that a fault opened for a client's session closes.
     CloseDuplicate { link: u32 },
 }
 
@@ -107,6 +109,7 @@ impl Eq for Entry {}
 pub(crate) struct Queue {
     /// Imminent events, sorted so that the last is due first.
     soon: Vec<Entry>,
+    /// All other events.
     later: BinaryHeap<Entry>,
     /// The time of the most recently popped event.
     now: Time,
@@ -114,16 +117,18 @@ pub(crate) struct Queue {
     scheduled: u64,
 }
 
-/// The short list holds up to `SOON_MAX` events that are due within this many microseconds. Both
-/// limits affect only speed, never the order.
+/// An event enters the short list, `Queue::soon`, only if it is due within this many microseconds.
+/// This limit affects only speed, never the order.
 const SOON_US: u64 = 10_000;
+/// Maximum length of the short list. This limit affects only speed, never the order.
 const SOON_MAX: usize = 64;
 
-/// The bit in a sequence number that puts an event after the ordinary ones of its instant.
+/// A flag in a sequence number that orders an event after the ordinary events with the same time.
 const LAST: u64 = 1 << 63;
 
 impl Queue {
-    /// Schedules `event` after all ordinary events at `at`, even those that are scheduled later.
+    /// Schedules `event` after all ordinary events at time `at`, even those that are pushed later.
+    /// An ordinary event is one that `push` scheduled.
     pub(crate) fn push_last(&mut self, at: Time, event: Event) {
         self.scheduled += 1;
         self.later.push(Entry {

@@ -2,16 +2,16 @@
 //!
 //! Everything that enters a run (an opened or closed connection, a frame, a control command) is an
 //! *input*, recorded with its virtual time. A run is a function of the source code, scenario, seed
-//! and recorded inputs, so [`run_recorded`](crate::run_recorded) reproduces it.
+//! and recorded inputs, so [`run_recorded`](crate::run_recorded) reproduces the run from them.
 //!
 //! An external client is one session, on any number of connections. Its requests, responses and
 //! watch events are in the history, so all history checks apply. Its connections use the simulated
 //! network, so the scenario's faults affect them.
 //!
-//! This module uses no sockets, threads or wall clock. `zabsim serve` feeds it from sockets in real
-//! time, and unmodified programs feed it in virtual time, including their output and exit status
-//! ([`ProgramEvent`]). Between inputs, the driver calls [`Live::advance`](crate::Live::advance).
-//! The step size does not affect the run.
+//! This module uses no sockets, threads or wall clock. A *driver* supplies the inputs.
+//! `zabsim serve` reads them from sockets in real time. Unmodified programs produce them in virtual
+//! time, including their output and exit status ([`ProgramEvent`]). Between inputs, the driver
+//! calls [`Live::advance`](crate::Live::advance). The size of these steps does not affect the run.
 
 use crate::plan::Action;
 use crate::plan::programs::Lapse;
@@ -45,8 +45,9 @@ pub struct ExternalSettings {
     /// The initial contents of `/zookeeper/config`, including the servers' client addresses. `None`
     /// means the plan's configuration.
     pub first_configuration: Option<Arc<str>>,
-    /// Approximate limit on the saved size of requests and responses, in bytes. All of them are
-    /// kept until the run ends, and reaching the limit ends the safety phase.
+    /// Approximate limit on the saved size of requests and responses, in bytes. They are all kept
+    /// until the run ends. Reaching the limit ends the safety phase, in which clients run and
+    /// faults are injected.
     pub record_bytes_max: u64,
 }
 
@@ -57,7 +58,7 @@ pub(crate) const WALL_CLOCK_START_US: u64 = 1_767_225_600_000_000;
 /// An input to a run from an external client or from the controller of the run.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ExternalInput {
-    /// A client opens a connection to this server. It gets the next [`ConnectionId`].
+    /// A client opens a connection to this server. The connection gets the next [`ConnectionId`].
     Open(ServerId),
     /// A client sends a frame.
     Frame(ConnectionId, ClientFrame),
@@ -69,11 +70,12 @@ pub enum ExternalInput {
     Expire(SessionId),
     /// Adds a line to the timeline, such as the start or end of a test.
     Note(String),
-    /// An unmodified program opens a connection to this server. It gets the next [`ConnectionId`].
+    /// An unmodified program opens a connection to this server. The connection gets the next
+    /// [`ConnectionId`].
     Connect(ProgramId, ServerId),
     /// An unmodified program does something other than talk to a server.
     Program(ProgramId, ProgramEvent),
-    /// A holder makes or releases a claim.
+    /// A holder makes or releases a claim: a statement that it holds a lock, lease or leadership.
     Claim {
         /// The claimed resource.
         what: Arc<str>,
@@ -85,7 +87,7 @@ pub enum ExternalInput {
         /// means the default.
         grace_us: Option<u64>,
     },
-    /// All faults end, and external clients continue.
+    /// All faults end. The external clients keep running.
     Heal,
 }
 
@@ -99,7 +101,8 @@ pub enum ProgramEvent {
     Prints(String),
     /// The program prints a line to stderr. The text excludes the line terminator.
     PrintsError(String),
-    /// The program connects to this address, which is not simulated, and is refused.
+    /// The program tries to connect to this address and is refused, because the address is not
+    /// simulated.
     Misses(String),
     /// The program claims a resource with the line that it just printed.
     Claims {
@@ -150,7 +153,7 @@ pub enum ProgramEnd {
     Killed(i32),
     /// The program could not start or continue, for this reason.
     Failed(String),
-    /// The program stopped making progress. The text says where.
+    /// The program stopped making progress. The text describes where it is stuck.
     Hung(String),
 }
 
@@ -188,7 +191,7 @@ pub struct ServerView {
     pub applied: Zxid,
     /// Statistics of the data tree and the watches.
     pub monitor: Monitor,
-    /// The external connections that have a session: the server's ID for the connection, its
-    /// external ID, and the session.
+    /// The external connections that have a session. Each entry has the server's ID for the
+    /// connection, the connection's external ID, and the session.
     pub connections: Vec<(ConnId, ConnectionId, SessionId)>,
 }

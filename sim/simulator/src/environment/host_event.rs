@@ -1,4 +1,5 @@
-//! The interface between the hosts of programs and the rest of the simulator.
+//! The interface between the hosts of programs and the rest of the simulator. A *host* is the
+//! simulated machine on which one copy of an unmodified program runs.
 //!
 //! Hosts report [`HostEvent`]s, which are recorded, and receive [`HostOrder`]s. A program's host
 //! must influence the simulator only through recorded inputs, so that a saved run can replay
@@ -18,18 +19,19 @@ pub enum HostEvent {
     Declared {
         /// The name of this copy of the program, which is also its hostname.
         name: String,
-        /// The name of its program.
+        /// The program's name, which all its copies share.
         program: String,
-        /// Whether only network faults apply to it.
+        /// Whether only network faults apply to this host.
         protected: bool,
-        /// Whether faults wait for [`HostEvent::AllReady`].
+        /// Whether fault injection waits for this host, and so starts at [`HostEvent::AllReady`].
         delays_faults: bool,
     },
-    /// The levels that the scenario sets for hints about this host.
+    /// The levels that the scenario sets for hints (reports of suspicious client behavior) about
+    /// this host.
     HintLevels(Vec<(Hint, HintLevel)>),
     /// The host listened on this TCP port for the first time.
     Listening(u16),
-    /// The setup command succeeded.
+    /// The program's setup command succeeded.
     SetUp,
     /// The program met its readiness condition.
     Ready,
@@ -37,35 +39,36 @@ pub enum HostEvent {
     AllReady,
     /// The program was sent SIGTERM.
     Terminating,
-    /// The host's first connection to this `host:port` was accepted.
+    /// The host connected to this `host:port` for the first time.
     Connected(String),
     /// The host accepted its first connection, or received its first datagram.
     Contacted,
-    /// The machine crashed, with this effect on its disk.
+    /// The machine crashed. The text describes the effect on its disk.
     PowerLost(String),
-    /// A summary of what the host sent to other hosts. Recording it makes the trace hash cover that
-    /// traffic.
+    /// A summary of what the host sent to other hosts. It is recorded so that the run's trace hash
+    /// covers that traffic.
     Traffic {
         /// The number of payload bytes.
         bytes: u64,
         /// A hash of the payloads and their times.
         digest: u32,
     },
-    /// The scenario probably does not test what its author intended.
+    /// A warning that the scenario probably does not test what its author intended.
     Warning(String),
     /// zabsim cannot simulate the host further, for this reason. The run ends as undecided.
     Limitation(String),
     /// The program did not become ready within its start timeout.
     NeverReady,
-    /// The service was not running and ready at the end.
+    /// The program is a service, but was not running and ready at the end of the run.
     NotRunning,
-    /// The job had not finished at the end.
+    /// The program is a job, but had not finished at the end of the run.
     NotFinished,
-    /// A line that an assertion SDK wrote.
+    /// A line that the program wrote through an assertion SDK.
     Assertion(String),
-    /// An SDK's last line, which a crash or the end of the run may have cut short.
+    /// The last line from an assertion SDK, which a crash or the end of the run may have cut short.
     CutAssertion(String),
-    /// A write to the program's history: a line with its newline, or part of a line.
+    /// A write to the history of operations that the program records: a line with its newline, or
+    /// part of a line.
     Operation(String),
     /// Output that had no newline yet when the program was stopped.
     UnfinishedLine {
@@ -76,17 +79,19 @@ pub enum HostEvent {
     },
     /// A fault changed the clock of a host that writes a history.
     ClockFault,
-    /// A counted, shared, polled or fenced claim started, was renewed or ended.
+    /// A counted, shared, polled or fenced claim started, was renewed or ended. A claim is a
+    /// program's statement that it holds a lock, lease or leadership.
     Claim(ClaimChange),
-    /// ZooKeeper's last committed zxid. Expectations use it to find the state of the tree at this
-    /// time. It is recorded only for the first host, and only after the faults have ended.
+    /// ZooKeeper's last committed zxid. The scenario's expectations use it to find the state of the
+    /// tree at the time of this event. It is recorded only for the first host, and only after the
+    /// faults have ended.
     Committed(Zxid),
 }
 
-/// The details of a claim that the run's history does not have.
+/// The details of a claim that are not in the run's history of client operations.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ClaimChange {
-    /// The index in the program's claims.
+    /// The index of the matching rule in the program's list of claims.
     pub(crate) rule: usize,
     /// The claimed resource.
     pub(crate) what: String,
@@ -109,7 +114,8 @@ impl From<HostEvent> for ProgramEvent {
 }
 
 impl HostEvent {
-    /// Returns the host event that `event` was converted from, if any.
+    /// Decodes the host event that `event` was converted from. Returns `None` for an ordinary
+    /// program event.
     pub fn of(event: &ProgramEvent) -> Option<HostEvent> {
         match event {
             ProgramEvent::Misses(text) => serde_json::from_str(text.strip_prefix(MARKER)?).ok(),
@@ -118,15 +124,16 @@ impl HostEvent {
     }
 }
 
-/// The effect of a fault on a program's host. `injection` identifies a lasting effect.
+/// An instruction that applies a fault to a program's host. `injection` is the ID of the fault
+/// injection, by which `Restore` later ends a lasting effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum HostOrder {
-    /// Kills the processes, and the machine too unless unsynced writes are kept.
+    /// Kills the host's processes. The machine crashes too, unless the value is `Unsynced::Kept`.
     Crash(Unsynced),
     /// Starts the program after a crash.
     Start,
-    /// Stops the program with SIGTERM and starts it again. The hosts of one injection restart one
-    /// at a time.
+    /// Stops the program with SIGTERM and starts it again. Hosts that get this order with the same
+    /// `injection` restart one at a time.
     Restart {
         injection: u32,
     },
@@ -140,14 +147,17 @@ pub(crate) enum HostOrder {
     ServerMoved(ServerId),
     /// Moves the wall clock by this many microseconds.
     MoveClock(i64),
+    /// Makes the host's clock drift by `ppm` parts per million.
     Drift {
         injection: u32,
         ppm: i32,
     },
+    /// Adds disk latency in the range `extra_us`.
     SlowDisk {
         injection: u32,
         extra_us: (u64, u64),
     },
+    /// Makes the disk full.
     FillDisk {
         injection: u32,
     },
@@ -159,7 +169,8 @@ pub(crate) enum HostOrder {
 }
 
 impl HostOrder {
-    /// Returns the equivalent for a caller that drives its own programs, if there is one.
+    /// Converts the order for a caller that runs its own programs. Returns `None` if such a caller
+    /// has no equivalent order.
     pub(crate) fn for_external_driver(self) -> Option<ProgramOrder> {
         Some(match self {
             HostOrder::Crash(_) => ProgramOrder::Kill,
@@ -178,7 +189,7 @@ impl HostOrder {
 pub(crate) enum Impairment {
     /// Nothing is delivered.
     Block,
-    /// Each packet takes this much longer, in microseconds.
+    /// Each packet is delayed by a duration in this range, in microseconds.
     Delay((u64, u64)),
     /// The path carries this many bytes per second.
     Bandwidth(u64),

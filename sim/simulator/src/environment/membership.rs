@@ -1,6 +1,6 @@
-//! The ensemble's membership history, reconstructed from the notes of all servers: the
-//! configurations that have been active, and the one that is pending. An individual server may know
-//! less, but never more.
+//! The ensemble's membership history: the configurations that have been active, and the one that is
+//! pending. It is reconstructed from the notes (event reports) of all servers, so it includes every
+//! configuration that any one server has activated.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,9 +42,9 @@ impl MembershipHistory {
                 }
                 is_newer
             }
-            // If the new leader's history has the pending configuration, it becomes active before
-            // the epoch's first commit. So a configuration that is still pending from an older
-            // epoch is lost: a server that has it cannot lead without truncating it first.
+            // A new leader activates a pending configuration in its history before the first commit
+            // of its epoch. A configuration that is still pending from an older epoch is therefore
+            // lost. A server that logged it must truncate it before that server can lead.
             Note::Committed { zxid } => {
                 self.committed = self.committed.max(zxid.epoch());
                 let lost = |next: &mut Arc<Configuration>| next.version().epoch() < zxid.epoch();
@@ -80,8 +80,10 @@ impl MembershipHistory {
         std::iter::once(self.active()).chain(&self.pending)
     }
 
-    /// Iterates over all configurations, since a lagging server may still use any of them. The flag
-    /// is true if an election may need a quorum of that configuration. The flag is set for the
+    /// Iterates over all past, active and pending configurations, because a lagging server may
+    /// still use any of them.
+    ///
+    /// The flag is true if an election may need a quorum of that configuration. This applies to the
     /// active, pending and previous configurations. The previous configuration counts because its
     /// replacement may not be on any disk yet.
     pub(crate) fn all(&self) -> impl Iterator<Item = (&Arc<Configuration>, bool)> {
@@ -97,7 +99,8 @@ impl MembershipHistory {
         self.present().all(|config| config.is_quorum(set))
     }
 
-    /// Whether `servers` can elect a leader, whichever recent configuration they know.
+    /// Whether `servers` are a quorum of the previous, the active and any pending configuration. If
+    /// so, they can elect a leader whichever of these configurations they use.
     pub(crate) fn can_elect(&self, servers: impl IntoIterator<Item = ServerId>) -> bool {
         let set = peers(servers);
         let mut needed = self.all().filter(|(_, needed)| *needed);
@@ -124,6 +127,7 @@ pub(crate) fn peers(servers: impl IntoIterator<Item = ServerId>) -> PeerSet {
 mod tests {
     use super::*;
 
+    /// Returns a majority configuration of `voters` whose version is the zxid ⟨1,`counter`⟩.
     fn config(counter: u32, voters: &[u8]) -> Arc<Configuration> {
         let quorum = QuorumConfig::majority(voters.iter().map(|id| PeerId(*id)));
         Arc::new(Configuration::new(Zxid::new(Epoch(1), counter), quorum))

@@ -1,5 +1,5 @@
-//! Catches panics in the system under test. They are findings, so they are returned with their
-//! source location instead of being printed.
+//! Catches panics in the system under test. Such a panic is a test result, so it is returned with
+//! its source location instead of being printed.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -9,6 +9,7 @@ use std::sync::Once;
 thread_local! {
     /// Whether this thread is inside `caught`.
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
+    /// The source location of the last caught panic, which the panic hook stores for `caught`.
     static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 

@@ -21,13 +21,15 @@ pub struct ProgramContext {
     pub process: ProcessId,
     /// The random stream for the workload's choices.
     pub stream: Stream,
+    /// Set when the program should finish.
     pub(crate) stopping: Stopping,
+    /// The progress of the plan's scripted operations.
     pub(crate) scripted: ScriptedOps,
 }
 
 impl ProgramContext {
-    /// Creates a context for a program that runs against a live ensemble. The caller drives `port`,
-    /// and there are no scripted operations.
+    /// Creates a context for a program that runs outside the simulator, against a live ensemble.
+    /// The caller executes the commands that arrive on `port`. There are no scripted operations.
     pub fn outside(port: &Port, process: ProcessId, seed: u64, stopping: Stopping) -> Self {
         let scripted = ScriptedOps::default();
         scripted.end();
@@ -40,8 +42,8 @@ impl ProgramContext {
         }
     }
 
-    /// Whether the safety phase is over and the program should finish. A looping program must poll
-    /// this.
+    /// Whether the program should finish, because the run's fault injection (the safety phase) is
+    /// over. A looping program must poll this.
     pub fn stopping(&self) -> bool {
         self.stopping.is_set()
     }

@@ -1,5 +1,6 @@
-//! Exposes the progress of the plan's scripted operations to programs, so that a program can
-//! synchronize with a script.
+//! Exposes the progress of scripted operations to client programs, so that a program can
+//! synchronize with them. The *script* is the plan's list of operations, each of which is
+//! identified by its index.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -18,6 +19,7 @@ struct Inner {
     outcomes: Lookup<usize, Outcome>,
     /// Whether the script has ended, so that no further operation will be submitted.
     is_over: bool,
+    /// The programs to wake at the next change.
     waiting: Vec<Waker>,
 }
 
@@ -87,6 +89,7 @@ impl ScriptedOpWatch {
         self.until(|inner, _| inner.is_over.then_some(()))
     }
 
+    /// Returns a future that resolves once `query` returns a value for this operation.
     fn until<T>(&self, query: fn(&Inner, usize) -> Option<T>) -> QueryFuture<T> {
         let ScriptedOpWatch { ops, op } = self.clone();
         QueryFuture { ops, op, query }

@@ -29,7 +29,7 @@ pub(crate) trait Machine {
         None
     }
 
-    /// The same as [`server`](Machine::server), mutably.
+    /// Like [`server`](Machine::server), but returns a mutable reference.
     fn server_mut(&mut self) -> Option<&mut Server> {
         None
     }
@@ -44,8 +44,8 @@ pub(crate) trait Software {
     fn start(&self, config: &zabsim_server::Config) -> Box<dyn Machine>;
 }
 
-/// A resettable timer. Postponing it schedules no new event: the queued event finds that it is
-/// early and reschedules itself.
+/// A resettable timer. Postponing the timer schedules no new event. When the event that is already
+/// queued arrives too early, `fires` reschedules it.
 #[derive(Debug, Default)]
 pub(crate) struct TimerSlot {
     /// The deadline on the local clock in microseconds, or `None` if the timer is not set.
@@ -159,11 +159,12 @@ pub(crate) const fn stage_slot(stage: Stage) -> usize {
     }
 }
 
-/// The scheduling delays of a pipeline stage.
+/// The scheduling delays of one stage of the server's request pipeline.
 #[derive(Debug)]
 pub(crate) struct StageSlot {
+    /// The random stream for the stage's delays.
     pub(crate) stream: Stream,
-    /// Extra delays, as (injection, range in microseconds).
+    /// Extra delays, as (ID of the fault injection, range in microseconds).
     pub(crate) delays: Vec<(u32, (u64, u64))>,
 }
 
@@ -172,18 +173,19 @@ pub(crate) struct StageSlot {
 pub(crate) enum DeferredEvent {
     /// An input for the state machine.
     Input(Input),
-    /// A timer expiry. It is ignored if the timer is reset first.
+    /// A timer expiry. It is ignored if the timer is reset before the server resumes.
     Timer { slot: u8, generation: u32 },
 }
 
-/// A crash that is scheduled between two effects of the current step.
+/// A crash that is scheduled between two effects of the current step. A step handles one input, and
+/// each effect is one resulting action, such as a send or a disk write.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PendingCrash {
     /// Number of effects to perform before the crash.
     pub(crate) after_effects: u32,
     /// Which unsynced writes survive.
     pub(crate) unsynced: Unsynced,
-    /// Microseconds until the supervisor restarts the process, or `None` for no automatic restart.
+    /// Microseconds until the process is restarted, or `None` for no automatic restart.
     pub(crate) restart_after_us: Option<u64>,
 }
 
@@ -205,6 +207,7 @@ pub(crate) struct ServerProcess {
     pub(crate) suspended: VecDeque<Effect>,
     /// The events that arrived while the server was paused.
     pub(crate) inbox: VecDeque<DeferredEvent>,
+    /// The crash that a fault has scheduled between two of the server's effects, if any.
     pub(crate) crash: Option<PendingCrash>,
     pub(crate) role: zab::Role,
     /// The epoch that this server has established as leader, if any.
@@ -213,7 +216,8 @@ pub(crate) struct ServerProcess {
     pub(crate) synchronizing: BTreeSet<ServerId>,
     /// The fatal error with which the server stopped itself, if any.
     pub(crate) fatal: Option<String>,
-    /// Number of fatal errors since the server last served. The supervisor backs off accordingly.
+    /// Number of fatal errors since the server last served. The supervisor, which restarts the
+    /// process, waits longer as this grows.
     pub(crate) failed_starts: u32,
     /// Whether durable data was destroyed and no leader has resynchronized the server since.
     pub(crate) damaged: bool,

@@ -1,11 +1,13 @@
 //! A summary of a server's state, and its responses to the four-letter words `srvr` and `isro`.
 //!
-//! Both `zabsim serve` and programs in virtual time get these responses, in ZooKeeper 3.9's format.
+//! The responses are in ZooKeeper 3.9's format. They go to clients of `zabsim serve` and to
+//! programs that run in virtual time.
 
 use std::fmt::Write;
 use zabsim_types::Zxid;
 
-/// A server at one moment. The caller, which owns the sockets, fills in the traffic counters.
+/// A server's state at one moment. The caller, which owns the sockets, fills in the traffic
+/// counters.
 #[derive(Clone, PartialEq, Debug, Default)]
 #[non_exhaustive]
 pub struct ServerStatus {
@@ -13,7 +15,7 @@ pub struct ServerStatus {
     pub is_up: bool,
     /// `leader`, `follower`, `observer`, `standalone` or `read-only`; `None` if it is not serving.
     pub mode: Option<&'static str>,
-    /// The last transaction that it applied.
+    /// The zxid of the last transaction that the server applied.
     pub applied: Zxid,
     /// The number of nodes as ZooKeeper counts them: the root counts twice, as `""` and as `/`.
     pub node_count: usize,

@@ -7,7 +7,7 @@
 pub struct SetupError {
     /// What is wrong, and with which process.
     pub problem: String,
-    /// What the user can do about it.
+    /// How the user can fix the problem.
     pub hint: String,
 }
 

@@ -55,6 +55,7 @@ impl Machine for Server {
 /// Inert placeholders for the built-in servers in a run with real servers (`simulator/hosts`).
 pub(crate) struct PlaceholderSoftware;
 
+/// A state machine that ignores all inputs.
 struct PlaceholderServer;
 
 impl Software for PlaceholderSoftware {

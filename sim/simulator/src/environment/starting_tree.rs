@@ -6,27 +6,30 @@ use zabsim_model::{InitialNode, InitialTree, Life};
 use zabsim_server::{InitialState, Owner};
 use zabsim_types::{SessionId, Stat};
 
-/// The latest clock reading to start from, in milliseconds since the Unix epoch: the year 2200.
+/// Upper bound for the clock reading at which a run starts, in milliseconds since the Unix epoch
+/// (the year 2200).
 const CLOCK_MS_MAX: i64 = 7_258_118_400_000;
 
 thread_local! {
+    /// The tree that `StartingTree::during` has set for this thread, if any.
     static CURRENT: RefCell<Option<StartingTree>> = const { RefCell::new(None) };
 }
 
-/// A tree that is prepared for any number of runs to start from. Clones share the nodes.
+/// A data tree from which any number of runs can start. Clones share the nodes.
 ///
 /// The first leader's epoch follows the tree's last epoch. The tree's sessions expire after their
 /// timeouts, because their clients are gone.
 #[derive(Clone)]
 pub struct StartingTree {
     tree: Arc<InitialTree>,
+    /// The same tree in the built-in server's representation.
     pub(crate) state: Arc<InitialState>,
     /// The latest `mtime` in the tree, in microseconds since the Unix epoch.
     pub(crate) modified_us: u64,
 }
 
 impl StartingTree {
-    /// Prepares `tree`.
+    /// Converts `tree` for use by the built-in servers.
     ///
     /// # Panics
     /// Panics if the tree contains `/zookeeper/config`, which the servers write themselves.
@@ -59,10 +62,10 @@ impl StartingTree {
         &self.tree
     }
 
-    /// Calls `run`, and starts every run that it begins on this thread from this tree. Such a run
-    /// must use built-in servers.
+    /// Calls `run`. Every simulation that the closure starts on this thread starts from this tree,
+    /// and must use built-in servers.
     pub fn during<T>(&self, run: impl FnOnce() -> T) -> T {
-        /// Restores the outer tree, even if `run` panics.
+        /// Restores the thread's previous tree when dropped, even if `run` panics.
         struct Restore(Option<StartingTree>);
         impl Drop for Restore {
             fn drop(&mut self) {
@@ -79,6 +82,7 @@ impl StartingTree {
     }
 }
 
+/// Returns what bounds the lifetime of `node`: a session, the container rule, a TTL or nothing.
 fn owner(node: &InitialNode) -> Owner {
     match (node.owner, node.life) {
         (SessionId::NONE, Life::Unbound) => Owner::Nobody,

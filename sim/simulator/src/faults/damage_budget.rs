@@ -3,34 +3,37 @@
 //!
 //! # Terms
 //!
-//! - *Damage* is harm to durable data: a wiped disk, a flipped bit or a bad read.
+//! - *Damage* is harm to durable data: a wiped (*blank*) disk, a flipped bit or a bad read.
 //! - A damaged voter is *known-bad* if it can detect the damage (an empty disk, or a bad checksum
 //!   in the middle of the log or in an epoch file). It then neither votes nor acknowledges.
-//! - Other damage is *silent*. A log with a corrupt tail looks like one that a crash tore, so it is
-//!   truncated. Such a voter may have lost any suffix of its history, and still votes.
+//! - Other damage is *silent*. The server cannot distinguish a corrupt log tail from one that a
+//!   crash tore, so it truncates the log. Such a voter may have lost any suffix of its history, and
+//!   still votes.
 //! - A voter counts as damaged until a leader has resynchronized it, no flipped bit remains, and a
 //!   blank disk is durably marked as fit to vote.
-//! - The *owed* transactions are the committed ones, plus those that the damaged voter logged in
-//!   the newest established epoch, because its in-flight ACK may still commit them.
+//! - The *owed* transactions are those that must not be lost. They are the committed ones, plus
+//!   those that the damaged voter logged in the newest established epoch. The latter count because
+//!   the voter's in-flight ACK may still commit them.
 //!
 //! # Conditions
 //!
 //! Damage is survivable if both conditions hold afterward:
 //!
 //! 1. The undamaged voters are a quorum.
-//! 2. No voter that may lack an owed transaction can gather a quorum of voters that are not
-//!    known-bad and have no greater (currentEpoch, last zxid) than its own.
+//! 2. No voter that may lack an owed transaction can gather a quorum. A voter would support such a
+//!    candidate if the voter is not known-bad and its (currentEpoch, last zxid) does not exceed the
+//!    candidate's.
 //!
 //! A leader completes discovery only with a quorum in which no (currentEpoch, last zxid) exceeds
 //! its own (`Leader.waitForEpochAck` in ZooKeeper 3.9). A voter that violates condition 2 can
 //! therefore be elected and truncate the other logs.
 //!
 //! A simpler rule would require one intact voter with all owed transactions in every electing
-//! quorum. That is equivalent only if the intact voter's currentEpoch is at least the damaged
-//! one's. For example, s1 follows the leader of epoch 3, which has proposed nothing yet, and then
-//! silently loses the tail of its log. s2 is intact and complete, but still in epoch 2. ⟨3, short⟩
-//! beats ⟨2, long⟩, because a higher currentEpoch normally proves that a server has all earlier
-//! commits.
+//! quorum. That rule is equivalent only if the intact voter's currentEpoch is at least the damaged
+//! voter's. For example, s1 follows the leader of epoch 3, which has proposed nothing yet, and then
+//! silently loses the tail of its log. s2 is intact and complete, but still in epoch 2. s1 wins the
+//! election despite its shorter log, because a higher currentEpoch normally proves that a server
+//! has all earlier commits.
 //!
 //! Whether a server is up is irrelevant, because it can restart at any time and an election may
 //! need it. Damage to an observer is always survivable.
@@ -45,8 +48,8 @@
 //!
 //! Both conditions apply to the active, the pending and the previous configuration. The previous
 //! one counts because its replacement may be known only in memory, so its quorum may be needed
-//! again. Condition 2 also applies to all earlier configurations. A joiner counts as damaged until
-//! its blank disk is marked.
+//! again. Condition 2 also applies to all earlier configurations. A joiner (a server that a
+//! reconfiguration adds) counts as damaged until its blank disk is marked as fit to vote.
 
 use crate::environment::membership::{MembershipHistory, peers};
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,7 +99,8 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// Checks the two conditions from the module documentation for one configuration.
+/// Checks the two conditions from the module documentation for one configuration. `owed` is the
+/// zxid of the last owed transaction.
 pub(crate) fn survivable(
     voters: &BTreeMap<ServerId, VoterState>,
     owed: Zxid,
@@ -207,7 +211,8 @@ pub(crate) enum Decision {
     Refused(Refusal),
 }
 
-/// Tracks the servers' notes in order to decide at any time whether damage is survivable.
+/// Tracks the servers' durable state from their notes (event reports), in order to decide at any
+/// time whether damage is survivable.
 #[derive(Debug)]
 pub(crate) struct DamageBudget {
     memberships: MembershipHistory,
@@ -223,7 +228,7 @@ pub(crate) struct DamageBudget {
     resynchronized: BTreeSet<ServerId>,
     /// Voters whose blank disk is not yet known to be marked as fit to vote.
     unmarked: BTreeSet<ServerId>,
-    /// Indexes of the damage faults that are deferred to each server's next crash.
+    /// For each server, the plan indexes of the damage faults that are deferred to its next crash.
     waiting: BTreeMap<ServerId, Vec<usize>>,
     /// Whether the scenario disables the budget with `[expect] data_loss = true`.
     data_loss_allowed: bool,
@@ -323,7 +328,8 @@ impl DamageBudget {
         }
     }
 
-    /// Records that a server stopped with a fatal error, which means that it detected any damage.
+    /// Records that a server stopped with a fatal error. If the server had silent damage, it now
+    /// counts as known-bad.
     pub(crate) fn fatal(&mut self, server: ServerId) {
         if let Some(voter_state) = self.servers.get_mut(&server)
             && voter_state.health == Health::Silent
@@ -352,8 +358,8 @@ impl DamageBudget {
         voter_state.is_some_and(|voter_state| voter_state.health != Health::Intact)
     }
 
-    /// Decides whether a fault may damage `server`. `corrupt` reports whether a flipped bit remains
-    /// on a server's disk.
+    /// Decides whether the fault with the index `fault` may damage `server`. `up` is whether the
+    /// server is running. `corrupt` reports whether a flipped bit remains on a server's disk.
     pub(crate) fn decide(
         &mut self,
         fault: usize,
@@ -395,8 +401,9 @@ impl DamageBudget {
         Decision::Inject
     }
 
-    /// Checks every configuration that some server may still consider current. A leader from an old
-    /// configuration must never find a quorum, however old that configuration is.
+    /// Checks the voter states in `after` against every configuration that some server may still
+    /// consider current. A voter that lacks an owed transaction must not find a quorum in any of
+    /// them, however old.
     fn survivable(
         &self,
         after: &BTreeMap<ServerId, VoterState>,
@@ -416,8 +423,9 @@ impl DamageBudget {
         Ok(())
     }
 
-    /// Returns the highest owed zxid. A transaction from a superseded epoch is either in the new
-    /// epoch's history or will never commit.
+    /// Returns the highest owed zxid, given the highest zxid that a damaged voter has
+    /// `acknowledged`. That zxid is ignored if its epoch is superseded, because the transaction is
+    /// then either in the new epoch's history or will never commit.
     fn owed(&self, acknowledged: Zxid) -> Zxid {
         match acknowledged.epoch() >= self.established {
             true => self.committed.max(acknowledged),

@@ -1,13 +1,13 @@
 //! Generates the random faults of a seed before the run, in the same form as scripted faults.
 //!
-//! The safety phase is first divided into alternating fault-free periods and bursts. Faults fire
-//! during bursts and end soon after. Clients therefore make progress in between, and faults
-//! overlap, which most bugs require.
+//! The safety phase, the part of a run in which faults are injected, is first divided into
+//! alternating fault-free periods and *bursts*. Faults fire during bursts and end soon after.
+//! Clients therefore make progress in between, and faults overlap, which most bugs require.
 //!
-//! Each kind of fault then uses streams keyed by its own name to decide whether it is enabled for
-//! the seed, whether it fires in each burst, and its time, target and duration. No kind or fault
-//! affects another. Enabling only some kinds per seed finds more bugs than enabling all (Groce et
-//! al., "Swarm Testing", ISSTA 2012). Durations scale with the tick.
+//! Each kind of fault then decides whether it is enabled for the seed, whether it fires in each
+//! burst, and its time, target and duration. It uses random streams keyed by its own name, so no
+//! kind or fault affects another. Enabling only some kinds per seed finds more bugs than enabling
+//! all (Groce et al., "Swarm Testing", ISSTA 2012). Durations scale with the tick.
 
 mod clients;
 mod events;
@@ -54,14 +54,15 @@ struct FaultRates {
     gap_ticks: (u64, u64),
     /// The minimum and maximum length of a burst.
     burst_ticks: (u64, u64),
-    /// Scales each kind's probability of being enabled for a seed, in percent. `burst_percent`
-    /// scales its probability of firing in a burst.
+    /// Scales each kind's probability of being enabled for a seed, in percent.
     seed_percent: u32,
+    /// Scales each enabled kind's probability of firing in a burst, in percent.
     burst_percent: u32,
     /// Replaces `burst_percent` for event-triggered faults.
     event_percent: u32,
 }
 
+/// The rates of the `standard` profile.
 const STANDARD: FaultRates = FaultRates {
     gap_ticks: (7, 14),
     burst_ticks: (5, 10),
@@ -70,6 +71,7 @@ const STANDARD: FaultRates = FaultRates {
     event_percent: 50,
 };
 
+/// The rates of the `swarm` profile.
 const SWARM: FaultRates = FaultRates {
     gap_ticks: (5, 10),
     burst_ticks: (8, 16),
@@ -93,8 +95,9 @@ fn any_rates(seed: u64) -> FaultRates {
     }
 }
 
-/// Generates random faults for a plan from the seed, the ensemble, the clients and the duration of
-/// fault injection. They are valid for the plan, sorted by time and labeled `random-KIND-BURST`.
+/// Generates the random faults of a plan's servers and simulated clients. The result depends on the
+/// seed, the profile, and the plan's ensemble, clients and duration. The faults are valid for the
+/// plan, sorted by time and labeled `random-KIND-BURST`.
 ///
 /// # Panics
 /// If the profile is not in [`PROFILES`], or the plan lasts more than [`RANDOM_FAULT_TICKS_MAX`].
@@ -107,8 +110,8 @@ pub fn draw_faults(seed: u64, profile: &str, plan: &Plan) -> Vec<Fault> {
     generate(seed, profile, plan, &[], kinds)
 }
 
-/// Generates all faults for the hosts of `programs`. In addition to the result of
-/// [`draw_program_faults`], these are machine, disk and network faults.
+/// Generates all faults for the hosts (simulated machines) of `programs`: the result of
+/// [`draw_program_faults`], plus machine, disk and network faults.
 ///
 /// # Panics
 /// Panics under the same conditions as [`draw_faults`].
@@ -140,8 +143,8 @@ pub fn draw_host_faults(
     faults
 }
 
-/// Generates faults for the named unmodified programs. They are valid, sorted by time, and fall in
-/// the same bursts as those of [`draw_faults`].
+/// Generates faults for the named unmodified programs. The faults are valid, are sorted by time,
+/// and fall in the same bursts as those of [`draw_faults`].
 ///
 /// # Panics
 /// Panics under the same conditions as [`draw_faults`].
@@ -187,6 +190,7 @@ fn generate(
 /// A period in which faults fire, in microseconds of virtual time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct FaultBurst {
+    /// The position of the burst in the run, starting at 1.
     number: u64,
     from: u64,
     to: u64,
@@ -262,6 +266,7 @@ struct Generator<'a> {
     /// The names of the unmodified programs. Empty unless program faults are being generated.
     programs: &'a [String],
     burst: FaultBurst,
+    /// The label of the fault's first step. Later steps append a suffix to it.
     label: String,
     /// The generated faults, each with the time in microseconds by which it is sorted.
     out: &'a mut Vec<(u64, Fault)>,
@@ -272,6 +277,7 @@ impl Generator<'_> {
         u64::from(self.plan.ensemble.tick_ms) * 1_000
     }
 
+    /// Returns the number of servers in the ensemble.
     fn servers(&self) -> u8 {
         self.plan.ensemble.servers() as u8
     }
@@ -342,6 +348,7 @@ impl Generator<'_> {
         at
     }
 
+    /// Adds a fault at the time `at`, in microseconds.
     fn inject_at(&mut self, at: u64, action: Action, lasts_us: Option<u64>) {
         let label = self.label.clone();
         self.push(at, label, Trigger::At(Time(at)), action, lasts_us);
@@ -360,6 +367,7 @@ impl Generator<'_> {
         self.push(at, label, trigger, action, lasts_us);
     }
 
+    /// Adds a fault with the given label and trigger. `at` determines only its sort position.
     fn push(
         &mut self,
         at: u64,
@@ -378,6 +386,8 @@ impl Generator<'_> {
     }
 }
 
+/// Returns a crash of `target` that happens after the server has performed `after_effects` more
+/// effects, such as sends and disk writes.
 fn crash_of(target: Target, after_effects: u32, unsynced: Unsynced) -> Action {
     Action::Crash {
         target,
@@ -386,7 +396,7 @@ fn crash_of(target: Target, after_effects: u32, unsynced: Unsynced) -> Action {
     }
 }
 
-/// Picks one random client, or returns `None` if the plan has no clients.
+/// Returns a list with one random client number, or `None` if the plan has no clients.
 fn one_client(g: &mut Generator<'_>) -> Option<Vec<u32>> {
     (g.plan.clients > 0).then(|| vec![1 + g.stream.below(u64::from(g.plan.clients)) as u32])
 }

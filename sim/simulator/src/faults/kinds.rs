@@ -35,7 +35,7 @@ impl Action {
                 half_open: true, ..
             } => "half-open",
             Action::ClientMove { clients, .. } if clients.len() != 1 => "reconnect-storm",
-            // A program fault counts as the corresponding client fault.
+            // The kind of a program fault is its scenario key in kebab case.
             Action::Program { .. } => {
                 let name = self.key().replace('_', "-");
                 let found = FAULT_KINDS.iter().find(|(kind, _)| *kind == name);
@@ -63,7 +63,7 @@ impl Fault {
     }
 }
 
-/// Whether a server appears in two groups.
+/// Whether a target appears in two groups of a partition, and so bridges them.
 fn has_bridge(groups: &[Vec<Target>]) -> bool {
     groups.iter().enumerate().any(|(i, group)| {
         let others = || groups[i + 1..].iter().flatten();

@@ -1,10 +1,11 @@
-//! The nemesis, which decides when each fault fires and resolves its targets. The simulator
-//! performs the faults.
+//! The nemesis (Jepsen's term for the fault injector), which decides when each fault fires and
+//! resolves its targets. The simulator performs the faults.
 //!
 //! The nemesis observes protocol events ([`Nemesis::observe`]) and fired faults
 //! ([`Nemesis::mark_fired`]). Its only randomness is one stream per fault, keyed by the fault's
-//! label. Removing a fault from a plan therefore does not change the others, which makes shrinking
-//! work. Random faults are generated before the run ([`draw_faults`]) and then treated as scripted.
+//! label. Removing a fault from a plan therefore does not change the others, which allows a failing
+//! plan to be shrunk. Random faults are generated before the run ([`draw_faults`]) and then treated
+//! like scripted faults.
 //!
 //! The simulator must:
 //!
@@ -52,19 +53,22 @@ pub const RANDOM_PREFIX: &str = "random-";
 /// Delay before retrying a fault that had no target, in microseconds.
 pub(crate) const RETRY_US: u64 = 20_000;
 
+/// A time that no run reaches.
 const NEVER: Time = Time(u64::MAX);
 
 /// Evaluates the triggers and resolves the targets of a plan's faults.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
     faults: Vec<Entry>,
-    /// Event-triggered faults that are counting events, as (event class, fault).
+    /// Event-triggered faults that are counting events, as (event class, fault). A class is a cheap
+    /// hash of an event's type and name.
     armed: Vec<(usize, FaultIndex)>,
-    /// For each class, the patterns that start counting at a later time.
+    /// For each event class, the faults that have not started counting, each with the time at which
+    /// it starts.
     dormant: [BinaryHeap<Reverse<(Time, FaultIndex)>>; CLASSES],
     /// The faults and operations that wait for each label, in plan order.
     dependents: Lookup<String, Dependents>,
-    /// For each event class, the earliest time at which an armed fault counts events.
+    /// For each event class, the earliest time at which any fault counts events of that class.
     counts_from: [Time; CLASSES],
     /// The scripted operations, as (index in the plan, trigger).
     ops: Vec<(usize, Trigger)>,
@@ -74,7 +78,7 @@ pub(crate) struct Nemesis {
     test_clients: Vec<u32>,
     /// The number of faults in the plan. Later entries of `faults` were added during the run.
     planned_faults: usize,
-    /// The time from which triggers count, or `None` while they are on hold.
+    /// The time from which trigger times are measured, or `None` between `hold` and `release`.
     origin: Option<Time>,
 }
 
@@ -90,6 +94,7 @@ struct Dependents {
 #[derive(Debug)]
 struct Entry {
     fault: Fault,
+    /// Resolves the fault's targets to servers.
     resolver: Resolver,
     /// Number of matching events so far.
     seen: u32,
@@ -143,7 +148,8 @@ impl Nemesis {
         nemesis
     }
 
-    /// Returns the time from which triggers count, or `None` while they are on hold.
+    /// Returns the time from which trigger times are measured, or `None` between `hold` and
+    /// `release`.
     pub(crate) fn origin(&self) -> Option<Time> {
         self.origin
     }
@@ -174,7 +180,8 @@ impl Nemesis {
         self.clients += 1;
     }
 
-    /// Registers a test's client by its one-based number. The plan's faults do not select it.
+    /// Registers a test's client by its one-based number. Only faults that are added during the run
+    /// select such a client by default.
     pub(crate) fn add_test_client(&mut self, number: u32) {
         self.test_clients.push(number);
     }
@@ -190,7 +197,8 @@ impl Nemesis {
         self.faults.len() - 1
     }
 
-    /// Starts counting events for a fault, if it is triggered by one.
+    /// Makes an event-triggered fault count events from its `not_before` time. Does nothing for
+    /// other faults.
     fn arm(&mut self, index: FaultIndex) {
         if let Trigger::On {
             event, not_before, ..

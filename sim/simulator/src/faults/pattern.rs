@@ -1,5 +1,6 @@
-//! Protocol events and the trigger patterns that match them. Events are identified by name because
-//! users write the patterns.
+//! Protocol events and the fault trigger patterns that match them. Events are identified by name
+//! because users write the patterns. A *note* is a named event that a server reports, and a
+//! *coverage mark* is a note for a rarely executed code path.
 
 use crate::plan::EventPattern;
 use zab::{DiskOp, FileName, SyncKind, SyncSource};
@@ -47,7 +48,8 @@ pub(crate) enum EventKind<'a> {
 }
 
 impl EventKind<'_> {
-    /// Returns the event's class. Patterns are indexed by class, so most events skip matching.
+    /// Returns the event's class, a cheap hash of its type and name. Patterns are indexed by class,
+    /// so most events are never compared with a pattern.
     #[inline]
     pub(super) fn class(&self) -> usize {
         match self {
@@ -91,7 +93,8 @@ pub(super) const CLASSES: usize = 6 * LENGTHS;
 /// The number of classes for each event type. A name's length selects one of them.
 const LENGTHS: usize = 16;
 
-/// Computes a class from the name's length, which separates most names without reading them.
+/// Computes the class of an event from the number of its type, `kind`, and the length of its name.
+/// The length distinguishes most names without comparing their bytes.
 #[inline]
 const fn class(kind: usize, name: &str) -> usize {
     kind * LENGTHS + name.len() % LENGTHS
@@ -145,7 +148,7 @@ fn begins_with(file: &FileName, prefix: &str) -> bool {
     word.starts_with(prefix) || (prefix.starts_with(word) && file.to_string().starts_with(prefix))
 }
 
-/// The possible first words of a file name.
+/// The possible prefixes of a file name, up to and including the first dot.
 pub(super) const FILES: &[&str] = &[
     "acceptedEpoch",
     "currentEpoch",
@@ -217,8 +220,9 @@ pub const NOTES: &[&str] = &[
     "session-moved",
 ];
 
-/// The names of the notes that a server emits when it learns of a configuration.
+/// The name of the note that a server emits when it logs a configuration that is not active yet.
 pub(crate) const CONFIGURATION_PENDING: &str = "configuration-pending";
+/// The name of the note that a server emits when a configuration becomes active.
 pub(crate) const CONFIGURATION_ACTIVE: &str = "configuration-active";
 
 /// Returns the name of a disk operation and its file (`None` for a listing).
@@ -287,7 +291,8 @@ pub(crate) fn note_peer(note: &zab::Note) -> Option<ServerId> {
     }
 }
 
-/// Returns the kebab-case name of a service note, or the name of a coverage mark.
+/// Returns the kebab-case name of a note from the server's service layer (above ZAB), or the name
+/// of a coverage mark.
 pub(crate) fn service_note_name(note: &zabsim_server::Note) -> &'static str {
     use zabsim_server::Note;
     match note {

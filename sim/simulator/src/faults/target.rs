@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
 
-/// The state of the ensemble that the nemesis can observe.
+/// The state of the ensemble from which the fault injector resolves targets.
 pub(crate) trait View {
     /// Returns the voters in ID order.
     fn voters(&self) -> &[ServerId];
@@ -44,6 +44,7 @@ pub(super) struct Resolver {
     seed: u64,
     /// The hash of the fault's label, which is independent of the fault's position in the plan.
     label_hash: u64,
+    /// The fault's own random stream.
     stream: Stream,
     /// Whether random targets should prefer servers that are down.
     wants_down: bool,
@@ -65,8 +66,9 @@ impl Resolver {
         self.stream.below(n)
     }
 
-    /// Resolves a target to distinct servers that are not in `taken`. The result is empty if none
-    /// matches, for example when there is no leader.
+    /// Resolves a target to distinct servers that are not in `taken`. `ends` has the sender and
+    /// receiver of the event that triggered the fault. The result is empty if no server matches,
+    /// for example when there is no leader.
     pub(super) fn resolve(
         &mut self,
         target: &Target,
@@ -137,8 +139,8 @@ impl Resolver {
         }
     }
 
-    /// Picks `count` random servers, preferring those that the fault can affect, and sorts them by
-    /// ID.
+    /// Picks `count` random servers and sorts them by ID. Prefers running servers, or stopped ones
+    /// if the fault is a restart.
     fn sample(&mut self, count: u8, mut from: Vec<ServerId>, view: &dyn View) -> Vec<ServerId> {
         self.stream.shuffle(&mut from);
         from.compact_sort_by_key(|&server| view.is_up(server) == self.wants_down);
@@ -147,8 +149,8 @@ impl Resolver {
         from
     }
 
-    /// Returns a quorum built from the leader, then running voters, then the rest. Ties follow a
-    /// random order that is fixed for the fault.
+    /// Returns a quorum that is filled with the leader first, then running voters, then the other
+    /// voters. Ties follow a random order that is fixed for the fault.
     fn majority(&self, view: &dyn View) -> BTreeSet<ServerId> {
         let mut voters = view.voters().to_vec();
         Stream::new(self.seed, streams::NEMESIS_MAJORITY, self.label_hash).shuffle(&mut voters);
@@ -173,8 +175,8 @@ impl Resolver {
     ) -> Vec<Vec<ServerId>> {
         let mut named = BTreeSet::new();
         let mut resolved = vec![Vec::new(); groups.len()];
-        // Resolve fixed targets first and pick random ones from the remainder. Otherwise a random
-        // pick could land in two groups and create an unintended bridge.
+        // Resolve fixed targets first and pick random ones from the remainder. Otherwise a randomly
+        // picked server could be in two groups and bridge the partition unintentionally.
         for random in [false, true] {
             for (group, servers) in groups.iter().zip(&mut resolved) {
                 let targets = group.iter().filter(|target| **target != Target::Rest);
@@ -218,8 +220,8 @@ impl Resolver {
         (first, second)
     }
 
-    /// Whether a pattern's target includes `server`. `Random` selects the same servers throughout a
-    /// run.
+    /// Whether the `target` of an event pattern includes `server`. `Random` selects the same
+    /// servers throughout a run.
     pub(super) fn includes(&self, target: &Target, server: ServerId, view: &dyn View) -> bool {
         match target {
             Target::Server(id) => *id == server,
@@ -248,6 +250,7 @@ impl Resolver {
     }
 }
 
+/// Whether resolving `target` consumes the fault's random stream.
 fn is_random(target: &Target) -> bool {
     match target {
         Target::Random(_) | Target::AnyFollower | Target::Learner => true,
@@ -265,7 +268,7 @@ fn nth(servers: &[ServerId], n: u8) -> Option<ServerId> {
     servers.get(usize::from(n).checked_sub(1)?).copied()
 }
 
-/// The n-th voter that is not the leader.
+/// Returns the `n`th voter that is not the leader, counting from 1.
 fn follower(n: u8, view: &dyn View) -> Option<ServerId> {
     let followers = view.voters().iter().copied();
     followers

@@ -1,4 +1,5 @@
-//! Unit tests for the nemesis, with a fake view of the ensemble and synthetic events.
+//! Shared fixtures for the unit tests of the nemesis (the fault injector): a fake view of the
+//! ensemble, and constructors for plans, faults and triggers.
 
 mod generation;
 mod targets;
@@ -75,6 +76,7 @@ fn at_ms(ms: u64) -> Trigger {
     Trigger::At(Time::from_ms(ms))
 }
 
+/// Returns a trigger for the `nth` event that matches `event`.
 fn on(event: EventPattern, nth: u32) -> Trigger {
     Trigger::On {
         event,
@@ -84,6 +86,7 @@ fn on(event: EventPattern, nth: u32) -> Trigger {
     }
 }
 
+/// Returns a pattern for the sending of `message`. `None` matches any server.
 fn send(message: &str, from: Option<Target>, to: Option<Target>) -> EventPattern {
     EventPattern::Send {
         message: message.into(),

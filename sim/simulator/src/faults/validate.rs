@@ -148,6 +148,7 @@ pub(crate) fn validate_command(
     scope.check_fault(&fault).map_err(|(_, why)| why)
 }
 
+/// Fails with the message from `otherwise` unless the condition `holds`.
 fn require(holds: bool, otherwise: impl FnOnce() -> String) -> CheckResult {
     if holds { Ok(()) } else { Err(otherwise()) }
 }
@@ -193,7 +194,8 @@ pub(super) fn waits_for(fault: &Fault) -> Option<&str> {
 
 /// Rejects triggers that wait for each other. Fails with the index of a fault in the cycle.
 fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, String)> {
-    // For each fault, the `start` of the walk that visited it. No fault is walked twice.
+    // Each walk follows the chain of triggers from one fault, `start`. This records which walk
+    // visited each fault, so that no fault is visited twice.
     let mut visited_from = vec![None; faults.len()];
     for start in 0..faults.len() {
         let mut next = Some(start);
@@ -212,7 +214,8 @@ fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(),
     Ok(())
 }
 
-/// Refuses flaps that are so fast and so long that the run would not finish.
+/// Rejects flapping links that would go down and up so many times that the run would not finish.
+/// Fails with the index of the fault that exceeds the limit.
 fn check_flap_cycles(plan: &Plan) -> Result<(), (usize, String)> {
     let mut cycles = 0u64;
     for (index, fault) in plan.faults.iter().enumerate() {
@@ -245,15 +248,17 @@ struct Scope<'a> {
     plan: &'a Plan,
     /// The current number of clients, which can exceed the plan's during a run.
     clients: u32,
+    /// The index of the fault with each label.
     labels: &'a Lookup<&'a str, usize>,
 }
 
-/// Which context-dependent targets are valid in this position.
+/// Which of the context-dependent targets are valid in the part of a fault that is being checked.
 #[derive(Clone, Copy)]
 struct AllowedTargets {
     sender: bool,
     receiver: bool,
     rest: bool,
+    /// Whether a target may name the hosts of programs.
     programs: bool,
 }
 
@@ -531,6 +536,7 @@ impl Scope<'_> {
     }
 }
 
+/// Returns how many servers the `Random` parts of `target` select.
 fn random_server_count(target: &Target) -> u32 {
     match target {
         Target::Random(n) => u32::from(*n),
@@ -539,6 +545,7 @@ fn random_server_count(target: &Target) -> u32 {
     }
 }
 
+/// Checks that some file on a server's disk can have a name that starts with `prefix`.
 fn check_file_prefix(prefix: &str) -> CheckResult {
     let fits = |file: &&str| {
         file.starts_with(prefix) || (file.ends_with('.') && prefix.starts_with(*file))
@@ -551,7 +558,8 @@ fn check_file_prefix(prefix: &str) -> CheckResult {
     })
 }
 
-/// Accepts a known note or any kebab-case word, because the set of coverage marks is open.
+/// Accepts the name of a known note (server event) or any kebab-case word. The latter may be a
+/// coverage mark, and there is no fixed list of those.
 fn check_note_or_mark(name: &str) -> CheckResult {
     let in_kebab_case = !name.is_empty()
         && name

@@ -1,7 +1,9 @@
-//! Collects a host's file reads and actions for the diagnosis of a diverged replay.
+//! Collects the file reads and actions of a host (the machine of a program or real server), so that
+//! a replay that differs from the saved run can be diagnosed.
 //!
-//! Collecting must not change the run. The shim therefore always reports its reads, and they never
-//! become simulator events.
+//! Collecting must not change the run. The shim, which intercepts the program's system calls,
+//! therefore reports reads whether or not they are collected. Those reports never become simulator
+//! events.
 
 use super::shared_files::SharedFiles;
 use crate::plan::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
@@ -11,8 +13,8 @@ use std::path::PathBuf;
 use zabsim_programs::{Event, Program};
 use zabsim_types::Time;
 
-/// Records the last step of `program` and returns the events that the simulator must act on. `time`
-/// converts the program's nanoseconds to virtual time.
+/// Records the last step of `program` in `capture`, and returns the events that the simulator must
+/// act on, with their times. `time` converts the program's clock, in nanoseconds, to virtual time.
 pub(super) fn record_step(
     capture: &Capture,
     host: &str,

@@ -1,8 +1,9 @@
 //! Working directories for the programs of a run.
 //!
-//! A program may read or hash its path, so consecutive runs reuse the same directory, and only
-//! concurrent runs get different ones. Ownership is a file lock, which is released however the
-//! process ends. The next run removes whatever a killed run left behind.
+//! A program may read or hash the path of its directory, so consecutive runs reuse the same
+//! directory, and only concurrent runs get different ones. A run owns its directory through a file
+//! lock, which the kernel releases even if the process is killed. The next run removes whatever a
+//! killed run left behind.
 
 use std::fs::{self, DirBuilder, File};
 use std::io;
@@ -25,7 +26,8 @@ impl RunDirectory {
     /// Locks the first free directory and empties it.
     pub(crate) fn take() -> Result<RunDirectory, String> {
         let user = rustix::process::geteuid().as_raw();
-        // Hosts report their files by canonical paths.
+        // Use the canonical path, because the paths of the files that programs report are
+        // canonical.
         let temporary = std::env::temp_dir();
         let home = temporary
             .canonicalize()
@@ -49,6 +51,8 @@ impl RunDirectory {
         ))
     }
 
+    /// Creates, locks and empties the directory `path` inside `home`, which must belong to `user`.
+    /// Returns `None` if another run holds the lock.
     fn lock(home: &Path, path: PathBuf, user: u32) -> io::Result<Option<RunDirectory>> {
         loop {
             // If other users can write to the parent, they could redirect our paths with symlinks.
@@ -111,6 +115,7 @@ pub(super) fn create_for_host(path: &Path) -> io::Result<()> {
     fs::set_permissions(path, fs::Permissions::from_mode(0o755))
 }
 
+/// Creates a directory that only this user can access, unless it already exists.
 fn create(path: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
@@ -120,10 +125,10 @@ fn create(path: &Path) -> io::Result<()> {
 
 impl Drop for RunDirectory {
     fn drop(&mut self) {
-        // If this fails, the next run cleans up.
+        // If the removal fails, the next run cleans up.
         let _ = remove_directory(&self.path);
         if let Some(home) = self.path.parent() {
-            // This fails harmlessly while other runs have directories there.
+            // The removal fails harmlessly while other runs have directories in the parent.
             let _ = fs::remove_dir(home);
         }
     }

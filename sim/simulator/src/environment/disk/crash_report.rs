@@ -21,7 +21,8 @@ impl CrashReport {
         self.files.iter().map(FileLoss::lost).sum()
     }
 
-    /// Returns the number of files that have holes or end in the middle of their unsynced data.
+    /// Returns the number of files that have zeroed sectors or end in the middle of their unsynced
+    /// data.
     #[cfg(test)]
     pub(crate) fn torn_files(&self) -> usize {
         self.files.iter().filter(|loss| loss.is_torn()).count()

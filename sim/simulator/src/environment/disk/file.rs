@@ -10,14 +10,15 @@ pub(crate) const SECTOR: usize = 512;
 /// The contents of a file on disk and in the page cache.
 #[derive(Debug, Default)]
 pub(super) struct File {
-    /// Synced bytes. They survive any crash, and only damage faults corrupt them.
+    /// Synced bytes. They survive any crash, and change only through truncation or an injected bit
+    /// flip.
     durable: Vec<u8>,
     /// Whether the directory entry is durable. A file that was never synced can vanish in a crash.
     linked: bool,
     /// Appends since the last sync, in order, each with its disk-wide sequence number.
     unsynced: Vec<(u64, Payload)>,
-    /// Whether an fsync failed. The kernel then drops the dirty pages, so they can be lost even if
-    /// only the process crashes.
+    /// Whether an fsync has failed since the last successful one. The kernel then drops the dirty
+    /// pages, so they can be lost even if only the process crashes.
     has_failed_sync: bool,
     /// Offsets in `durable` of the bytes that have a flipped bit.
     corrupt_offsets: Vec<usize>,
@@ -45,15 +46,15 @@ pub(crate) struct FileLoss {
     pub(crate) unsynced: usize,
     /// Number of unsynced bytes within the file's length after the crash.
     pub(crate) surviving_len: usize,
-    /// Number of those bytes that read as zeros, because the length reached the disk but their
-    /// sectors did not.
+    /// Number of bytes within `surviving_len` that read as zeros, because the file's length reached
+    /// the disk but their sectors did not.
     pub(crate) zeroed: usize,
     /// Whether the file is gone because its directory entry was not durable.
     pub(crate) vanished: bool,
 }
 
 impl FileLoss {
-    /// Whether the file has holes or ends in the middle of the unsynced data.
+    /// Whether the file has zeroed sectors or ends in the middle of the unsynced data.
     pub(crate) fn is_torn(&self) -> bool {
         self.zeroed > 0 || (self.surviving_len > 0 && self.surviving_len < self.unsynced)
     }
@@ -74,6 +75,7 @@ impl File {
         }
     }
 
+    /// Whether the file's directory entry is durable.
     pub(super) fn is_linked(&self) -> bool {
         self.linked
     }
@@ -147,6 +149,7 @@ impl File {
         self.corrupt_offsets.push(offset);
     }
 
+    /// Whether the durable bytes contain a flipped bit.
     pub(super) fn is_corrupt(&self) -> bool {
         !self.corrupt_offsets.is_empty()
     }
@@ -209,6 +212,7 @@ struct Survival {
 }
 
 impl Survival {
+    /// The first `surviving_len` unsynced bytes survive intact, and the rest are lost.
     fn prefix(surviving_len: usize) -> Survival {
         Survival {
             surviving_len,
@@ -254,8 +258,9 @@ fn sample_survival(
     }
 }
 
-/// Keeps `before` bytes and tears the next append, of `len` bytes, at a sector boundary. If that
-/// append is within one sector, its length reaches the disk but its data does not.
+/// Keeps the first `before` unsynced bytes and tears the next append, of `len` bytes, at a sector
+/// boundary. If that append is within one sector, the file's new length reaches the disk but the
+/// data does not. `start` is the number of durable bytes.
 fn tear_append(start: usize, before: usize, len: usize, stream: &mut Stream) -> Survival {
     let begin = start + before;
     let first_boundary = begin / SECTOR + 1;
@@ -270,9 +275,10 @@ fn tear_append(start: usize, before: usize, len: usize, stream: &mut Stream) -> 
     Survival::prefix(boundary * SECTOR - start)
 }
 
-/// Keeps a random length and a random subset of its sectors, because file systems write metadata
-/// separately from data. A lost sector retains its durable bytes, so only its unsynced part reads
-/// as zeros.
+/// Keeps a random length of the `total` unsynced bytes that follow `start` durable bytes, and a
+/// random subset of the sectors within that length. The two are independent because file systems
+/// write metadata separately from data. A lost sector retains its durable bytes, so only its
+/// unsynced part reads as zeros.
 fn random_sectors(start: usize, total: usize, stream: &mut Stream) -> Survival {
     let surviving_len = 1 + stream.below(total as u64) as usize;
     let end = start + surviving_len;

@@ -3,9 +3,9 @@
 //! The disk does not use the event queue. [`Disk::submit`] returns the time at which the simulator
 //! must call [`Disk::complete`].
 //!
-//! **Order.** Operations execute in submission order. An operation with a completion takes the
-//! environment's latency, plus any injected delay, after the previous one. An append takes no time
-//! because it only writes to the page cache.
+//! **Order.** Operations execute in submission order. An append takes no time and reports no
+//! completion, because it only writes to the page cache. Any other operation completes after the
+//! previous one, with the configured disk latency plus any injected delay.
 //!
 //! **Durability.** Only the bytes covered by a *completed* `Sync`, and the effects of a completed
 //! `Replace`, `Rename`, `Truncate` or `Delete`, are durable.
@@ -14,10 +14,10 @@
 //!
 //! - A random prefix of the queued operations takes effect. `Replace`, `Rename`, `Truncate` and
 //!   `Delete` are atomic and stay in order.
-//! - Any subset of the unsynced 512-byte sectors reaches the disk, and the file length does so
-//!   independently. A file can therefore end anywhere after its durable bytes and contain zeroed
-//!   sectors. A sector that also holds durable bytes has either its old or its new contents. A file
-//!   that was never synced can vanish.
+//! - Any subset of the unsynced 512-byte sectors reaches the disk. The file's length reaches the
+//!   disk independently of them. A file can therefore end anywhere after its durable bytes and
+//!   contain zeroed sectors. A sector that also holds durable bytes has either its old or its new
+//!   contents. A file that was never synced can vanish.
 //! - Durable bytes never change.
 //!
 //! **Errors.** After a failed fsync, or a write to a full disk (which may be partial), every later
@@ -29,8 +29,8 @@
 //! error.
 //!
 //! **Damage.** `wipe` and `flip_bit` destroy durable bytes. [`crate::faults::damage_budget`]
-//! decides whether the ensemble can survive that, and uses [`Disk::is_corrupt`] to track remaining
-//! corruption. A bad read does not change the disk.
+//! decides whether the ensemble can survive that loss, and uses [`Disk::is_corrupt`] to track
+//! remaining corruption. A *bad read* returns wrong data once and does not change the disk.
 
 mod crash_report;
 mod file;
@@ -49,14 +49,16 @@ use zab::{DiskData, DiskError, DiskOp, FileName, Input, Payload};
 use zabsim_collections::CompactCollect;
 use zabsim_types::Time;
 
-/// A server's simulated disk.
+/// A server's simulated disk. A lasting fault is identified by the ID of its *injection*, so that
+/// overlapping faults can end independently.
 #[derive(Debug)]
 pub(crate) struct Disk {
     files: BTreeMap<FileName, File>,
+    /// The submitted operations that have not taken effect yet, oldest first.
     queue: VecDeque<Queued>,
     /// The time at which the last queued operation completes.
     busy_until: Time,
-    /// Sequence number of the latest append.
+    /// Sequence number of the latest append to any file.
     appends: u64,
     /// The error that the process has encountered, if any, and whether it persists.
     failed: Option<(DiskError, DiskFault)>,
@@ -68,15 +70,17 @@ pub(crate) struct Disk {
     full: Vec<u32>,
     /// Number of good reads before the bad one, or `None` if no bad read is armed.
     bad_read_in: Option<u64>,
-    /// Whether the process has only read so far. Bad reads occur only in this phase, because later
-    /// reads hit the page cache.
+    /// Whether the process has not completed a write since it started. Bad reads occur only in this
+    /// phase, because later reads hit the page cache.
     booting: bool,
+    /// Random stream for the latencies of operations.
     latency: Stream,
     /// Random stream for crashes and damage. It is separate from `latency`, so that removing a
     /// crash does not change the latencies.
     crash_stream: Stream,
-    /// Cache of the contents that `durable` returns. `stale` lists its outdated entries.
+    /// Cache of the contents that `durable` returns.
     view: BTreeMap<FileName, Payload>,
+    /// The files whose entries in `view` are outdated.
     stale: BTreeSet<FileName>,
 }
 
@@ -129,15 +133,16 @@ impl Disk {
     }
 
     /// Queues an operation and returns the time at which the simulator must call `complete`. These
-    /// times never decrease. Returns `None` for an append, unless the disk is full.
+    /// times never decrease. Returns `None` for an append, which has no completion unless the disk
+    /// is full.
     pub(crate) fn submit(
         &mut self,
         now: Time,
         op: DiskOp,
         environment: &Environment,
     ) -> Option<Time> {
-        // Operations queued before the error was reported depend on the failed one, so they fail
-        // too.
+        // A one-time error ends only when the queue is empty. Operations that were queued before
+        // the error was reported depend on the failed one, so they must fail too.
         if self.queue.is_empty() && matches!(self.failed, Some((_, DiskFault::Once))) {
             self.failed = None;
         }
@@ -203,6 +208,7 @@ impl Disk {
         result
     }
 
+    /// Removes the oldest queued operation, which is never a successful append.
     fn next_with_completion(&mut self) -> Queued {
         let next = self.queue.pop_front();
         next.expect("a completion has an in-flight operation")
@@ -341,8 +347,8 @@ impl Disk {
         }
     }
 
-    /// Returns a wrong version of `content`: either one sector is misdirected, or the data is cut
-    /// short.
+    /// Returns a wrong version of `content`: either one sector comes from another file, or the data
+    /// is cut short.
     fn misread(&mut self, name: FileName, content: &[u8]) -> Payload {
         let others: Vec<FileName> = self.files.keys().copied().filter(|&n| n != name).collect();
         if !others.is_empty() && self.crash_stream.per_mille(500) {
@@ -568,6 +574,7 @@ fn file_of(op: &DiskOp) -> Option<FileName> {
     }
 }
 
+/// Returns the input that tells the server that `op` failed.
 fn failure_input(op: &DiskOp, error: DiskError) -> Input {
     Input::DiskFailed {
         file: file_of(op),

@@ -12,6 +12,7 @@ const NEXT_LOG: FileName = FileName::Log {
     generation: 0,
     first: Zxid::new(Epoch(1), 9),
 };
+/// A snapshot that is still being written.
 const PART: FileName = FileName::SnapshotPart {
     generation: 0,
     zxid: Zxid::new(Epoch(1), 5),
@@ -21,6 +22,7 @@ const SNAPSHOT: FileName = FileName::Snapshot {
     zxid: Zxid::new(Epoch(1), 5),
 };
 
+/// Returns settings with fixed latencies.
 fn environment() -> Environment {
     Environment {
         link_us: (100, 100),
@@ -38,10 +40,12 @@ fn disk(seed: u64) -> Disk {
     Disk::new([], Stream::new(seed, "disk", 1))
 }
 
+/// Returns `len` bytes with the value `fill`.
 fn bytes(fill: u8, len: usize) -> Payload {
     vec![fill; len].into()
 }
 
+/// Returns an append to `LOG` of `len` bytes with the value `fill`.
 fn append(fill: u8, len: usize) -> DiskOp {
     DiskOp::Append {
         file: LOG,
@@ -49,6 +53,7 @@ fn append(fill: u8, len: usize) -> DiskOp {
     }
 }
 
+/// Returns an fsync of `LOG`.
 fn sync(ticket: u64) -> DiskOp {
     DiskOp::Sync {
         file: LOG,
@@ -56,6 +61,7 @@ fn sync(ticket: u64) -> DiskOp {
     }
 }
 
+/// Returns an atomic replacement of `currentEpoch` with 8 bytes of the value `fill`.
 fn replace(fill: u8, ticket: u64) -> DiskOp {
     DiskOp::Replace {
         file: FileName::CurrentEpoch,
@@ -523,6 +529,7 @@ fn crashes_are_deterministic() {
 enum Step {
     Append { log: bool, len: usize },
     Sync { log: bool },
+    /// Completes the oldest in-flight sync.
     Complete,
     Crash(Unsynced),
 }

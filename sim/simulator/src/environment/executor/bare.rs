@@ -12,10 +12,13 @@ pub(crate) struct Bare {
     run_queue: RunQueue,
 }
 
+/// A spawned future and the process that owns it.
 struct Task {
     process: u32,
+    /// `None` once the task has finished or was killed.
     future: Option<BoxFuture>,
     task_waker: Arc<TaskWaker>,
+    /// `task_waker` as a standard waker, created once instead of for each poll.
     waker: Waker,
 }
 

@@ -1,10 +1,12 @@
-//! The madsim executor. Each client process is a madsim node, so a crash kills the node.
+//! An executor backed by madsim, a deterministic async runtime. Each client process is a madsim
+//! node, so a crash kills the node.
 //!
-//! In a test, madsim is seeded from the run and its clock follows virtual time. It runs two kinds
-//! of task:
+//! In a test, madsim is seeded from the run and its clock follows virtual time. madsim runs two
+//! kinds of task:
 //!
 //! - *Managed* tasks come from [`Executor::spawn`]. They run in the order in which they were woken,
-//!   as on the plain executor, so code that does not use madsim has the same trace on both.
+//!   as on the `Bare` executor, so code that does not use madsim has the same trace on both
+//!   executors.
 //! - *Unmanaged* tasks come from `madsim::task::spawn`. madsim schedules them by the seed.
 //!
 //! `block_on` returns only when no task is ready, so `block_on(async {})` means "run until idle".
@@ -37,10 +39,13 @@ pub(crate) struct Madsim {
     /// The virtual time up to which timers have fired. madsim's own clock can be slightly ahead,
     /// because it adds 50 to 100 ns for each poll.
     now: Time,
+    /// The madsim node of each client process, by process number.
     nodes: BTreeMap<u32, NodeHandle>,
+    /// The managed tasks, in the order of spawning.
     tasks: Vec<Task>,
+    /// The managed tasks that have been woken, as indexes into `tasks`.
     run_queue: RunQueue,
-    /// Counts the live managed tasks, each of which holds a clone.
+    /// The reference count tracks the live managed tasks, each of which holds a clone.
     managed: Arc<()>,
     has_unmanaged_tasks: bool,
     watchdog: Watchdog,
@@ -48,6 +53,7 @@ pub(crate) struct Madsim {
     panic: Option<String>,
 }
 
+/// The executor's handle to a managed task.
 struct Task {
     task_waker: Arc<TaskWaker>,
     permit: Arc<Mutex<Permit>>,
@@ -60,12 +66,14 @@ struct Permit {
     waker: Option<Waker>,
 }
 
-/// A program that is polled only when it has a permit, regardless of madsim's scheduling.
+/// The future of a managed task. It polls its program only when it has a permit, regardless of
+/// madsim's scheduling.
 struct Managed {
     program: BoxFuture,
     /// Puts the task into [`Madsim::run_queue`].
     waker: Waker,
     permit: Arc<Mutex<Permit>>,
+    /// A clone of `Madsim::managed`, which counts this task until it is dropped.
     _alive: Arc<()>,
 }
 
@@ -136,7 +144,7 @@ impl Madsim {
     }
 
     /// Implements [`Executor::advance`] when all tasks are managed. Every wake-up then appears in
-    /// `run_queue`, so no task has to run.
+    /// `run_queue`, so this can detect an expired timer without running any task.
     fn advance_managed(&mut self, limit: Time) -> Option<Time> {
         let queued = self.run_queue.len();
         while self.now < limit {
@@ -148,16 +156,17 @@ impl Madsim {
         None
     }
 
-    /// Implements [`Executor::advance`] when there are unmanaged tasks. Their wake-ups cannot be
-    /// observed, so they run after each step of the clock.
+    /// Implements [`Executor::advance`] when there are unmanaged tasks. The executor cannot observe
+    /// their wake-ups, so it runs all ready tasks after each step of the clock.
     ///
-    /// All steps share one `block_on`, because each call leaks 168 bytes until the run ends.
+    /// All steps share one `block_on`, because each call of it leaks 168 bytes until the run ends.
     fn advance_unmanaged(&mut self, limit: Time, host: &dyn Host) -> Option<Time> {
         let (clock, run_queue) = (self.clock.clone(), self.run_queue.clone());
         let has_work = || host.has_work() || run_queue.len() > 0;
         let steps = async {
             loop {
-                // Round up, so that no task finds virtual time behind madsim's clock.
+                // Round up, so that the virtual time that a task reads is never earlier than
+                // madsim's clock.
                 let next = Time(Time::micros(clock.elapsed()) + STEP_US + 2);
                 if next >= limit {
                     return None;
@@ -254,13 +263,15 @@ impl Drop for Madsim {
     }
 }
 
-/// Interrupts a `block_on` in which some unmanaged task is always ready.
+/// Panics to end a `block_on` that would never return because some unmanaged task is always ready.
 ///
 /// Each poll advances madsim's clock a little. The watchdog sets a timer for a time after the
 /// expected end of the `block_on`, so a spinning task eventually fires that timer.
 #[derive(Default)]
 struct Watchdog {
+    /// The time of the watchdog's latest timer, on madsim's clock.
     deadline: Duration,
+    /// The waker of that timer.
     tripwire: Arc<Tripwire>,
 }
 
@@ -273,9 +284,11 @@ impl Watchdog {
     /// allows more than a million polls.
     const MARGIN: Duration = Duration::from_millis(100);
 
+    /// Arms the watchdog for a `block_on` that is expected to end by `until`.
     fn arm(&mut self, clock: &TimeHandle, until: Time) {
         let until = Duration::from_micros(until.0).max(clock.elapsed());
-        // madsim cannot cancel a timer, so one timer serves many calls.
+        // madsim cannot cancel a timer, so reuse the current one while it is far enough in the
+        // future.
         if self.deadline < until + Self::MARGIN {
             self.deadline = until + 2 * Self::MARGIN;
             self.tripwire = Arc::default();

@@ -1,8 +1,9 @@
 //! Executors for client programs.
 //!
 //! The simulator is synchronous. When an event concerns a program (a reply or a timer), the
-//! simulator delivers it to the program's port, which wakes the task. It then calls
-//! [`Executor::run_until_idle`] and collects the commands from the ports in process order.
+//! simulator delivers it to the program's *port*, the channel between a program and the simulator.
+//! The delivery wakes the program's task. The simulator then calls [`Executor::run_until_idle`] and
+//! collects the commands from the ports in process order.
 //!
 //! Both executors run tasks in the order in which they were woken, so a plan has the same trace on
 //! [`Bare`] and on `Madsim` unless its programs use madsim's time, randomness or tasks. madsim is
@@ -37,7 +38,8 @@ pub(crate) trait Executor {
     /// Runs tasks until none is runnable.
     fn run_until_idle(&mut self);
 
-    /// Drops all tasks of a process. Tasks that this wakes run at the next `run_until_idle`.
+    /// Drops all tasks of a process. If dropping them wakes other tasks, those run at the next
+    /// `run_until_idle`.
     fn kill(&mut self, process: u32);
 
     /// Advances the executor's own clock, if it has one, toward `limit`.
@@ -48,7 +50,8 @@ pub(crate) trait Executor {
         None
     }
 
-    /// The panic message of a task that a program spawned directly on the runtime.
+    /// Returns the panic message of a task that a program spawned directly on the runtime, or
+    /// `None` if no such task has panicked.
     fn panic(&self) -> Option<&str> {
         None
     }
@@ -94,9 +97,11 @@ pub(crate) enum TaskEnd {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StepCounter(Arc<Shared>);
 
+/// The state that all clones of a `StepCounter` share.
 #[derive(Debug, Default)]
 struct Shared {
     steps: AtomicU64,
+    /// Whether a task has ended since the last call of `take_ended`.
     has_ended: AtomicBool,
 }
 
@@ -173,11 +178,13 @@ pub(crate) fn guarded(program: BoxFuture, step_counter: &StepCounter) -> (BoxFut
 
 /// The future that [`guarded`] returns.
 struct Guarded {
+    /// `None` once the program has ended.
     program: Option<BoxFuture>,
     outcome: Outcome,
     step_counter: StepCounter,
-    /// The simulator step of the last poll. `polls` counts the polls in that step.
+    /// The simulator step of the last poll.
     polled_in: u64,
+    /// The number of repeated polls in that step.
     polls: u32,
 }
 

@@ -1,5 +1,5 @@
-//! TCP-like connections. Delivery is FIFO and lossless until the connection breaks, and the two
-//! ends may learn of the break at different times.
+//! TCP-like connections, also called *links*. Delivery is FIFO and lossless until the connection
+//! breaks, and the two ends may learn of the break at different times.
 
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};
@@ -35,8 +35,8 @@ pub(crate) enum LinkKind {
     Zab,
     /// From a simulated client to a server.
     Client,
-    /// A duplicate connection for a session (`client-duplicate`). No session state machine reads
-    /// its client end.
+    /// A second connection that the `client-duplicate` fault opens for a session. No session state
+    /// machine reads its client end.
     Duplicate,
     /// A test's raw connection to a server.
     Raw,
@@ -44,6 +44,7 @@ pub(crate) enum LinkKind {
     External,
 }
 
+/// The state of one end of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum EndState {
     /// The initiator is waiting for the response, or the acceptor for the first packet.
@@ -78,7 +79,8 @@ struct Link {
     kind: LinkKind,
     ends: [End; 2],
     directions: [Direction; 2],
-    /// Whether the connection is half-open, so that packets from the open end get no reset.
+    /// Whether the connection was reset at only one end. Packets from the other end are then
+    /// dropped without a reset in response.
     is_half_open: bool,
 }
 
@@ -104,7 +106,7 @@ pub(crate) enum Termination {
     Process,
     /// The machine survives and closes the connections after delivering all data.
     Flushed,
-    /// The machine crashes too, so peers are not notified.
+    /// The machine crashes together with the process, so peers are not notified.
     Machine,
 }
 
@@ -116,7 +118,7 @@ pub(super) struct Connections {
     live: Vec<Vec<u32>>,
     /// Decides how many in-flight items a broken connection loses.
     pub(super) tail_stream: Stream,
-    /// The connect timeout.
+    /// The connect timeout, in microseconds.
     timeout_us: u64,
 }
 
@@ -138,8 +140,8 @@ impl Connections {
 }
 
 impl Net {
-    /// Starts a connection attempt and returns its link number. The result arrives as `Accepted` or
-    /// `Refused`, or through `connect_timeout`.
+    /// Starts a connection attempt and returns its link number. The result arrives as an `Accepted`
+    /// or `Refused` item. If neither arrives in time, `connect_timeout` reports the failure.
     pub(crate) fn connect(
         &mut self,
         queue: &mut Queue,
@@ -235,8 +237,8 @@ impl Net {
         }
     }
 
-    /// Resets all connections between two processes and returns their number. If `half_open` is
-    /// set, only `a` is notified.
+    /// Resets all connections between two processes and returns how many were reset. If `half_open`
+    /// is set, only `a` is notified.
     pub(crate) fn reset(
         &mut self,
         queue: &mut Queue,
@@ -298,8 +300,9 @@ impl Net {
         }
     }
 
-    /// Delivers the first item of a direction. Returns `None` if there is nothing for the simulator
-    /// to handle. An item that reaches a closed end causes a reset if that machine is `alive`.
+    /// Delivers the first item in one direction of a link. Returns `None` if there is nothing for
+    /// the simulator to handle. An item that reaches a closed end causes a reset, if `alive`
+    /// returns true for the receiver.
     pub(crate) fn arrive(
         &mut self,
         queue: &mut Queue,
@@ -393,6 +396,7 @@ impl Net {
         })
     }
 
+    /// Marks one end (0 or 1) as closed, without notifying the peer.
     fn close_end(&mut self, link: u32, end: usize) {
         let state = &mut self.connections.links[link as usize];
         state.ends[end].state = EndState::Closed;
@@ -531,6 +535,7 @@ impl Net {
 
 /// Returns the approximate size of an item on the wire, in bytes.
 fn wire_bytes(item: &Item) -> u64 {
+    /// The combined size of the IP and TCP headers.
     const HEADER: usize = 40;
     let payload = match item {
         Item::Zab(zab::Message::Proposal(txn) | zab::Message::Inform(txn)) => txn.record.len(),

@@ -1,6 +1,6 @@
 //! Election messages, modeled as datagrams. Faults can drop or duplicate them, and a blocked path
-//! keeps only the newest. A duplicate can arrive long after its sender has changed its vote, which
-//! tests that safety does not depend on the election.
+//! keeps only the newest message. A duplicate can arrive long after its sender has changed its
+//! vote. This tests that ZAB stays safe whichever server is elected.
 
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};
@@ -21,7 +21,8 @@ pub(crate) struct Datagram {
     pub(crate) number: u32,
 }
 
-/// Upper bounds for the delay of a duplicate, in microseconds. Each duplicate picks one.
+/// Upper bounds for the delay of a duplicate, in microseconds. One bound is picked at random for
+/// each duplicate.
 const DUPLICATE_DELAY_US_MAX: [u64; 3] = [0, 300_000, 5_000_000];
 
 /// Duplication stops at this many in-flight messages. Servers reply to each other's notifications,
@@ -31,11 +32,14 @@ const IN_FLIGHT_MAX: usize = 256;
 /// All in-flight election messages.
 #[derive(Debug)]
 pub(super) struct Datagrams {
+    /// The messages by slot index. A delivery event refers to its message by that index.
     slots: Vec<Option<Datagram>>,
     /// The indexes of the empty slots.
     free: Vec<u32>,
-    /// Loss and duplication rates per 1,000, by injection.
+    /// The active loss faults, as (injection ID, (loss rate, duplication rate)). Rates are per
+    /// 1,000 messages.
     pub(super) loss: Vec<(u32, (u32, u32))>,
+    /// Decides which messages are lost or duplicated.
     loss_stream: Stream,
 }
 
@@ -99,7 +103,8 @@ impl Net {
         }
     }
 
-    /// Takes an arriving election message. Returns `None` if its path was blocked in the meantime.
+    /// Takes the arriving election message out of `slot`. Returns `None` if its path was blocked
+    /// after it was sent.
     pub(crate) fn take_datagram(&mut self, slot: u32) -> Option<Datagram> {
         let datagram = self.datagrams.slots[slot as usize].take()?;
         self.datagrams.free.push(slot);

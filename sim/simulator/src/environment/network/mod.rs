@@ -1,15 +1,15 @@
 //! The simulated network. It carries two kinds of traffic and guarantees no more than ZAB requires.
 //!
 //! - **Connections** (learner to leader, client to server) behave like TCP: FIFO and lossless until
-//!   they break. A break can lose the last items, and one end may learn of it late or never
-//!   (half-open). A partition holds both in-flight and new items, and delivery resumes if it ends
-//!   before either side gives up. Connecting through a partition times out. A process crash
-//!   notifies the peer. A machine crash does not, so the peer relies on its own timeout, or on the
-//!   reset that follows its next packet once the machine is back.
+//!   they break. A break can lose the last items sent, and one end may learn of the break late or
+//!   never (half-open). A partition holds both in-flight and new items. Delivery resumes if the
+//!   partition ends before either side gives up. Connecting through a partition times out. A
+//!   process crash notifies the peer, but a machine crash does not. The peer then relies on its own
+//!   timeout, or on the reset that its next packet causes once the machine is back.
 //! - **Election messages** are independent datagrams and can be reordered. A partition keeps the
-//!   newest message for each pair of servers, like the one-element queue in ZooKeeper's
-//!   `QuorumCnxManager`, and delivers it afterward. The `election-loss` fault drops and duplicates
-//!   them.
+//!   newest message for each pair of servers and delivers it when the partition ends, like the
+//!   one-element queue in ZooKeeper's `QuorumCnxManager`. The `election-loss` fault drops and
+//!   duplicates election messages.
 //!
 //! Each direction between two processes is a *path* with its own random stream for latencies
 //! (`paths.rs`). The two kinds of traffic (`connections.rs`, `datagrams.rs`) are independent of
@@ -76,9 +76,11 @@ impl Net {
         self.paths.set_latency(client, latency_us);
     }
 
-    // Fault injection.
+    // Fault injection. An `injection` parameter is the ID by which `clear_delays` removes a fault's
+    // effects.
 
-    /// Blocks the path from one process to another. Blocks nest.
+    /// Blocks the path from one process to another. The path stays closed until every `block` has
+    /// been matched by an `unblock`.
     pub(crate) fn block(&mut self, from: Node, to: Node) {
         self.cuts_changed = true;
         self.paths.between(from, to).blocked += 1;
@@ -93,7 +95,9 @@ impl Net {
         self.resume_delivery(queue, now, from, to);
     }
 
-    /// Stalls the path from one process to another. Stalls nest.
+    /// Stalls the path from one process to another. A stall holds traffic as a block does, but is
+    /// counted separately. The path stays closed until every `stall` has been matched by an
+    /// `unstall`.
     pub(crate) fn stall(&mut self, from: Node, to: Node) {
         self.cuts_changed = true;
         self.paths.between(from, to).stalled += 1;

@@ -12,12 +12,13 @@ pub(super) struct Path {
     stream: Option<Box<Stream>>,
     /// The latency range in microseconds, or `None` to use the environment's.
     latency_us: Option<(u64, u64)>,
-    /// Number of active blocks. `stalled` counts the active stalls.
+    /// Number of active faults that block the path.
     pub(super) blocked: u16,
+    /// Number of active faults that stall the path. A stall holds traffic as a block does.
     pub(super) stalled: u16,
-    /// Extra latencies, as (injection, range in microseconds).
+    /// Extra latencies, as (ID of the fault injection, range in microseconds).
     pub(super) delays: Vec<(u32, (u64, u64))>,
-    /// Bandwidth limits, as (injection, bytes per second).
+    /// Bandwidth limits, as (ID of the fault injection, bytes per second).
     pub(super) limits: Vec<(u32, u64)>,
     /// The newest election message that could not be delivered.
     pub(super) waiting: Option<Datagram>,
@@ -39,8 +40,11 @@ impl Path {
 #[derive(Debug)]
 pub(super) struct Paths {
     seed: u64,
+    /// The number of servers. Nodes below this number are servers, and the others are clients.
     servers: u32,
+    /// The default latency ranges.
     environment: Environment,
+    /// The paths between servers, followed by each client's paths to and from every server.
     paths: Vec<Path>,
 }
 
@@ -97,6 +101,7 @@ impl Paths {
         latency
     }
 
+    /// Overrides the latency range in both directions between `client` and every server.
     pub(super) fn set_latency(&mut self, client: Node, latency_us: (u64, u64)) {
         for server in 0..self.servers {
             self.between(client, server).latency_us = Some(latency_us);
@@ -115,6 +120,7 @@ impl Paths {
         self.paths[self.index(from, to)].is_open()
     }
 
+    /// Returns the path from one process to another.
     pub(super) fn between(&mut self, from: Node, to: Node) -> &mut Path {
         let path = self.index(from, to);
         &mut self.paths[path]

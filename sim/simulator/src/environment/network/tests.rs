@@ -3,6 +3,7 @@
 use super::*;
 use crate::environment::event_queue::Event;
 
+/// One second, in microseconds.
 const SEC: u64 = 1_000_000;
 
 /// A network of three servers and one client, with its own event loop.
@@ -10,6 +11,7 @@ struct Fixture {
     net: Net,
     queue: Queue,
     now: Time,
+    /// The nodes that have crashed.
     down: Vec<Node>,
 }
 
@@ -33,7 +35,7 @@ impl Fixture {
         }
     }
 
-    /// Runs until `until` and describes each arrival.
+    /// Runs until the time `until`, in microseconds, and describes each arrival.
     fn run(&mut self, until: u64) -> Vec<String> {
         let mut seen = Vec::new();
         while let Some((at, event)) = self.queue.pop(Time(until)) {
@@ -76,6 +78,7 @@ impl Fixture {
             .connect(&mut self.queue, self.now, LinkKind::Zab, from, to)
     }
 
+    /// Sends one ping for each number in `rounds`.
     fn ping(&mut self, link: u32, from: Node, rounds: std::ops::Range<u64>) {
         for round in rounds {
             let item = Item::Zab(zab::Message::Ping { round });
@@ -83,6 +86,7 @@ impl Fixture {
         }
     }
 
+    /// Sends an election message that is identified by `round`.
     fn vote(&mut self, from: Node, to: Node, round: u64) {
         let notification = zab::Notification {
             vote: zab::Vote {

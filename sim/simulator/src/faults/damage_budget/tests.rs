@@ -1,4 +1,6 @@
-//! Compares the damage budget with a brute-force search for ways to lose history.
+//! Compares the damage budget, which limits the loss of durable data to what an ensemble can
+//! survive, with a brute-force search for ways to lose history. An *owed* transaction is one that
+//! must not be lost.
 
 use super::*;
 use crate::plan::random::Stream;
@@ -9,6 +11,8 @@ fn z(counter: u32) -> Zxid {
     Zxid::new(1, counter)
 }
 
+/// Returns a voter whose log ends at the counter `tail` of epoch 1. A `tail` of 0 means an empty
+/// log.
 fn voter_state(epoch: u32, tail: u32, health: Health) -> VoterState {
     let tail = if tail == 0 { Zxid::ZERO } else { z(tail) };
     VoterState {
@@ -27,6 +31,7 @@ fn is_weighted_majority(weights: Weights<'_>, set: &BTreeSet<ServerId>) -> bool 
     2 * has > total
 }
 
+/// Returns the budget's decision on `voters`, which are numbered from 1.
 fn budget_verdict(voters: &[VoterState], owed: Zxid, weights: Weights<'_>) -> Result<(), Refusal> {
     let voters = (1..).map(ServerId).zip(voters.iter().copied()).collect();
     survivable(&voters, owed, &|set| is_weighted_majority(weights, set))
@@ -88,7 +93,8 @@ fn intact_voters_are_quorum(voters: &[VoterState], weights: Weights<'_>) -> bool
     !damaged || is_weighted_majority(weights, &undamaged)
 }
 
-/// Calls `visit` with every state of `count` voters.
+/// Calls `visit` with every combination of `epochs`, `tails` and health for `count` voters. `state`
+/// holds the voters chosen so far.
 fn each_state(
     count: usize,
     epochs: &[u32],
@@ -321,7 +327,7 @@ fn a_blank_disk_counts_as_damaged_until_it_is_marked_as_fit_to_vote() {
     // The server restarts and finds its disk still unmarked.
     budget.observe(ServerId(2), &recovered_note(true));
     assert!(is_refused(&decide(&mut budget, 3, Damage::Wipe, true)));
-    // The mark became durable, but the server crashed before reporting it.
+    // The disk was durably marked as fit to vote, but the server crashed before it reported that.
     budget.observe(ServerId(2), &recovered_note(false));
     assert_eq!(decide(&mut budget, 3, Damage::Wipe, true), Decision::Inject);
 }
@@ -433,8 +439,8 @@ fn config(counter: u32, voters: &[u8]) -> std::sync::Arc<zab::Configuration> {
     std::sync::Arc::new(zab::Configuration::new(version, quorum))
 }
 
-/// A removed server is still needed by servers that missed the reconfiguration, and a joiner counts
-/// as damaged until its disk is marked.
+/// Servers that missed a reconfiguration still need the servers that it removed. A joiner counts as
+/// damaged until its disk is marked as fit to vote.
 #[test]
 fn each_configuration_has_its_budget() {
     let mut budget = healthy_budget();

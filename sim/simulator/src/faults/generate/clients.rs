@@ -33,6 +33,7 @@ pub(super) fn client_pause(g: &mut Generator<'_>) {
     }
 }
 
+/// Makes one client reconnect. Half of the faults also choose the new server.
 pub(super) fn client_move(g: &mut Generator<'_>) {
     if let Some(clients) = one_client(g) {
         let to = g.stream.per_mille(500).then_some(Target::Random(1));

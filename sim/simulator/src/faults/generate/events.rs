@@ -5,7 +5,8 @@ use super::{Generator, crash_of};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
-/// The messages of the discovery and synchronization phases.
+/// The messages of the discovery and synchronization phases. `NEWLEADER` is listed twice so that it
+/// is picked twice as often.
 const SYNC_MESSAGES: [&str; 11] = [
     "FOLLOWERINFO",
     "LEADERINFO",
@@ -23,8 +24,8 @@ const SYNC_MESSAGES: [&str; 11] = [
 /// The messages of the broadcast phase.
 const BROADCAST_MESSAGES: [&str; 5] = ["PROPOSAL", "ACK", "COMMIT", "REQUEST", "PING"];
 
-/// Disk operations that precede a durability promise, as (operation, file prefix, maximum number of
-/// occurrences before the fault fires).
+/// Disk operations that a server must complete before it may report data as durable, as (operation,
+/// file prefix, maximum number of occurrences before the fault fires).
 const DISK_STEPS: [(&str, &str, u64); 9] = [
     ("append", "log.", 60),
     ("sync", "log.", 60),
@@ -37,8 +38,8 @@ const DISK_STEPS: [(&str, &str, u64); 9] = [
     ("delete", "log.", 1),
 ];
 
-/// Notes that mark a state transition, each with the maximum number of occurrences before the fault
-/// fires.
+/// Notes (named server events) that mark a state transition, each with the maximum number of
+/// occurrences before the fault fires.
 const TRANSITION_NOTES: [(&str, u64); 8] = [
     ("established", 1),
     ("learner-up-to-date", 3),
@@ -88,8 +89,9 @@ fn receive_pattern(message: &str) -> EventPattern {
     }
 }
 
-/// Crashes a server at a protocol event or a few effects later. The target is the server where the
-/// event occurred, because only it has effects to count.
+/// Crashes a server at a protocol event, or a few effects (such as sends and disk writes) later.
+/// The target is the server where the event occurred, because no other server is performing effects
+/// at that moment.
 pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
     let (event, max, target) = match g.stream.below(4) {
         0 => {
@@ -131,7 +133,7 @@ pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
     g.push(at, label, trigger, crash, Some(down));
 }
 
-/// The notes emitted during a reconfiguration.
+/// The notes emitted during a reconfiguration. A repeated entry is picked more often.
 const RECONFIG_NOTES: [&str; 5] = [
     "configuration-pending",
     "configuration-pending",
@@ -140,8 +142,9 @@ const RECONFIG_NOTES: [&str; 5] = [
     "blank-ready",
 ];
 
-/// Crashes or isolates a server during a reconfiguration: before a second server logs it, between
-/// its two quorums, or while the new members take over.
+/// Crashes or isolates a server during a reconfiguration: before a second server logs the change,
+/// while only one of the old and new quorums has acknowledged it, or while the new members take
+/// over.
 pub(super) fn fault_in_reconfig(g: &mut Generator<'_>) {
     if g.plan.ensemble.joiners == 0 {
         return;
@@ -218,7 +221,8 @@ pub(super) fn cut_in_sync(g: &mut Generator<'_>) {
     g.push(at, label, trigger, action, lasts);
 }
 
-/// Coverage marks of the rare synchronization modes, each of which has its own race windows.
+/// The coverage marks (named code paths) of the rare synchronization modes, each of which has its
+/// own race windows. A repeated entry is picked more often.
 const RARE_SYNCS: [&str; 5] = [
     "sync-trunc",
     "sync-trunc-diff",
@@ -285,7 +289,7 @@ pub(super) fn pause_in_sync(g: &mut Generator<'_>) {
     g.push(at, label, trigger, Action::Pause { target }, Some(lasts));
 }
 
-/// Fails or slows a disk at an operation on which a durability promise depends.
+/// Fails, fills or slows a disk at one of the operations in `DISK_STEPS`.
 pub(super) fn disk_error_in_sync(g: &mut Generator<'_>) {
     let &(op, file, max) = g.stream.pick(&DISK_STEPS);
     let (op, file) = (op.into(), Some(file.into()));

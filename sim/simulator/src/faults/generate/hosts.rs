@@ -1,4 +1,6 @@
-//! Templates and generators for random faults in the network, machines and disks of programs.
+//! Templates and generators for random faults in the network, machines and disks of unmodified
+//! programs. Each `timed` template lists a name, the probability that a seed enables the fault, the
+//! probability that it fires in a burst of faults (both per 1,000), and a generator.
 
 use super::clients::beyond_session_timeout;
 use super::templates::{Template, timed};
@@ -90,6 +92,7 @@ fn partition(g: &mut Generator<'_>) {
     inject_lasting(g, Action::Partition { groups });
 }
 
+/// Blocks one direction of the traffic between a random program and the other programs.
 fn one_way(g: &mut Generator<'_>) {
     let mut ends = [random_program(g), HostTarget::Programs.into()];
     g.stream.shuffle(&mut ends);
@@ -97,6 +100,7 @@ fn one_way(g: &mut Generator<'_>) {
     inject_lasting(g, Action::OneWay { from, to });
 }
 
+/// Resets the connections between a random program and the other programs.
 fn reset(g: &mut Generator<'_>) {
     let (between, and, half_open) = (
         random_program(g),
@@ -142,6 +146,7 @@ fn bandwidth(g: &mut Generator<'_>) {
     );
 }
 
+/// Drops and duplicates datagrams. `Action::ElectionLoss` applies to the programs' UDP traffic too.
 fn datagram_loss(g: &mut Generator<'_>) {
     let [lost_per_mille, repeated_per_mille] =
         [400, 200].map(|max| g.stream.range((10, max)) as u32);
@@ -154,6 +159,7 @@ fn datagram_loss(g: &mut Generator<'_>) {
     );
 }
 
+/// Crashes the machines of `target`, which may lose unsynced writes.
 fn power_loss(g: &mut Generator<'_>, target: Target) {
     let unsynced = *g
         .stream
@@ -181,8 +187,8 @@ fn slow_disk(g: &mut Generator<'_>) {
     );
 }
 
-/// Adds drift of at most 1,000 ppm, twice NTP's correction limit, because leases assume bounded
-/// drift.
+/// Adds clock drift. Leases assume bounded drift, so it is at most 1,000 ppm, twice NTP's
+/// correction limit.
 fn clock_drift(g: &mut Generator<'_>) {
     let (target, ppm) = (
         random_program(g),

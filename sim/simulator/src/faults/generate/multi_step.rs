@@ -1,5 +1,6 @@
-//! Multi-step faults whose steps are harmless alone, such as a deposed leader that still receives
-//! requests, or a client that moves as it receives a watch notification.
+//! Generators for multi-step faults. Each step is harmless alone, but together they create a rare
+//! state. Examples are a deposed leader that still receives requests, and a client that moves to
+//! another server as it receives a watch notification.
 
 use super::{Generator, crash_of, one_client};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -13,7 +14,8 @@ fn after(g: &Generator<'_>, delay_us: u64) -> Trigger {
     }
 }
 
-/// Returns the followers with positions `from` to `to`, in ID order.
+/// Returns a target for the followers from position `from` to position `to`, inclusive. Positions
+/// start at 1 and follow ID order.
 fn followers(from: u8, to: u8) -> Target {
     Target::Several((from..=to).map(Target::Follower).collect())
 }
@@ -31,8 +33,8 @@ fn on_notification(client: u32, nth: u32, at: u64, after: Option<String>) -> Tri
     }
 }
 
-/// Moves a client to another server as it receives a watch notification, before it sends a request
-/// and while further notifications are in flight.
+/// Moves a client to another server just as it receives a watch notification. The client has not
+/// sent its next request yet, and further notifications may be in flight.
 pub(super) fn move_on_notification(g: &mut Generator<'_>) {
     let Some(clients) = one_client(g) else { return };
     let at = g.start_time();
@@ -55,7 +57,7 @@ pub(super) fn move_on_notification(g: &mut Generator<'_>) {
 /// Isolates the leader, alone or with one client. The other servers restart or have their clocks
 /// jump, so they elect a new leader long before the old one steps down. The remaining clients are
 /// cut off during that election, and then move to the new leader while the old one still serves.
-/// Each of them moves again at its first watch notification, possibly to the old leader.
+/// Each of these clients moves again at its first watch notification, possibly to the old leader.
 pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     let learners = g.plan.ensemble.voters.saturating_sub(1);
     let clients = g.plan.clients;
@@ -134,8 +136,8 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
 }
 
 /// Slows the leader's disk, and some followers' disks even more, so that only the fast followers
-/// have logged the latest proposals. Their links are then reset repeatedly, so that transactions
-/// they acknowledged are truncated and sent again.
+/// have logged the latest proposals. The fast followers' links are then reset repeatedly, so that
+/// the transactions they acknowledged are truncated and sent again.
 pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
     let voters = g.plan.ensemble.voters;
     if voters < 3 {
@@ -172,9 +174,10 @@ pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
     }
 }
 
-/// Pauses a voter after it wins an election but before it finds out. The others elect another
-/// leader, and the voter resumes and tries to lead with a stale history. The other leader then
-/// loses its followers and starts an election while old election messages are still arriving.
+/// Pauses a voter after it wins an election but before it learns the result. The others elect
+/// another leader. The paused voter then resumes and tries to lead with a stale history. Finally,
+/// the other leader loses its followers and starts an election while old election messages are
+/// still arriving.
 pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
     let voters = g.plan.ensemble.voters;
     if voters < 3 {

@@ -1,13 +1,14 @@
-//! Templates for random faults of unmodified programs. Each has its own random streams, so adding a
-//! program to a scenario changes no other fault.
+//! Templates for random faults of unmodified programs. Each template has its own random streams, so
+//! adding a program to a scenario does not change the faults of servers and simulated clients.
 
 use super::Generator;
 use super::clients::{beyond_session_timeout, near_session_timeout};
 use super::templates::{Template, timed};
 use crate::plan::{Action, ProgramFault};
 
-/// All program fault templates. Faults that expire a session without the program's knowledge are
-/// frequent, because programs must handle that case.
+/// All program fault templates. The numbers are the probabilities, per 1,000, that a seed enables
+/// the fault and that it fires in a burst of faults. Faults that expire a session without the
+/// program's knowledge are frequent, because programs must handle that case.
 pub(super) const KINDS: &[Template] = &[
     timed("program-crash", 600, 400, crash),
     timed("program-pause", 700, 450, |g| {
@@ -42,9 +43,9 @@ fn inject_instantaneous(g: &mut Generator<'_>, fault: ProgramFault) {
     inject(g, fault, None);
 }
 
-/// Adds a fault that is shorter than, close to, or longer than the session timeout. The program may
-/// not use the scenario's timeout, so some faults also outlast the longest one that servers grant
-/// (20 ticks).
+/// Adds a fault that is shorter than, close to, or longer than the scenario's session timeout. A
+/// program may request a different timeout, so some faults also outlast the longest timeout that
+/// servers grant (20 ticks).
 fn inject_lasting(g: &mut Generator<'_>, fault: ProgramFault) {
     let lasts = match g.stream.below(5) {
         0 => g.short_duration(),
@@ -64,6 +65,7 @@ fn crash(g: &mut Generator<'_>) {
     inject(g, ProgramFault::Crash, Some(lasts));
 }
 
+/// Adds latency to a program's connections.
 fn delay(g: &mut Generator<'_>) {
     let max = g.duration(100, 2_000);
     let extra_us = (max / 10, max);

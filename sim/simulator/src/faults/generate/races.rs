@@ -1,11 +1,12 @@
-//! Faults that widen a race window and then trigger the competing event. For example, a client
-//! moves while its request is in flight, a session sends a heartbeat while it is being expired, or
-//! a deposed leader still serves.
+//! Generators for faults that widen a race window and then trigger the competing event. For
+//! example, a client moves to another server while its request is in flight, or a session sends a
+//! heartbeat while it is being expired.
 
 use super::{Generator, crash_of};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
+/// Returns a pattern that matches the named note (server event) on any server.
 fn note_pattern(note: &str) -> EventPattern {
     EventPattern::Note {
         note: note.into(),
@@ -13,7 +14,8 @@ fn note_pattern(note: &str) -> EventPattern {
     }
 }
 
-/// Returns a trigger for the `nth` matching event after this fault's first step.
+/// Returns a trigger for the `nth` matching event after this fault's first step. Events before the
+/// time `at` do not count.
 fn after_first_step(g: &Generator<'_>, at: u64, event: EventPattern, nth: u32) -> Trigger {
     Trigger::On {
         event,
@@ -23,8 +25,8 @@ fn after_first_step(g: &Generator<'_>, at: u64, event: EventPattern, nth: u32) -
     }
 }
 
-/// Stalls a learner's forwarded requests on their way to the leader. Their clients move to another
-/// server and complete newer requests before the old ones arrive.
+/// Stalls a learner's forwarded requests on their way to the leader. The clients then move to
+/// another server and complete newer requests before the old ones arrive.
 pub(super) fn move_during_request(g: &mut Generator<'_>) {
     if g.servers() < 2 || g.plan.clients == 0 {
         return;
@@ -133,8 +135,8 @@ pub(super) fn move_to_deposed_leader(g: &mut Generator<'_>) {
     );
 }
 
-/// Resets a learner's link after it has loaded the leader's snapshot but before the snapshot is
-/// durable. The learner restarts once it is up to date.
+/// Resets a learner's link after the learner has loaded the leader's snapshot but before the
+/// snapshot is durable. Once a learner is up to date, it crashes and restarts.
 pub(super) fn cut_after_snapshot(g: &mut Generator<'_>) {
     if g.servers() < 2 {
         return;
@@ -164,9 +166,10 @@ pub(super) fn cut_after_snapshot(g: &mut Generator<'_>) {
     g.then(at, "down", trigger, crash, Some(down));
 }
 
-/// Crashes all followers at a proposal, so that only the leader logs it. They restart and elect the
-/// same leader, which crashes during synchronization, possibly with a follower that it has already
-/// synchronized. The remaining servers continue without the proposal.
+/// Crashes all followers as the leader sends a proposal, so that only the leader logs it. The
+/// followers restart and elect the same leader. That leader crashes during synchronization,
+/// possibly together with a follower that it has already synchronized. The remaining servers
+/// continue without the proposal.
 pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
     let voters = g.plan.ensemble.voters;
     if voters < 3 {
@@ -205,7 +208,8 @@ pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
 }
 
 /// Crashes a prospective leader after it has sent its epoch to only some learners. The next leader
-/// may choose the same epoch, which some have already accepted. A learner also gets a slow disk.
+/// may choose the same epoch, which those learners have already accepted. A learner also gets a
+/// slow disk.
 pub(super) fn partly_announced_epoch(g: &mut Generator<'_>) {
     if g.plan.ensemble.voters < 3 {
         return;

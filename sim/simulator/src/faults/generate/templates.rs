@@ -1,4 +1,6 @@
-//! Templates for random faults: the frequency and the generator of each kind.
+//! Templates for random faults: the frequency and the generator of each kind. Each seed enables
+//! some kinds, and an enabled kind may fire once in each *burst*, a period in which faults overlap.
+//! `Generator::duration` takes its bounds in thousandths of a tick.
 
 use super::{Generator, clients, crash_of, events, multi_step, one_client, races};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -106,7 +108,8 @@ pub(super) const KINDS: &[Template] = &[
     on_event("late-to-lead", 400, 90, multi_step::pause_election_winner),
 ];
 
-/// Samples a downtime in microseconds. `None` leaves the restart to the supervisor.
+/// Samples a downtime in microseconds. `None` leaves the restart to the supervisor, which restarts
+/// stopped servers automatically.
 fn downtime(g: &mut Generator<'_>) -> Option<u64> {
     match g.stream.below(3) {
         0 => None,
@@ -154,6 +157,7 @@ fn crash_in_recovery(g: &mut Generator<'_>) {
     g.then(at, "again", trigger, crash, Some(again));
 }
 
+/// Crashes a majority of the voters, or all servers, at the same time.
 fn crash_quorum(g: &mut Generator<'_>) {
     let target = if g.stream.per_mille(600) {
         Target::Majority
@@ -241,6 +245,7 @@ fn link_ends(g: &mut Generator<'_>) -> Option<(Target, Target)> {
     (g.servers() > 1).then(|| g.random_link_ends())
 }
 
+/// Makes links go down and up repeatedly.
 fn flap(g: &mut Generator<'_>) {
     let Some((between, and)) = link_ends(g) else {
         return;
@@ -339,11 +344,13 @@ fn disk_full(g: &mut Generator<'_>) {
     g.inject(Action::DiskFull { target }, Some(lasts));
 }
 
-/// Whether the damage budget can allow any damage. With one or two voters it refuses everything.
+/// Whether the ensemble can survive the loss of durable data on any voter. With one or two voters
+/// it cannot, so the damage budget would refuse every such fault.
 fn may_be_damaged(g: &Generator<'_>) -> bool {
     g.plan.ensemble.voters > 2
 }
 
+/// Replaces a server's disk with an empty one.
 fn wipe(g: &mut Generator<'_>) {
     if !may_be_damaged(g) {
         return;
@@ -440,6 +447,7 @@ fn clock_drift(g: &mut Generator<'_>) {
     g.inject(Action::ClockDrift { target, ppm }, Some(lasts));
 }
 
+/// Delays one stage of a server's request pipeline.
 fn slow_stage(g: &mut Generator<'_>) {
     let target = g.random_server();
     let stage = (*g.stream.pick(&["prepare", "apply", "apply", "snapshot"])).into();
@@ -500,8 +508,8 @@ fn fuzzy_snapshot(g: &mut Generator<'_>) {
     g.then(at, "down", trigger, crash, down);
 }
 
-/// Keeps a follower down until it lags far behind. It returns while the leader's tree lags the
-/// committed log, or while the leader slowly serializes a tree that is still changing.
+/// Keeps a follower down until it lags far behind. The follower restarts while the leader's tree
+/// lags the committed log, or while the leader slowly serializes a tree that is still changing.
 fn late_joiner(g: &mut Generator<'_>) {
     if g.servers() < 2 {
         return;

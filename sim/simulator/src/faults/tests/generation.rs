@@ -3,6 +3,7 @@
 use super::*;
 use crate::plan::Trigger;
 
+/// Generates the faults of the `standard` profile for five voters and five clients.
 fn standard(seed: u64) -> Vec<Fault> {
     draw_faults(seed, "standard", &plan(5, 0, 5, Vec::new()))
 }
@@ -19,6 +20,7 @@ fn start_time(fault: &Fault, all: &[Fault]) -> u64 {
     }
 }
 
+/// Whether the fault fires at a time, as opposed to on a protocol event.
 fn is_timed(fault: &Fault) -> bool {
     !matches!(fault.trigger, Trigger::On { .. })
 }

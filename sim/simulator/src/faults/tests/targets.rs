@@ -2,10 +2,12 @@
 
 use super::*;
 
+/// Returns a nemesis for five voters, two observers, four clients and one fault with this action.
 fn nemesis_of(action: Action) -> Nemesis {
     Nemesis::new(&plan(5, 2, 4, vec![fault("f", at_ms(1), action)]), 7)
 }
 
+/// Returns the IDs of the servers that `target` selects.
 fn resolve(target: &Target, view: &FakeView) -> Vec<u8> {
     let mut nemesis = nemesis_of(Action::Mark);
     let servers = nemesis.resolve(0, target, view, Ends::default());
@@ -154,7 +156,7 @@ fn client_faults_default_to_one_client_and_moves_to_all() {
     assert!(nemesis_of(Action::Mark).clients(0).is_empty());
 }
 
-/// Shrinking depends on this property.
+/// Shrinking a failing scenario removes faults one by one, and depends on this property.
 #[test]
 fn removing_a_fault_does_not_affect_the_others() {
     let view = FakeView::new(5, 2);

@@ -2,6 +2,7 @@
 
 use super::*;
 
+/// Returns the event of server `from` sending `message` to server `to`.
 fn sent(at_ms: u64, message: &'static str, from: u8, to: u8) -> ProtocolEvent<'static> {
     ProtocolEvent {
         at: Time::from_ms(at_ms),
@@ -11,6 +12,7 @@ fn sent(at_ms: u64, message: &'static str, from: u8, to: u8) -> ProtocolEvent<'s
     }
 }
 
+/// Returns the event of server `to` receiving `message` from server `from`.
 fn received(at_ms: u64, message: &'static str, from: u8, to: u8) -> ProtocolEvent<'static> {
     ProtocolEvent {
         at: Time::from_ms(at_ms),

@@ -2,6 +2,8 @@
 
 use super::*;
 
+/// Returns the validation error for `faults` in a plan with three voters, one observer and two
+/// clients.
 fn error_of(faults: Vec<Fault>) -> String {
     validate(&plan(3, 1, 2, faults)).expect_err("the plan is invalid")
 }
@@ -65,6 +67,7 @@ fn pause(target: Target) -> Action {
     Action::Pause { target }
 }
 
+/// Asserts that a fault with this action is rejected with the message `why`.
 #[track_caller]
 fn assert_rejected(action: Action, why: &str) {
     assert_eq!(

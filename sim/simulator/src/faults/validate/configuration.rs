@@ -7,6 +7,7 @@ use crate::plan::{Ensemble, Environment, Plan};
 use std::collections::BTreeSet;
 use zabsim_types::ServerId;
 
+/// Checks the ensemble's size, tick, weights and quorum groups, and that any real servers can run.
 pub(super) fn check_ensemble(ensemble: &Ensemble) -> CheckResult {
     let servers = ensemble.servers();
     require(ensemble.voters > 0, || {
@@ -44,10 +45,12 @@ fn is_voter(ensemble: &Ensemble, server: ServerId) -> bool {
     (1..=ensemble.voters).contains(&server.0)
 }
 
+/// Returns the part of an error message that lists the voters.
 fn voters_text(ensemble: &Ensemble) -> String {
     format!("the voters are s1 to s{}", ensemble.voters)
 }
 
+/// Checks that only voters have weights, and that some weight is positive.
 fn check_weights(ensemble: &Ensemble) -> CheckResult {
     for &server in ensemble.weights.keys() {
         require(is_voter(ensemble, server), || {
@@ -66,6 +69,7 @@ fn check_weights(ensemble: &Ensemble) -> CheckResult {
     })
 }
 
+/// Checks that every voter is in exactly one quorum group, if there are groups.
 fn check_groups(ensemble: &Ensemble) -> CheckResult {
     let mut seen = BTreeSet::new();
     for (number, group) in (1..).zip(&ensemble.groups) {
@@ -116,6 +120,7 @@ pub(super) fn check_settings(plan: &Plan) -> CheckResult {
     Ok(())
 }
 
+/// Checks the bounds on client latency and clock drift.
 pub(super) fn check_environment(environment: &Environment) -> CheckResult {
     require(environment.client_link_us.0 >= 1_000, || {
         let min = environment.client_link_us.0;
