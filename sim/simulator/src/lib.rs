@@ -1,8 +1,9 @@
 //! A deterministic discrete-event simulator for a ZooKeeper ensemble.
 //!
 //! The simulator owns the network, disks, clocks and processes, injects faults from a plan, and
-//! checks the protocol's invariants after every step. A run is a function of its plan, seed and
-//! recorded inputs.
+//! checks the protocol's invariants after every step. A *plan* describes the ensemble, clients and
+//! faults of a run. A run is a function of its plan, its seed and the recorded inputs of any
+//! external clients.
 //!
 //! Each module depends only on those listed below it:
 //!

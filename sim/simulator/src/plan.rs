@@ -37,8 +37,8 @@ use zab::{QuorumConfig, QuorumRule};
 use zabsim_collections::CompactCollect;
 use zabsim_types::{CallId, Op, ServerId, Time};
 
-/// The version of ZooKeeper's initial configuration. The first leader replaces version 0 with the
-/// first zxid of its epoch.
+/// The version of the initial configuration of real servers. ZooKeeper's first leader replaces
+/// version 0 with the first zxid of its epoch, which is this value.
 pub(crate) const FIRST_REAL_VERSION: i64 = 1 << 32;
 
 /// The complete description of a run, apart from its seed and client programs.
@@ -76,7 +76,8 @@ pub struct Plan {
     pub bugs: zab::InjectedBugs,
 }
 
-/// The settings for real servers, which run as unmodified programs.
+/// The settings for real servers: unmodified ZooKeeper or compatible servers that replace the
+/// built-in ones.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ForeignServer {
     /// The server program to start.
@@ -125,8 +126,7 @@ pub struct Fault {
     /// The effect of the fault.
     pub action: Action,
     /// The duration in microseconds. `None` means until the end of the safety phase, or permanently
-    /// if the fault cannot be undone. After a crash with `None`, the supervisor restarts the
-    /// server.
+    /// if the fault cannot be undone. After a crash with `None`, the server restarts automatically.
     pub lasts_us: Option<u64>,
 }
 
@@ -186,7 +186,8 @@ pub enum EventPattern {
         /// The server that submits the operation, or `None` for any.
         at: Option<Target>,
     },
-    /// A server emits a note or reaches a coverage mark.
+    /// A server emits a note (a named event) or reaches a coverage mark (a named, rarely executed
+    /// code path).
     Note {
         /// The name of a mark, or of a variant of `zab::Note` or `zabsim_server::Note` in
         /// kebab-case, such as `sync-chosen`.
@@ -344,9 +345,9 @@ impl Plan {
         zabsim_server::first_configuration(&quorum_config(self))
     }
 
-    /// Moves each operation's event trigger to a new `Mark` fault, and makes the operation wait for
-    /// that fault. The code for faults then counts the events, and reports a trigger that never
-    /// fires.
+    /// Moves each operation's event trigger to a new `Mark` fault, which has no effect, and makes
+    /// the operation wait for that fault. The fault injector then counts the events, and reports a
+    /// trigger that never fires.
     pub(crate) fn with_ops_marked(mut self) -> Plan {
         for (index, op) in self.ops.iter_mut().enumerate() {
             if let Trigger::On { .. } = op.at {

@@ -1,4 +1,6 @@
-//! The disk of a host: real files with an undo log.
+//! The disk of a host, the simulated machine of a program or real server. The disk consists of real
+//! files and an undo log. The shim, which intercepts the processes' system calls, reports each file
+//! change as an `Output` that has enough data to undo the change.
 //!
 //! A host's processes can run ahead of the simulator's virtual time. If they are killed, the
 //! changes that they made after the simulator's current time are rolled back. If the machine
@@ -25,10 +27,12 @@ const SECTOR: u64 = 512;
 
 /// A host's files and their unsynced changes.
 pub(crate) struct Disk {
+    /// The real directory that holds the disk's files.
     directory: PathBuf,
     /// The directory that preserves removed and replaced files, so that they can be restored.
     kept: PathBuf,
-    /// Contains the temporary directories, from which files can be renamed or linked onto the disk.
+    /// The parent of the host's temporary directories, from which files can be renamed or linked
+    /// onto the disk.
     scratch: PathBuf,
     /// The unsynced writes with their sequence numbers, by inode.
     writes: Lookup<u64, Vec<(u64, Output)>>,
@@ -109,8 +113,8 @@ impl Disk {
         }
     }
 
-    /// Makes the changes to a directory's entries durable. It compares only reported paths, because
-    /// the real files may be ahead of virtual time.
+    /// Makes the changes to a directory's entries durable. This compares only the reported paths
+    /// and does not inspect the real files, because those may be ahead of virtual time.
     pub(crate) fn sync_directory(&mut self, path: &[u8]) {
         let mut directory = self.path(path);
         let mut earlier = std::mem::take(&mut self.directory_changes);
@@ -132,7 +136,8 @@ impl Disk {
         self.directory_changes.reverse();
     }
 
-    /// Updates the changes inside a directory whose rename has become durable.
+    /// Rewrites the paths in `changes` that are inside the directory `from`, whose rename to `to`
+    /// has become durable.
     fn move_changes(changes: &mut [(u64, Output)], from: &Path, to: &Path) {
         let [from, to] = [from, to].map(|path| [path.as_os_str().as_bytes(), b"/"].concat());
         for path in changes.iter_mut().flat_map(|(_, change)| paths_of(change)) {
@@ -156,7 +161,8 @@ impl Disk {
         self.directory_changes.clear();
     }
 
-    /// Rolls back the changes that were made ahead of the simulator.
+    /// Rolls back the changes that the processes made after the simulator's current time. `ahead`
+    /// lists them oldest first.
     pub(crate) fn roll_back(&mut self, ahead: Vec<Output>) -> io::Result<()> {
         let mut inodes = InodeIndex::default();
         for change in ahead.iter().rev() {
@@ -235,7 +241,7 @@ impl Disk {
         Ok(loss)
     }
 
-    /// Takes the unsynced changes of this disk's own files, in order.
+    /// Removes and returns the unsynced changes to this disk's own files, oldest first.
     fn take_changes(&mut self) -> io::Result<Vec<Output>> {
         let (mut changes, mut inodes) = (
             std::mem::take(&mut self.directory_changes),
@@ -271,6 +277,7 @@ impl Disk {
         }
     }
 
+    /// Reverts one change in the real files. Changes outside this disk are left alone.
     fn undo(&self, change: &Output, inodes: &mut InodeIndex) -> io::Result<()> {
         match change {
             _ if !self.has_paths_of(change) => Ok(()),
@@ -368,8 +375,8 @@ fn undo_write(file: &File, (at, length): (u64, u64), size: u64, old: &[u8]) -> i
     Ok(())
 }
 
-/// Returns the part of a write that tearing loses, from a sector boundary onward. Returns `None` if
-/// the write has no boundary in its second half.
+/// Returns the part of a write that is lost if the write tears: everything from the first sector
+/// boundary in its second half. Returns `None` if there is no such boundary.
 fn torn_suffix(change: &Output) -> Option<Output> {
     let Output::Wrote {
         file,
@@ -402,8 +409,8 @@ fn ignore_expected_rollback_error(result: io::Result<()>) -> io::Result<()> {
     }
 }
 
-/// A lazily built map from inodes to a path and the number of hard links outside the disk. A file
-/// that has such links belongs to the user, and is never rolled back.
+/// A lazily built map from each inode to one of its paths and to its number of hard links outside
+/// the disk. A file that has such links belongs to the user, and is never rolled back.
 #[derive(Default)]
 struct InodeIndex(Option<Lookup<u64, (PathBuf, u64)>>);
 
@@ -441,6 +448,7 @@ impl InodeIndex {
             .map(|(path, _)| path.clone()))
     }
 
+    /// Discards the map after a directory change, so that the next lookup rebuilds it.
     fn invalidate(&mut self) {
         self.0 = None;
     }

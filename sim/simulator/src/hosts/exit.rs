@@ -1,13 +1,15 @@
-//! Describes how a host's processes ended.
+//! Describes how the processes of a program or real server ended, and distinguishes their own
+//! failures from limitations of zabsim.
 
 use crate::environment::external::ProgramEnd;
 use zabsim_programs::{End, Event};
 
-/// The reason for ending a program that prints too much.
+/// The failure message for a program that prints more than the output limit.
 pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
 
-/// An exit this soon after an unsupported system call is attributed to that call, in nanoseconds.
-/// Many runtimes probe for optional calls at startup, so a later failure is the program's own.
+/// A failure within this many nanoseconds of an unsupported system call is attributed to that call.
+/// Many runtimes probe for optional calls at startup and continue without them, so a later failure
+/// is the program's own.
 const UNSUPPORTED_CALL_WINDOW_NS: u64 = 1_000_000_000;
 
 /// The limitations of zabsim that may explain a program's failure.
@@ -30,10 +32,11 @@ impl Limitations {
     }
 }
 
-/// Converts the end of a process at `at_ns` to a [`ProgramEnd`]. Fails with the reason if a
-/// limitation of zabsim may have ended it.
+/// Converts the end of a process at `at_ns` to a [`ProgramEnd`]. Returns an error with the reason
+/// if a limitation of zabsim may have ended the process.
 ///
-/// The messages enter fingerprints, so to reword one, also update `FINGERPRINT_TEXTS`.
+/// These messages are part of the fingerprints that identify failures. If you reword one, also
+/// update `FINGERPRINT_TEXTS`.
 pub(super) fn program_end(
     end: End,
     at_ns: u64,

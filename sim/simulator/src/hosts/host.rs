@@ -164,7 +164,8 @@ impl Host {
     }
 
     /// Starts or ends a pause, a clock fault or a disk fault. These faults stay active when the
-    /// processes restart. Panics on any other order, because the supervisor must handle those.
+    /// processes restart. Panics on an order that stops or starts the processes, because the caller
+    /// must handle those.
     pub(crate) fn apply(&mut self, now: Time, order: HostOrder) {
         match order {
             HostOrder::Pause => self.pause_count += 1,
@@ -225,7 +226,8 @@ impl Host {
         };
         processes.needs_step |= match input {
             // The peer has read data, which frees space in the send window. A writer blocks only
-            // when the window is full, so request a step only once a quarter of it has been freed.
+            // when the window is full, so request a step only once a quarter of the window has been
+            // freed.
             Input::Taken { bytes, .. } => {
                 processes.freed_window_bytes += bytes as usize;
                 processes.freed_window_bytes >= WINDOW / 4

@@ -1,8 +1,9 @@
 //! Hosts: the simulated machines on which real processes run.
 //!
-//! Every copy of a `[[program]]` and every real `[server]` is a [`Host`] on one [`Network`].
-//! `programs` adds provisioning and supervision, and `zookeeper` interprets the traffic on
-//! ZooKeeper's ports. This module holds state only. `simulator/hosts` drives it.
+//! Every copy of a `[[program]]` and every real `[server]` in a scenario is a [`Host`] on one
+//! [`Network`]. The `programs` module adds provisioning and supervision, and the `zookeeper` module
+//! interprets the traffic on ZooKeeper's ports. This module only holds state, which
+//! `simulator/hosts` drives.
 
 mod activity;
 pub(crate) mod directory;
@@ -28,14 +29,16 @@ use zabsim_types::Time;
 
 /// The hosts of a run.
 pub(crate) struct Hosts {
-    /// The machines by ID. A built-in server has an address but no machine.
+    /// The machines by host ID. The entry of a built-in server is `None`, because it has an address
+    /// but no machine.
     pub(crate) machines: Vec<Option<Host>>,
+    /// The hostnames, by host ID.
     pub(crate) names: Vec<String>,
-    /// The time of each host's event in the simulator's queue.
+    /// For each host, the time of its event in the simulator's queue, or `None` if it has none.
     pub(crate) scheduled: Vec<Option<Time>>,
     pub(crate) network: Network,
-    /// Timeout options by (host, socket number), held until the socket's connection attempt is
-    /// reported.
+    /// Timeout options that a process set on a socket before connecting, by (host, socket number).
+    /// They are applied when the socket connects.
     pub(crate) early_timeouts: Lookup<(HostId, u32), Timeouts>,
     /// The sockets whose next close sends a reset instead of a FIN.
     pub(crate) aborting: LookupSet<(HostId, u32)>,
@@ -75,8 +78,8 @@ impl Hosts {
         self.machines.push(machine);
     }
 
-    /// Returns the hostnames that `host` can resolve. Servers know only each other, so that they
-    /// behave the same in a replay without the programs.
+    /// Returns the hostnames that `host` can resolve, with their addresses. Real servers can
+    /// resolve only each other, so that they behave the same in a replay without the programs.
     pub(crate) fn dns(&self, host: HostId) -> Vec<(String, Ipv4Addr)> {
         let servers = self.ensemble.servers.len();
         let known = if host < servers {

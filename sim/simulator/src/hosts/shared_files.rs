@@ -1,12 +1,14 @@
-//! Detects hosts that communicate through files on the real machine.
+//! Detects hosts (the simulated machines of programs) that communicate through files on the real
+//! machine.
 //!
-//! Hosts without a volume compute in parallel, so their accesses to such a file race in real time.
+//! Hosts that declare no shared volume run in parallel, so their accesses to such a file race in
+//! real time and can make a run nondeterministic.
 
 use super::network::HostId;
 use std::collections::BTreeSet;
 use zabsim_programs::Event;
 
-/// The paths outside a host that its processes have used.
+/// The paths outside a host's directories that its processes have used.
 #[derive(Default)]
 pub(crate) struct SharedFiles {
     /// The paths that were read or written.
@@ -15,6 +17,7 @@ pub(crate) struct SharedFiles {
 }
 
 impl SharedFiles {
+    /// Records the path in `event`, if the event is a read or a write outside the host.
     pub(super) fn observe(&mut self, event: &Event) {
         match event {
             Event::Read { path } => _ = self.used.insert(path.clone()),
@@ -27,7 +30,8 @@ impl SharedFiles {
     }
 }
 
-/// Returns a warning for each of `hosts` that wrote to a path that another host used.
+/// Returns a warning for each of `hosts` that wrote to a path that another host used. `names` has
+/// the hostnames by ID.
 pub(crate) fn races(hosts: &[(HostId, &SharedFiles)], names: &[String]) -> Vec<(HostId, String)> {
     let writers = hosts.iter().filter(|(_, files)| !files.written.is_empty());
     let warnings = writers.filter_map(|(writer, files)| {

@@ -1,12 +1,13 @@
-//! The `table!` macro, which turns the rows of the fault table into an enum, a list of [`Row`]s and
-//! typed field accessors.
+//! The `table!` macro, which turns the rows of the fault table in `actions.rs` into an enum, a list
+//! of [`Row`]s and typed field accessors. Each row describes one fault and its scenario syntax.
 
 use super::fields::Field;
 use super::{Target, Unsynced};
 
 /// A row of the fault table.
 pub struct Row<T> {
-    /// The fault's number in the trace hash.
+    /// The number that identifies the fault in a run's trace. It must never change, because the
+    /// trace hash covers it.
     pub number: u8,
     /// The keys that name the fault in a scenario.
     pub keys: &'static [&'static str],
@@ -14,7 +15,7 @@ pub struct Row<T> {
     pub about: &'static [&'static str],
     /// Whether the fault can have a duration, and which servers support it.
     pub properties: Properties,
-    /// The fault's kinds in reports, each with an example `[[fault]]` body.
+    /// The categories under which reports count the fault, each with an example `[[fault]]` body.
     pub kinds: &'static [(&'static str, &'static str)],
     /// Creates the fault with each field at its default, or at zero if it has none.
     pub blank: fn() -> T,
@@ -42,6 +43,7 @@ pub(super) const ONCE: Properties = Properties {
 };
 
 impl Properties {
+    /// Restricts the fault to built-in servers.
     pub(super) const fn simulated_only(self) -> Properties {
         Properties {
             is_simulated_only: true,
@@ -69,11 +71,13 @@ pub enum Presence {
     Required,
     /// The field has a default.
     Optional,
-    /// The field has a default, and is written only if it differs from the default.
+    /// The field has a default. A generated scenario includes the field only if its value differs
+    /// from the default.
     Rare,
 }
 
-/// A field type with an initial value.
+/// A field type with a placeholder value, with which a fault is created before its fields are
+/// parsed.
 pub(super) trait Blank {
     fn blank() -> Self;
 }

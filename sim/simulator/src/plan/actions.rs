@@ -1,7 +1,8 @@
 //! The fault table: each fault's effect, fields and scenario syntax.
 //!
-//! One row drives parsing, writing, validation, shrinking, the trace, `zabsim list faults` and
-//! `format.toml`. The doc comments in the rows are data that users see. A row has this form:
+//! Each row drives the fault's parsing, writing, validation and shrinking, its encoding in the
+//! trace, and its help in `zabsim list faults` and `format.toml`. The doc comments in the rows are
+//! that help text, so users see them. A row has this form:
 //!
 //! ```text
 //! number Variant "key" (properties) {
@@ -10,13 +11,13 @@
 //! ```
 //!
 //! - The number is part of the trace hash and must never change.
-//! - If the first field has the fault's own key, the other fields are its siblings:
+//! - If the first field's key is the fault's own key, a scenario lists the other fields next to it:
 //!   `{ slow_disk = "s1", extra = "5ms" }`. Otherwise all fields are in a nested table:
 //!   `{ stall = { between = "s1" } }`.
-//! - Reports count faults by kind. A fault has its first kind unless `faults/kinds.rs` selects a
-//!   more specific one.
+//! - The kinds are the categories under which reports count the fault. A fault has the first kind
+//!   in its row unless `faults/kinds.rs` selects a more specific one.
 //!
-//! The effects are in `simulator/faults`, and the random templates in `faults/generate`.
+//! `simulator/faults` performs the faults, and `faults/generate` generates random ones.
 
 use super::action_table::{Blank, KeyedField, LASTS, ONCE, Presence, Row, table};
 use super::fields::{Field, Unnamed};

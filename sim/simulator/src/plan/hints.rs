@@ -1,4 +1,4 @@
-//! The kinds of ZooKeeper misuse that zabsim points out, and how severely it treats them.
+//! Hints: the kinds of ZooKeeper misuse that zabsim reports, and the severity of each.
 
 use serde::{Deserialize, Serialize};
 use zabsim_types::run::RunReport;
@@ -63,7 +63,8 @@ impl Hint {
         })
     }
 
-    /// What the hint's check counts. This is the check's detail unless the hint was raised.
+    /// Returns what the hint's check counts. A report uses this text as the check's detail unless
+    /// the hint was raised.
     pub(crate) const fn unit(self) -> &'static str {
         match self {
             Hint::RetriedCreate => "sequential creates that succeeded without a reply",

@@ -1,4 +1,5 @@
-//! The settings of a program's host: its files, start order, supervision and volumes.
+//! The settings of a program's host (its simulated machine): files, start order, supervision and
+//! volumes.
 
 use super::hints::{Hint, HintLevel};
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,8 @@ use zabsim_properties::{ClaimOptions, Expectation, HistorySpec};
 pub struct HostOptions {
     /// Files to place in the host's directory before the first start, by relative path.
     pub files: Vec<(String, FileSource)>,
-    /// A command that runs on the host before the first start, and again after a wipe.
+    /// A command that runs on the host before the first start, and again after a fault erases the
+    /// disk.
     pub setup: Vec<String>,
     /// The programs whose copies must all be ready before this one starts.
     pub after: Vec<String>,
@@ -32,8 +34,8 @@ pub struct HostOptions {
     pub protected: bool,
     /// Whether a directory change is durable only after that directory is synced.
     pub directory_sync: bool,
-    /// The levels of hints. The last entry for a hint applies, and a hint without an entry produces
-    /// a warning.
+    /// The severity of each hint (a report of ZooKeeper misuse). The last entry for a hint applies,
+    /// and a hint without an entry produces a warning.
     pub hints: Vec<(Hint, HintLevel)>,
     /// The user and group ID that the program sees. `None` means 1000.
     pub user: Option<u32>,
@@ -46,16 +48,19 @@ pub struct HostOptions {
     pub logs: Vec<String>,
     /// Requirements on the program's output and on ZooKeeper's tree.
     pub expectations: Vec<Expectation>,
-    /// The model of the history that the program writes, or `None` if it writes none.
+    /// The model against which to check the program's own history of operations, or `None` if the
+    /// program writes no history.
     pub history: Option<HistorySpec>,
-    /// The options of the program's claims, in the same order. Missing entries are the default.
+    /// The options of the claims in `ProgramSpec::claims`, in the same order. A claim without an
+    /// entry has the default options.
     pub claims: Vec<ClaimOptions>,
-    /// The SASL accounts and TLS certificates with which the servers receive this program.
+    /// The SASL accounts and TLS certificates that the servers use for this program's connections.
     #[serde(default)]
     pub security: super::SecuritySettings,
 }
 
-/// The contents of a file on a host. Relative paths start where zabsim was started.
+/// The contents of a file on a host. Relative paths are resolved against zabsim's working
+/// directory.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum FileSource {
@@ -100,9 +105,10 @@ pub enum RestartPolicy {
 pub enum ProgramKind {
     /// The program must be running and ready.
     Service,
-    /// The program must have exited with code 0. Programs that start after it wait for that.
+    /// The program must have exited with code 0. Programs that start after it wait for that exit.
     Job,
-    /// A protected job that starts after the recovery period, to verify the final state.
+    /// A protected job that verifies the final state. It starts after the faults have ended and the
+    /// other programs have had time to recover.
     Check,
 }
 

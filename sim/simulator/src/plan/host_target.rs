@@ -1,4 +1,5 @@
-//! Fault targets that select the hosts of programs.
+//! Fault targets that select hosts, the simulated machines on which the copies of unmodified
+//! programs run.
 
 use super::fields::Field;
 use super::{Action, Target};
@@ -13,7 +14,7 @@ pub enum HostTarget {
     Program(String),
     /// One random copy of the program with this name.
     AnyCopy(String),
-    /// The programs that currently claim this resource.
+    /// The programs that currently claim to hold this resource, such as a lock or leadership.
     Holder(String),
     /// All programs.
     Programs,
@@ -47,10 +48,11 @@ impl fmt::Display for HostTarget {
     }
 }
 
-/// An otherwise invalid target that marks an encoded [`HostTarget`]. `Target` was released as an
-/// exhaustive enum and cannot gain a variant. A host target is therefore stored as a `Several`
-/// list: this marker, then one entry per byte of its text. Only `from` and `as_hosts` use this
-/// encoding.
+/// An otherwise invalid target that marks an encoded [`HostTarget`].
+///
+/// `Target` was released as an exhaustive enum and cannot gain a variant. A host target is
+/// therefore stored as a `Several` list: this marker, followed by one `Server` entry for each byte
+/// of the host target's text. Only `from` and `as_hosts` use this encoding.
 const MARKER: Target = Target::Random(0);
 
 impl From<HostTarget> for Target {
@@ -120,7 +122,8 @@ impl Action {
         }
     }
 
-    /// Returns the target of a process, disk or clock fault that applies to any host.
+    /// Returns the target of a process, disk or clock fault that applies to programs as well as
+    /// servers. Returns `None` for any other action.
     pub(crate) fn machine_target(&self) -> Option<&Target> {
         match self {
             Action::Crash { target, .. }

@@ -1,4 +1,6 @@
-//! The description of a run's unmodified programs.
+//! The description and validation of a run's unmodified programs. Each copy of a program runs on
+//! its own simulated machine, a *host*. A program can make *claims*: statements in its output that
+//! it holds a resource, such as a lock or leadership.
 
 use super::Action;
 use super::host_options::{HostOptions, ProgramKind, RestartPolicy};
@@ -118,7 +120,8 @@ impl ProgramSpec {
         programs.iter().flat_map(ProgramSpec::names).collect()
     }
 
-    /// Returns the claims that have `within` and so must have a holder once all faults have ended.
+    /// Returns the resources whose claims set `within`. Each of them must have a holder once all
+    /// faults have ended.
     pub fn held(&self) -> impl Iterator<Item = HeldInCalm> {
         self.claims.iter().filter_map(|claim| {
             Some(HeldInCalm {
@@ -174,11 +177,12 @@ pub struct ClaimSpec {
 pub enum Lapse {
     /// A lease: the claim ends after this many microseconds unless it is renewed.
     AfterUs(u64),
-    /// The claim ends with a session: the program's newest one at the time of the claim.
+    /// The claim ends with the session that was the program's newest when it made the claim.
     WithSession,
 }
 
-/// Compiles a pattern that a `PatternBudget` has admitted.
+/// Compiles a pattern. Panics if it is invalid, so the user's patterns must first pass
+/// `PatternBudget::admit`.
 pub(crate) fn regex(pattern: &str) -> Regex {
     super::limits::compiled(pattern).expect("the pattern was validated")
 }
@@ -294,7 +298,8 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
     }
 }
 
-/// Sorts a graph topologically, and returns the first node that depends on a cycle.
+/// Returns the first node that is in a cycle or depends on one, or `None` if the graph is acyclic.
+/// `dependencies` lists the nodes that each node depends on.
 fn first_blocked(dependencies: &[Vec<usize>]) -> Option<usize> {
     let mut dependents = vec![Vec::new(); dependencies.len()];
     for (node, needs) in dependencies.iter().enumerate() {

@@ -1,4 +1,5 @@
-//! Validates the application properties of programs, whether a scenario or a test declares them.
+//! Validates the properties that a scenario or test declares for a program: its expectations, its
+//! history model, and its claims to hold a resource.
 
 use super::host_options::{HostOptions, ProgramKind};
 use super::limits::PatternBudget;
@@ -15,7 +16,8 @@ const INTERVALS_US: std::ops::RangeInclusive<u64> = 10_000..=3_600_000_000;
 /// The scenario key of an invalid setting, and the problem.
 type Problem = (&'static str, String);
 
-/// Validates a program's expectations, log files, history model and check command settings.
+/// Validates a program's expectations, log files and history model, and the options that conflict
+/// with the kind `check`. Charges each pattern to `budget`.
 pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> Result<(), Problem> {
     for (key, count) in [
         ("expect", host.expectations.len()),
@@ -55,6 +57,7 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
     })
 }
 
+/// Validates an expectation's patterns, node path and deadline.
 fn validate_expectation(
     expectation: &Expectation,
     budget: &mut PatternBudget,
@@ -84,6 +87,8 @@ fn validate_expectation(
     }
 }
 
+/// Charges `pattern` to the budget, and checks that it is valid and has the capture group `group`,
+/// if one is required.
 fn validate_pattern(
     pattern: &str,
     group: Option<&str>,
@@ -99,7 +104,8 @@ fn validate_pattern(
     }
 }
 
-/// Validates the options of a claim that starts with the pattern `from`.
+/// Validates the options of a claim that starts with the pattern `from`. `has_until` is whether the
+/// claim has a pattern that releases it.
 pub(super) fn validate_claim(
     options: &ClaimOptions,
     from: &str,

@@ -1,8 +1,10 @@
 //! Named random streams, the source of all randomness in a run.
 //!
 //! A stream is keyed by `(seed, purpose, index)`. Each link, disk, client and fault has its own
-//! stream, so removing one fault does not change any other random choice, which makes shrinking
-//! work. The generator is ChaCha8, keyed by the XXH3 hash of the name. Sampling is implemented here
+//! stream, so removing one fault does not change any other random choice. This allows a failing run
+//! to be shrunk.
+//!
+//! The generator is ChaCha8, seeded with the XXH3 hash of the key. Sampling is implemented here
 //! because a library's distributions can change between versions, which would change the run of
 //! every seed.
 

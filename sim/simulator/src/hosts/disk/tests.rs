@@ -3,6 +3,7 @@
 use super::*;
 use crate::hosts::directory::RunDirectory;
 
+/// A disk in a temporary directory. File names are relative to the disk's `data` directory.
 struct Bench {
     directory: RunDirectory,
     disk: Disk,
@@ -27,7 +28,7 @@ impl Bench {
         fs::metadata(self.path(name)).unwrap().ino()
     }
 
-    /// Appends to a file and reports the change as the shim would.
+    /// Appends to a file and reports the change as an intercepted `write` would.
     fn append(&mut self, name: &str, text: &str) {
         let old = fs::read(self.path(name)).unwrap_or_default();
         if !self.path(name).exists() {
@@ -44,6 +45,7 @@ impl Bench {
         });
     }
 
+    /// Reports an fsync of a file or directory.
     fn sync(&mut self, name: &str) {
         let path = self.path(name).canonicalize().unwrap();
         if path.is_dir() {

@@ -1,4 +1,4 @@
-//! The environment variables that processes inherit from the user's shell.
+//! The environment variables that programs and real servers inherit from the user's shell.
 //!
 //! Processes inherit only what selects their tools: `PATH`, `JAVA_HOME`, `VIRTUAL_ENV` and
 //! `CONDA_PREFIX`. A scenario that sets `PATH` itself inherits nothing, so its runs do not depend
@@ -15,8 +15,8 @@ pub(crate) const SYSTEM_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 /// Variables other than `PATH` by which wrapper scripts select an interpreter.
 const INHERITED: [&str; 3] = ["CONDA_PREFIX", "JAVA_HOME", "VIRTUAL_ENV"];
 
-/// Returns the variables that a process inherits. `explicit` has the variables that its scenario
-/// sets.
+/// Returns the variables that a process inherits. `explicit` lists the variables that the scenario
+/// sets for the process.
 pub(crate) fn inherited(explicit: &[(String, String)]) -> &'static [(String, String)] {
     static VARIABLES: OnceLock<Vec<(String, String)>> = OnceLock::new();
     match explicit.iter().any(|(name, _)| name == "PATH") {
@@ -25,6 +25,7 @@ pub(crate) fn inherited(explicit: &[(String, String)]) -> &'static [(String, Str
     }
 }
 
+/// Reads the inherited variables, including `PATH`, from zabsim's own environment.
 fn read_variables() -> Vec<(String, String)> {
     let read = |name: &str| Some((name.to_string(), env::var_os(name)?.into_string().ok()?));
     let mut variables: Vec<_> = INHERITED.into_iter().filter_map(read).collect();
@@ -32,8 +33,9 @@ fn read_variables() -> Vec<(String, String)> {
     variables
 }
 
-/// The user's `PATH`, without duplicates and missing directories. All entries are absolute, because
-/// a process starts in its own directory.
+/// Returns the user's `PATH`, followed by Java's and the system's directories. Duplicates and
+/// missing directories are removed. All entries are absolute, because a process starts in its own
+/// directory.
 fn search_path() -> String {
     let here = env::current_dir().unwrap_or_default();
     let user_path = env::var_os("PATH").unwrap_or_default();
@@ -68,7 +70,7 @@ fn resolve_pyenv_shims(directory: &Path) -> Option<Vec<PathBuf>> {
     if !is_pyenv_root && !root.ends_with(".pyenv") {
         return None;
     }
-    // Package managers install the command outside of the root.
+    // If a package manager installed pyenv, the command is on `PATH` instead of in pyenv's root.
     let own = root.join("bin/pyenv");
     let output = Command::new(if own.is_file() {
         own.as_path()
@@ -82,7 +84,8 @@ fn resolve_pyenv_shims(directory: &Path) -> Option<Vec<PathBuf>> {
     .ok()
     .filter(|output| output.status.success())?;
     let prefixes = String::from_utf8(output.stdout).ok()?;
-    // The version `system` has its prefix elsewhere, and is found by the rest of `PATH`.
+    // Skip the version `system`. Its prefix is outside pyenv's root, and the rest of `PATH` finds
+    // it.
     let versions = env::split_paths(prefixes.trim_end()).filter(|prefix| prefix.starts_with(root));
     Some(versions.map(|prefix| prefix.join("bin")).collect())
 }

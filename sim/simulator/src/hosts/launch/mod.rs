@@ -1,4 +1,5 @@
-//! Builds hosts and the commands that they run.
+//! Builds hosts (the simulated machines of programs and real servers) and the commands that they
+//! run.
 
 pub(crate) mod environment;
 mod placeholders;
@@ -71,8 +72,8 @@ pub(crate) fn set(launch: &mut Launch, name: String, value: String) {
     launch.environment.push((name, value));
 }
 
-/// Sets the variables that the process inherits from the user's shell, and then its `explicit`
-/// ones.
+/// Sets the variables that the process inherits from the user's shell, and then the `explicit`
+/// variables from the scenario, with their placeholders expanded.
 pub(crate) fn set_environment(
     launch: &mut Launch,
     explicit: &[(String, String)],
@@ -86,7 +87,8 @@ pub(crate) fn set_environment(
     }
 }
 
-/// Checks that a command and its environment use only the placeholders in `placeholders`.
+/// Checks that a command and its environment use only the placeholders in `placeholders`. `owner`
+/// names the process in the error.
 pub(crate) fn check_placeholders(
     owner: &str,
     argv: &[String],

@@ -6,7 +6,8 @@ use std::sync::LazyLock;
 /// The placeholder for a literal `{`.
 const LEFT_BRACE: &str = "{lbrace}";
 
-/// Replaces each placeholder of `placeholders` in `text` by its value.
+/// Replaces the placeholders in `text` by their values. `placeholders` lists (placeholder, value)
+/// pairs.
 pub(crate) fn expand(text: &str, placeholders: &[(&str, String)]) -> String {
     let fill =
         |text: String, (placeholder, value): &(&str, String)| text.replace(placeholder, value);
@@ -18,8 +19,9 @@ pub(crate) fn expand(text: &str, placeholders: &[(&str, String)]) -> String {
 
 /// Returns the first `{word}` in `text` that is not one of `placeholders`.
 ///
-/// Other languages use braces too. `${x}`, `#{x}` and `{{x}}` are never placeholders. In a script
-/// or format string, only a near miss of a known name counts, such as `{server}`.
+/// Other languages use braces too, so `${x}`, `#{x}` and `{{x}}` are never reported. If `text`
+/// looks like a script or format string, only a likely typo of a known placeholder is reported,
+/// such as `{server}`.
 pub(crate) fn find_unknown<'a>(text: &'a str, placeholders: &[(&str, String)]) -> Option<&'a str> {
     static BRACED: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"\{(?:host\.)?[A-Za-z][A-Za-z0-9_-]*\}").expect("the pattern is valid")
@@ -35,7 +37,8 @@ pub(crate) fn find_unknown<'a>(text: &'a str, placeholders: &[(&str, String)]) -
     })
 }
 
-/// Escapes each `{word}` that [`find_unknown`] finds. It stops at a likely typo, which remains an error.
+/// Escapes each `{word}` that [`find_unknown`] finds, so that it is passed on literally. Escaping
+/// stops at the first likely typo of a known placeholder, which remains an error.
 pub(crate) fn escape_unknown(text: &str, placeholders: &[(&str, String)]) -> String {
     let mut text = text.to_string();
     while let Some(found) = find_unknown(&text, placeholders)
@@ -46,6 +49,7 @@ pub(crate) fn escape_unknown(text: &str, placeholders: &[(&str, String)]) -> Str
     text
 }
 
+/// Whether `word` is a likely typo of one of the `placeholders`, ignoring case.
 fn is_typo(word: &str, placeholders: &[(&str, String)]) -> bool {
     let word = word.to_lowercase();
     placeholders

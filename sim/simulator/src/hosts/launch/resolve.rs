@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use zabsim_programs::{Error, check_limits, find_command};
 use zabsim_types::text::quoted;
 
-/// Resolves the command `name` to an executable. `explicit` has the environment variables that the
-/// scenario sets, which can override `PATH`. `owner` names the process in errors.
+/// Resolves the command `name` to an executable. For a script, also checks that its interpreter
+/// exists. `explicit` has the environment variables that the scenario sets, which can override
+/// `PATH`. `owner` names the process in errors.
 pub(crate) fn resolve(
     owner: &str,
     name: &str,

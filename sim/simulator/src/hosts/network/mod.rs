@@ -4,8 +4,8 @@
 //! and calls [`Network::receive`] for a host when [`Network::next_at`] is due. The network also
 //! models the hosts' kernels, so it keeps working while a process is paused.
 //!
-//! Each path has its own random stream, and each host numbers its own connections. Traffic between
-//! two hosts therefore never changes what a third one observes.
+//! Each path (one direction between two hosts) has its own random stream, and each host numbers its
+//! own connections. Traffic between two hosts therefore never changes what a third host observes.
 
 mod paths;
 mod tcp;
@@ -37,14 +37,17 @@ pub(crate) enum Delivery {
     Control(Control),
 }
 
-/// One end of a TCP connection. Side 0 is the initiator.
+/// One end of a TCP connection.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct Socket {
+    /// The connection's ID.
     connection: u64,
+    /// 0 for the initiator, and 1 for the accepting end.
     side: usize,
 }
 
 impl Socket {
+    /// Returns the other end of the connection.
     fn peer(self) -> Socket {
         Socket {
             side: 1 - self.side,
@@ -80,6 +83,7 @@ struct Interface {
     opened: u64,
     /// The number of connections that this host has accepted.
     accepted: u32,
+    /// The host's pending arrivals and timers, in time order.
     event_queue: BTreeMap<QueueKey, QueuedEvent>,
 }
 
@@ -97,10 +101,11 @@ pub(crate) struct Network {
     interfaces: Vec<Interface>,
     by_address: Lookup<Ipv4Addr, HostId>,
     paths: Paths,
+    /// The TCP connections that have an open end, by ID.
     connections: Lookup<u64, tcp::Connection>,
     /// The sockets whose segments cannot be delivered until a fault ends.
     stalled: BTreeSet<Socket>,
-    /// The active datagram faults, as (injection, lost per 1,000, duplicated per 1,000).
+    /// The active datagram faults, as (injection ID, lost per 1,000, duplicated per 1,000).
     datagram_faults: Vec<(u32, u32, u32)>,
     /// The sequence number in the latest [`QueueKey`].
     last_sequence: u64,
@@ -184,7 +189,8 @@ impl Network {
         };
     }
 
-    /// Applies a fault to the path from one host to another until [`restore`](Self::restore).
+    /// Applies a fault to the path from one host to another. The fault lasts until
+    /// [`restore`](Self::restore) is called with the same `injection` ID.
     pub(crate) fn impair(&mut self, injection: u32, path: (HostId, HostId), how: Impairment) {
         self.paths.impair(injection, path, how);
     }
@@ -229,6 +235,7 @@ impl Network {
         }
     }
 
+    /// Adds an event to the queue of `host`, and returns the key with which to cancel it.
     fn schedule(&mut self, at: Time, host: HostId, due: QueuedEvent) -> QueueKey {
         self.last_sequence += 1;
         self.interfaces[host]
@@ -238,6 +245,7 @@ impl Network {
         (at, self.last_sequence)
     }
 
+    /// Whether the path is open and the receiving host has power.
     fn is_reachable(&self, (from, to): (HostId, HostId)) -> bool {
         self.interfaces[to].state != State::PoweredOff && self.paths.is_open((from, to))
     }

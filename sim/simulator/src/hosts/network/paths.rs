@@ -14,18 +14,22 @@ const HEADER_BYTES: u64 = 40;
 /// The sender and the receiver of a path.
 type Ends = (HostId, HostId);
 
+/// The state of the path from one host to another.
 struct Path {
+    /// The random stream for the path's latencies and losses.
     stream: Stream,
-    /// The time until which earlier packets use up a limited bandwidth.
+    /// Under a bandwidth limit, the time at which all earlier packets have been transmitted.
     busy_until: Time,
 }
 
+/// All paths of the network.
 pub(super) struct Paths {
     seed: u64,
+    /// The minimum and maximum one-way latency without faults.
     latency_us: (u64, u64),
     /// The paths that have been created so far.
     used: Lookup<Ends, Path>,
-    /// The active faults of each path, with their injection IDs.
+    /// The active faults of each path, each with the ID of its injection, by which it is removed.
     faults: Lookup<Ends, Vec<(u32, Impairment)>>,
 }
 
@@ -39,6 +43,7 @@ impl Paths {
         }
     }
 
+    /// Adds a fault to a path, until `restore` is called with the same `injection` ID.
     pub(super) fn impair(&mut self, injection: u32, ends: Ends, how: Impairment) {
         self.faults.entry(ends).or_default().push((injection, how));
     }
@@ -57,6 +62,7 @@ impl Paths {
         faults.all(|(_, how)| *how != Impairment::Block)
     }
 
+    /// Returns the path between `ends`, creating it on first use.
     fn path(&mut self, ends: Ends) -> &mut Path {
         let index = (ends.0 as u64) << 32 | ends.1 as u64;
         self.used.entry(ends).or_insert_with(|| Path {

@@ -1,4 +1,4 @@
-//! TCP as applications observe it.
+//! TCP between simulated hosts, modeled at the level that applications can observe.
 //!
 //! Each direction of a connection delivers a prefix of what was sent, in order. A partition or a
 //! powered-off receiver stalls a direction, as retransmission would, until the fault ends or the
@@ -12,7 +12,8 @@ use std::net::SocketAddrV4;
 use zabsim_programs::{Input, WINDOW};
 use zabsim_types::Time;
 
-/// The first socket number of accepted connections. Processes choose the lower ones.
+/// The first socket number of accepted connections. A process chooses lower numbers for the
+/// connections that it opens.
 const FIRST_INCOMING_SOCKET: u32 = 1 << 31;
 
 /// The number of low bits in a connection's ID that hold the initiator's host ID.
@@ -27,7 +28,8 @@ const WINDOW_UPDATE_BYTES: u32 = WINDOW as u32 / 4;
 /// The time after which connecting to an unassigned address fails, in microseconds.
 const NO_ROUTE_US: u64 = 2_000;
 
-/// Whether the socket with this number was accepted rather than opened.
+/// Whether the socket with this number belongs to an accepted connection, as opposed to one that
+/// the host initiated.
 pub(crate) fn is_incoming(number: u32) -> bool {
     number >= FIRST_INCOMING_SOCKET
 }
@@ -42,18 +44,23 @@ pub(crate) struct Flow {
     pub(crate) port: u16,
 }
 
+/// A unit of transmission on a connection.
 enum Segment {
+    /// A connection request from this source address.
     Syn(SocketAddrV4),
     SynAck,
     Data(Vec<u8>),
-    /// The application has read this many more bytes.
+    /// A window update: the sender's application has read this many more bytes.
     Window(u32),
     Fin,
     Reset,
 }
 
+/// The state of a connection.
 pub(super) struct Connection {
+    /// The port of the accepting end.
     port: u16,
+    /// The initiator's end and the accepting end, in that order.
     ends: [End; 2],
 }
 
@@ -64,7 +71,8 @@ pub(super) struct End {
     /// The socket's number on its host. `None` before it is accepted and after it is closed.
     pub(super) number: Option<u32>,
     pub(super) is_established: bool,
-    /// Whether a middlebox has forgotten the connection and drops what this end sends.
+    /// Whether a half-open fault drops what this end sends, like a middlebox that has lost its
+    /// state for the connection.
     pub(super) is_blackholed: bool,
     pub(super) timers: Timers,
     has_sent_fin: bool,
@@ -139,12 +147,13 @@ impl Network {
         self.transmit(now, socket, Segment::Syn(from));
     }
 
-    /// Describes an open socket.
+    /// Returns the connection of the socket `number`, or `None` if the socket is not open.
     pub(crate) fn flow(&self, host: HostId, number: u32) -> Option<Flow> {
         self.socket(host, number).map(|socket| self.flow_of(socket))
     }
 
-    /// Sends data. Like the methods below, it ignores a socket that was reset in the meantime.
+    /// Sends data. Like the other socket operations, this does nothing if the network has already
+    /// reset the socket.
     pub(crate) fn send(&mut self, now: Time, host: HostId, number: u32, bytes: Vec<u8>) {
         if let Some(socket) = self.socket(host, number) {
             self.end(socket).in_window += bytes.len();
@@ -180,8 +189,9 @@ impl Network {
         let Some(socket) = self.socket(host, number) else {
             return;
         };
-        // Closing with unread data resets the connection, or a blocked sender would wait forever.
-        // Reads are reported in batches, so only a large remainder is certainly unread.
+        // A close with unread data must reset the connection, because a blocked sender would
+        // otherwise wait forever. Reads are reported in batches, so only a large remainder is
+        // certainly unread.
         if self.end(socket).unread >= WINDOW / 2 {
             return self.abort(now, host, number);
         }
@@ -197,7 +207,7 @@ impl Network {
         }
     }
 
-    /// Resets the established connections between two hosts and returns their number. If
+    /// Resets the established connections between two hosts and returns how many were reset. If
     /// `half_open` is set, only `host` is notified.
     pub(crate) fn reset(
         &mut self,
@@ -223,8 +233,8 @@ impl Network {
         sockets.len()
     }
 
-    /// Makes half-open connections respond with resets. This is needed because an application may
-    /// have no timeout, and TCP's own timeout is longer than a run.
+    /// Makes half-open connections respond with resets again. Otherwise an application without a
+    /// timeout would never notice the break, because TCP's own timeout is longer than a run.
     pub(crate) fn clear_blackholes(&mut self, now: Time) {
         for connection in self.connections.values_in_any_order() {
             connection
@@ -244,6 +254,7 @@ impl Network {
         &mut connection.expect("the connection has an open end").ends[socket.side]
     }
 
+    /// Returns the connection as seen from `socket`.
     pub(super) fn flow_of(&self, socket: Socket) -> Flow {
         Flow {
             id: socket.connection,
@@ -252,12 +263,14 @@ impl Network {
         }
     }
 
+    /// Returns the host of `sender` and the host of its peer.
     pub(super) fn path_of(&self, sender: Socket) -> (HostId, HostId) {
         let ends = &self.connections[&sender.connection].ends;
         (ends[sender.side].host, ends[sender.peer().side].host)
     }
 
-    /// Closes a socket without notifying the peer. What it could not send yet is lost.
+    /// Closes a socket without notifying the peer. Stalled segments are lost, as is a random suffix
+    /// of those in flight.
     pub(super) fn close_silently(&mut self, now: Time, socket: Socket) {
         // A peer that is blocked on a full window sends a probe, which leads to a timeout or a
         // reset.
@@ -368,6 +381,8 @@ impl Network {
         Some(Delivery::Input(input, Some(flow)))
     }
 
+    /// Applies a segment that has arrived at `socket`. Returns the input for the socket's process,
+    /// if there is one.
     fn handle_segment(&mut self, now: Time, socket: Socket, segment: Segment) -> Option<Input> {
         let end = self.end(socket);
         end.timers.last_received = now;

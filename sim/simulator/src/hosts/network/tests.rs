@@ -5,12 +5,15 @@ use proptest::prelude::*;
 use std::net::SocketAddrV4;
 use zabsim_programs::WINDOW;
 
+/// One second, in microseconds.
 const SECOND: u64 = 1_000_000;
 const PORT: u16 = 80;
-/// The numbers of the first connection's sockets on host 0 and host 1.
+/// The number of the first connection's socket on host 0.
 const CLIENT: u32 = 1;
+/// The number of the first connection's socket on host 1.
 const SERVER: u32 = 1 << 31;
 
+/// A network of two hosts, with its own event loop.
 struct HostPair {
     network: Network,
     now: Time,
@@ -23,7 +26,7 @@ fn address(host: u8, port: u16) -> SocketAddrV4 {
 }
 
 impl HostPair {
-    /// Two hosts, with a connection from host 0 to host 1.
+    /// Creates two hosts with an established connection from host 0 to host 1.
     fn connected(seed: u64) -> HostPair {
         let (mut network, now) = (Network::new(seed, (200, 1_000)), Time::ZERO);
         for host in 0..2 {
@@ -65,10 +68,12 @@ impl HostPair {
         }
     }
 
+    /// Sends `bytes` from host 0 to host 1.
     fn send(&mut self, bytes: &[u8]) {
         self.network.send(self.now, 0, CLIENT, bytes.to_vec());
     }
 
+    /// Makes host 0 send three probes, one second apart, after ten idle seconds.
     fn enable_keepalive(&mut self) {
         let options = Timeouts {
             idle_us: 10 * SECOND,

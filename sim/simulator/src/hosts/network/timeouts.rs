@@ -29,14 +29,16 @@ pub(super) struct Timers {
     options: Timeouts,
     /// The time of the last segment from the peer, or else of the connection attempt.
     pub(super) last_received: Time,
-    /// The time since which sent segments have been undeliverable.
+    /// The time since which sent segments have been undeliverable, or `None` if they are being
+    /// delivered.
     pub(super) stalled_since: Option<Time>,
     /// The timer's entry in the host's event queue, or `None` if it is not armed.
     queue_key: Option<QueueKey>,
 }
 
 impl Timers {
-    /// Returns the time at which the connection fails unless the peer responds.
+    /// Returns the time at which the connection fails unless the peer responds, or `None` if no
+    /// timeout applies.
     fn deadline(&self, is_established: bool) -> Option<Time> {
         let Timeouts {
             connect_us,
@@ -59,7 +61,8 @@ impl Timers {
         (idle_us > 0).then(|| self.last_received.plus(silence_us))
     }
 
-    /// Returns the time of the first keepalive probe. Only an idle connection sends any.
+    /// Returns the time of the first keepalive probe, or `None` if keepalive is off or the
+    /// connection is not established and idle.
     fn first_probe(&self, is_established: bool) -> Option<Time> {
         let is_probing = is_established && self.stalled_since.is_none() && self.options.idle_us > 0;
         is_probing.then(|| self.last_received.plus(self.options.idle_us))
@@ -67,6 +70,7 @@ impl Timers {
 }
 
 impl Network {
+    /// Applies timeout options to the socket `number` of `host`, if that socket is open.
     pub(crate) fn set_timeouts(&mut self, now: Time, host: HostId, number: u32, options: Timeouts) {
         if let Some(socket) = self.socket(host, number) {
             let end = self.end(socket);

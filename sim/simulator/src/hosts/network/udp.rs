@@ -1,5 +1,5 @@
-//! UDP. Each datagram has its own latency, so datagrams can overtake each other. Partitions drop
-//! them, and a fault can drop and duplicate them at random.
+//! UDP between simulated hosts. Each datagram has its own latency, so datagrams can overtake each
+//! other. Partitions drop them, and a fault can drop and duplicate them at random.
 
 use super::{Delivery, HostId, Network, QueuedEvent, State};
 use std::net::SocketAddrV4;
@@ -7,12 +7,14 @@ use zabsim_programs::Control;
 use zabsim_types::Time;
 
 impl Network {
-    /// Starts a fault that drops and duplicates datagrams, until [`restore`](Self::restore). `lost`
-    /// and `duplicated` are rates per 1,000 datagrams.
+    /// Starts a fault that drops and duplicates datagrams, until [`restore`](Self::restore) is
+    /// called with the same `injection` ID. `lost` and `duplicated` are rates per 1,000 datagrams.
     pub(crate) fn disturb_datagrams(&mut self, injection: u32, lost: u32, duplicated: u32) {
         self.datagram_faults.push((injection, lost, duplicated));
     }
 
+    /// Sends a datagram from `host`. It is dropped if no host has the address or the path is
+    /// blocked.
     pub(crate) fn send_datagram(
         &mut self,
         now: Time,

@@ -1,5 +1,7 @@
-//! Derives claims from a program's output or from polls, using patterns that mark the start and end
-//! of each claim.
+//! Derives claims from a program's output. A *claim* is the program's statement that it holds a
+//! resource, such as a lock or leadership. The scenario's rules give the patterns of the lines that
+//! start and end each claim. A *polled* rule reads the result of a command that runs periodically,
+//! instead of the program's output.
 
 use super::taps::END_OF_POLL;
 use crate::environment::external::ProgramEvent;
@@ -22,13 +24,19 @@ pub(crate) struct ClaimReader {
 struct Rule {
     /// The rule's index in the program's claims.
     index: usize,
+    /// The claimed resource, or `None` if the patterns capture its name.
     what: Option<Arc<str>>,
+    /// Matches the lines that start a claim.
     from: Regex,
+    /// Matches the lines that release a claim. With `None`, no line does.
     until: Option<Regex>,
+    /// The condition that ends a claim without a release, if any.
     lapse: Option<Lapse>,
+    /// Time allowed for the program to notice that it lost a claim. `None` means the default.
     grace_us: Option<u64>,
     options: ClaimOptions,
-    /// Whether the check `holders` replaces `one-holder` for this rule.
+    /// Whether the resource may have several holders at a time. If so, the check `holders` applies
+    /// instead of `one-holder`.
     may_overlap: bool,
     /// The number of unreleased acquisitions of each resource. For a polled claim, it is the number
     /// of matches in the current poll.
@@ -36,9 +44,9 @@ struct Rule {
 }
 
 impl ClaimReader {
-    /// Compiles a program's claim rules. `overlapping` lists the resources of all programs'
-    /// counted, shared and polled claims. An entry is `None` if a pattern captures the resource's
-    /// name, so that entry can refer to any resource.
+    /// Compiles a program's claim rules. `overlapping` lists the resources that may have several
+    /// holders: those of all programs' counted, shared and polled claims. A `None` entry stands for
+    /// a resource whose name a pattern captures, and so matches any resource.
     pub(crate) fn new(
         specs: &[ClaimSpec],
         host: &HostOptions,
@@ -76,7 +84,7 @@ impl ClaimReader {
         events
     }
 
-    /// Returns the claims that an output line starts or releases.
+    /// Returns the events for the claims that an output line starts or releases.
     pub(crate) fn read(&mut self, line: &str) -> Vec<ProgramEvent> {
         self.apply(line, |rule| rule.options.poll.is_none())
     }
@@ -87,7 +95,8 @@ impl ClaimReader {
         printed.any(|rule| rule.from.is_match(&without_escapes(line)))
     }
 
-    /// Like [`read`](Self::read), for a line of the poll results of the rule `index`.
+    /// Like [`read`](Self::read), but for a line of the poll results of the rule `index`. The end
+    /// of a poll releases every resource that the poll did not match.
     pub(crate) fn read_polled(&mut self, index: usize, line: &str) -> Vec<ProgramEvent> {
         let Some(rule) = self.rules.get_mut(index).filter(|_| !line.is_empty()) else {
             return Vec::new();
@@ -103,6 +112,7 @@ impl ClaimReader {
         self.release(index, ended)
     }
 
+    /// Matches a line against the selected rules, and returns the resulting events.
     fn apply(&mut self, line: &str, is_selected: impl Fn(&Rule) -> bool) -> Vec<ProgramEvent> {
         let mut events = Vec::new();
         if self.rules.is_empty() {
@@ -124,12 +134,14 @@ impl ClaimReader {
         events
     }
 
+    /// Releases the `ended` resources of the rule `index`, and returns the resulting events.
     fn release(&mut self, index: usize, ended: Vec<Arc<str>>) -> Vec<ProgramEvent> {
         let mut events = Vec::new();
         for what in ended {
             self.rules[index].held.remove(&what);
             events.extend(self.rules[index].change(&what, false, None));
-            // After a downgrade, the program still holds the resource in another mode.
+            // Do not report a release if another rule still holds the resource, as after a
+            // downgrade from a write lock to a read lock.
             if !self
                 .rules
                 .iter()
@@ -142,7 +154,8 @@ impl ClaimReader {
     }
 }
 
-/// In these methods, `forms` holds the variants of one line, the preferred one first.
+/// In these methods, `forms` holds the variants of one line: first without ANSI escape sequences,
+/// then the raw line if it differs.
 impl Rule {
     /// Returns the resources that the line releases, or `None` if it does not match `until`.
     fn ended_by(&mut self, forms: &[&str]) -> Option<Vec<Arc<str>>> {
@@ -166,6 +179,8 @@ impl Rule {
         })
     }
 
+    /// Starts or renews a claim and returns the resulting events. Returns `None` if the line does
+    /// not match `from` or names no resource.
     fn acquire(&mut self, forms: &[&str]) -> Option<Vec<ProgramEvent>> {
         let (line, found) = forms
             .iter()
@@ -186,7 +201,8 @@ impl Rule {
         Some(events)
     }
 
-    /// Returns the event for the checks `holders` and `fencing-tokens`, if either one applies.
+    /// Returns the event that tells the checks `holders` and `fencing-tokens` whether `what` is now
+    /// `held`. Returns `None` if neither check applies to this rule.
     fn change(&self, what: &str, held: bool, token: Option<&str>) -> Option<ProgramEvent> {
         (self.may_overlap || self.options.fencing).then(|| {
             let token = token.filter(|_| self.options.fencing).map(String::from);

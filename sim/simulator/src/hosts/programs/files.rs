@@ -1,4 +1,5 @@
-//! Places a program's files and volumes in its host's directory.
+//! Places a program's files and volumes in the directory of its host (its simulated machine). A
+//! *volume* is a directory that several hosts share.
 
 use super::placeholders::Placeholders;
 use crate::environment::setup_error::SetupError;
@@ -13,14 +14,15 @@ use zabsim_types::text::quoted;
 /// Maximum size of a template.
 const TEMPLATE_BYTES_MAX: u64 = 4 << 20;
 
-/// Returns the real directory of a volume, given the directory of any host.
+/// Returns the real directory of a volume. `host` is the directory of any host in the run.
 pub(super) fn volume_directory(host: &Path, volume: &str) -> PathBuf {
-    // No hostname contains an underscore.
+    // This name cannot collide with a host's directory, because no hostname contains an underscore.
     host.with_file_name("_volumes").join(volume)
 }
 
-/// Returns the path of `executable` in the host's directory, if it is a relative path to one of the
-/// host's files or into a copied directory. As in a shell, a name without a slash is not a path.
+/// Returns the path of `executable` relative to the host's directory, if it names a file that
+/// `options` places there or a file inside a copied directory. As in a shell, a name without a
+/// slash is not a path.
 pub(crate) fn placed_executable<'a>(
     executable: &'a str,
     options: &HostOptions,
@@ -67,8 +69,9 @@ pub(crate) fn provision(
     Ok(sources)
 }
 
-/// Creates the parents of `path` in `root`. It refuses to follow a link, such as one in a copied
-/// directory, because that could overwrite the user's own files.
+/// Creates the parents of `path` in `root` and returns the full path. Fails if the path leads
+/// through a symbolic link, such as one in a copied directory, because writing there could
+/// overwrite the user's own files.
 fn prepare(root: &Path, path: &str) -> io::Result<PathBuf> {
     let full = root.join(path);
     if full
@@ -85,6 +88,7 @@ fn prepare(root: &Path, path: &str) -> io::Result<PathBuf> {
     Ok(full)
 }
 
+/// Copies a file or a directory tree. Symbolic links are copied as links and never followed.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let metadata = fs::symlink_metadata(from)?;
     if metadata.is_symlink() {
@@ -115,7 +119,8 @@ fn read_template(path: &str) -> io::Result<String> {
     fs::read_to_string(path)
 }
 
-/// Checks that the sources of a host's files exist and that their placeholders are known.
+/// Checks that the sources of a host's files exist and that their placeholders are known. `owner`
+/// names the program in the error.
 pub(crate) fn check_files(
     owner: &str,
     options: &HostOptions,

@@ -1,4 +1,5 @@
-//! Builds the host of a program's copy, and the command and environment of each start.
+//! Builds the host (simulated machine) for one copy of a program, and the command and environment
+//! of each start.
 
 use super::files::{placed_executable, volume_directory};
 use super::placeholders::Placeholders;
@@ -19,10 +20,12 @@ const OUTPUT_BYTES_MAX: u64 = 4 << 20;
 /// conditions, and the others use zero.
 const PREEMPTIONS_PER_MILLE: u32 = 20;
 
-/// An ordinary user, because some programs refuse to run as root.
+/// The user ID under which a program runs by default. It is not root, because some programs refuse
+/// to run as root.
 const DEFAULT_USER: u32 = 1_000;
 
-/// Creates the host `name` below `root`. `number` counts the copies of all programs from zero.
+/// Creates the host `name`, with its directory below `root`. `number` is the zero-based index of
+/// this copy among the copies of all programs.
 pub(crate) fn program_host(
     plan: &Plan,
     seed: u64,
@@ -82,7 +85,8 @@ pub(crate) fn configure(
         *executable = format!("{HOST_DIRECTORY}/{}", placed.display());
     }
     launch.command = command(&argv, &placeholders.values, &here);
-    // The executable is looked up from outside the host.
+    // zabsim opens the executable from outside the host, so translate the host's path to the real
+    // one.
     if let Some(executable) = launch.command.first_mut()
         && let Ok(own) = Path::new(executable).strip_prefix(HOST_DIRECTORY)
     {

@@ -1,5 +1,6 @@
-//! Assembles a program's writes into lines. A host can run ahead of the simulator, so only writes
-//! that the simulator has reached are added. A crash then leaves exactly the earlier text.
+//! Assembles a program's writes into lines. A program can run ahead of the simulator's virtual
+//! time, so the caller adds a write only when the simulator reaches its time. After a crash, the
+//! buffers therefore hold exactly the text that was written before the crash.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -10,7 +11,8 @@ use zabsim_types::Time;
 pub(crate) struct LineBuffers(BTreeMap<u32, (Time, Vec<u8>)>);
 
 impl LineBuffers {
-    /// Appends `bytes` to a stream's buffer. Takes the buffer's contents if they are then complete.
+    /// Appends `bytes` to a stream's buffer. If `is_complete` accepts the buffer, empties it and
+    /// returns its contents.
     pub(crate) fn append(
         &mut self,
         now: Time,

@@ -1,4 +1,5 @@
-//! The state of the programs on hosts: their provisioning, supervision and observed behavior.
+//! The state of the scenario's unmodified programs: their provisioning, supervision and observed
+//! behavior. Each copy of a program runs on its own simulated machine, a *host*.
 
 mod claims;
 mod files;
@@ -27,8 +28,9 @@ use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_types::Time;
 
-/// The length of a start slot, in microseconds. Each copy starts in the first half of its own slot.
-/// No two copies start in the same millisecond, so random generators seeded from the clock differ.
+/// The length of a start slot, in microseconds. Each copy gets its own slot and starts in the first
+/// half of it. No two copies therefore start in the same millisecond, so random generators that are
+/// seeded from the clock differ between copies.
 const STAGGER_US: u64 = 2_000;
 
 /// The default of `start_timeout`, in microseconds.
@@ -46,11 +48,12 @@ pub(crate) struct Programs {
     pub(crate) has_failed_to_start: bool,
     /// The number of copies that have exited and will not restart.
     pub(crate) exited: usize,
-    /// The incomplete rolling restarts, by injection.
+    /// The rolling restarts in progress, by the ID of their fault injection.
     pub(crate) rolling_restarts: BTreeMap<u32, RollingRestart>,
     /// The host and socket number of each connection to the ensemble.
     pub(crate) sockets: Lookup<ConnectionId, (HostId, u32)>,
-    /// The sockets whose four-letter word is delayed by a fault.
+    /// The sockets whose four-letter word (a ZooKeeper admin command) is delayed by a fault, as
+    /// (host, socket number).
     pub(crate) delayed_words: BTreeSet<(HostId, u32)>,
     /// Whether the simulator has queued the event that passes pending frames to the programs.
     pub(crate) is_exchange_scheduled: bool,
@@ -59,24 +62,27 @@ pub(crate) struct Programs {
 /// The progress of one `restart` fault.
 #[derive(Default)]
 pub(crate) struct RollingRestart {
-    /// The host that must be ready before the next one stops.
+    /// The host that is restarting, if any. It must be ready before the next host stops.
     pub(crate) current: Option<HostId>,
+    /// The hosts that have yet to restart, in order.
     pub(crate) queue: VecDeque<HostId>,
 }
 
-/// A stage in the life of a program's copy.
+/// A stage in the life of one copy of a program.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Phase {
-    /// It waits for the programs in `after`.
+    /// The copy waits for the programs in its `after` option to be ready.
     Waiting,
+    /// The copy's setup command is running.
     SettingUp,
     Running,
-    /// It has received SIGTERM, and is killed at this time.
+    /// The copy has received SIGTERM, and is killed at this time.
     Stopping(Time),
-    /// It has exited, and restarts at this time.
+    /// The copy has exited, and restarts at this time.
     Backoff(Time),
-    /// It restarts when all faults that crashed it have ended.
+    /// A fault has crashed the copy. It restarts when all such faults have ended.
     Crashed,
+    /// The copy has exited and will not restart.
     Exited,
 }
 
@@ -88,32 +94,36 @@ pub(crate) struct Unit {
     pub(crate) index: u32,
     pub(crate) options: Arc<HostOptions>,
     pub(crate) phase: Phase,
-    /// Whether its files are in place and its setup command has succeeded.
+    /// Whether the copy's files are in place and its setup command has succeeded.
     pub(crate) is_set_up: bool,
     pub(crate) is_ready: bool,
     pub(crate) has_been_ready: bool,
     /// Whether the copy is a job that other programs wait for. Such a job is ready once it
     /// succeeds.
     pub(crate) is_awaited_job: bool,
-    /// The time by which the copy must be ready for the first time.
+    /// The time by which the copy must be ready for the first time, or `None` if no such deadline
+    /// is pending.
     pub(crate) ready_by: Option<Time>,
     /// The delay between a start and the first instruction, in microseconds.
     pub(crate) stagger_us: u64,
     /// The number of times that the copy has failed since all faults ended.
     pub(crate) late_failures: u32,
+    /// The time of the copy's latest start.
     pub(crate) started_at: Time,
     /// The time until which the copy must keep running to show that its last failure does not
     /// recur.
     pub(crate) probation_until: Time,
-    /// Whether the copy is a service that has not been ready since the recovery period ended.
+    /// Whether the copy is a service that has not been ready since the recovery period ended. That
+    /// period is the time allowed for recovery after all faults have ended.
     pub(crate) is_overdue: bool,
-    /// The number of output lines so far, which is limited.
+    /// The number of output lines so far, counted to enforce a limit.
     pub(crate) lines: u32,
-    /// The number of lines of SDK output, history and poll results so far, which is limited.
+    /// The number of lines of assertion SDK output, history and poll results so far, counted to
+    /// enforce a limit.
     pub(crate) tapped_lines: u32,
     pub(crate) line_buffers: line_buffers::LineBuffers,
     pub(crate) claims: claims::ClaimReader,
-    /// Its connections to the ensemble, by socket number.
+    /// The copy's connections to the ensemble, by socket number.
     pub(crate) connections: BTreeMap<u32, EnsembleConnection>,
     /// The accounts and certificates for those connections.
     pub(crate) security: zabsim_security::Security,
@@ -122,11 +132,13 @@ pub(crate) struct Unit {
     pub(crate) warnings: BTreeSet<String>,
     /// The pattern of the output line that signals readiness, or `None` if no line does.
     ready_line: Option<Regex>,
-    /// The delay before a restart, or `None` if the copy does not restart after it exits.
+    /// The delay before a restart in microseconds, or `None` if the copy does not restart after it
+    /// exits.
     restart_us: Option<u64>,
 }
 
 impl Programs {
+    /// Creates the state of every copy. The `seed` determines the order in which they start.
     pub(crate) fn new(specs: Vec<ProgramSpec>, seed: u64) -> Programs {
         let options: Vec<_> = specs.iter().map(|spec| Arc::new(spec.host())).collect();
         let awaited: BTreeSet<&String> = options.iter().flat_map(|host| &host.after).collect();
@@ -193,7 +205,8 @@ impl Programs {
 }
 
 impl Unit {
-    /// Returns the time at which the supervisor must act, if there is one.
+    /// Returns the copy's next deadline: a kill, a restart or the start timeout. Returns `None` if
+    /// there is none.
     pub(crate) fn next_at(&self) -> Option<Time> {
         let timer = match self.phase {
             Phase::Stopping(at) | Phase::Backoff(at) => Some(at),

@@ -8,15 +8,17 @@ use std::env;
 use std::net::Ipv4Addr;
 use std::sync::LazyLock;
 
-/// `{hosts:PROGRAM}`, `{hosts:PROGRAM:PORT}` or `{hosts:PROGRAM:FORMAT}`. A match that starts with
-/// `$` belongs to a shell.
+/// Matches `{hosts:PROGRAM}`, `{hosts:PROGRAM:PORT}` and `{hosts:PROGRAM:FORMAT}`, which list the
+/// hostnames of a program's copies. A match that starts with `$` is shell syntax and is left alone.
 static HOST_LIST: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"\$?\{hosts:([a-z0-9][a-z0-9-]*)(?::([^{}]+))?\}").expect("the pattern is valid")
 });
 
 /// The values of the placeholders for one copy of a program.
 pub(crate) struct Placeholders<'a> {
+    /// The fixed placeholders, each with its value.
     pub(crate) values: [(&'static str, String); 6],
+    /// All programs of the scenario, for `{hosts:…}`.
     programs: &'a [ProgramSpec],
 }
 
@@ -49,6 +51,7 @@ impl<'a> Placeholders<'a> {
         Placeholders::new(programs, 0, copy, Ipv4Addr::UNSPECIFIED)
     }
 
+    /// Replaces all placeholders in `text` by their values.
     pub(crate) fn expand(&self, text: &str) -> String {
         expand(&self.expand_lists(text), &self.values)
     }

@@ -1,5 +1,6 @@
-//! The files whose writes zabsim observes like stdout: SDK output, the history, poll results and
-//! logs. zabsim's own files are in the host's `/dev/shm`, where no disk fault affects them.
+//! *Taps*: files whose writes zabsim observes as it does stdout. They carry a program's assertion
+//! SDK output, its history of operations, the results of its polled claims, and its logs. The files
+//! that zabsim names itself are in the host's `/dev/shm`, where no disk fault affects them.
 
 use super::placeholders::Placeholders;
 use crate::hosts::host::Host;
@@ -9,23 +10,28 @@ use std::env;
 use std::path::{Path, PathBuf};
 use zabsim_programs::FIRST_TAPPED_STREAM;
 
+/// The environment variable that names the file to which an Antithesis SDK writes.
 const SDK_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+/// The environment variable that names the file to which a program writes its history.
 const HISTORY_VARIABLE: &str = "ZABSIM_HISTORY";
 
 /// The line that follows the result of each poll: an ASCII record separator.
 pub(super) const END_OF_POLL: &str = "\x1e";
 
-/// The meaning of an output stream.
+/// The contents of a tapped file other than a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Tap {
+    /// The output of an assertion SDK.
     Assertions,
+    /// The program's history of operations.
     History,
     /// The poll results of the claim with this index.
     Poll(usize),
 }
 
 impl Tap {
-    /// Identifies a stream by its position in [`tap_files`]. `None` for stdout, stderr and logs.
+    /// Returns the tap of an output stream. Tapped streams are numbered in the order of the files
+    /// in [`tap_files`]. Returns `None` for stdout, stderr and logs.
     pub(crate) fn of(stream: u32, options: &HostOptions) -> Option<Tap> {
         match stream.checked_sub(FIRST_TAPPED_STREAM)? as usize {
             0 => Some(Tap::Assertions),
@@ -35,18 +41,20 @@ impl Tap {
     }
 }
 
-/// Returns the stream and the path of each log file.
+/// Returns the stream number and the path of each log file.
 pub(crate) fn log_streams(options: &HostOptions) -> impl Iterator<Item = (u32, &String)> {
     let streams = (FIRST_TAPPED_STREAM..).filter(|stream| Tap::of(*stream, options).is_none());
     streams.zip(&options.logs)
 }
 
+/// Returns the path that receives the poll results of the claim with this index.
 fn poll_file(claim: usize) -> String {
     format!("/dev/shm/zabsim-poll-{claim}")
 }
 
-/// Selects the files to observe, and names them in the environment. If the scenario sets one of
-/// those variables itself, zabsim observes that file instead.
+/// Selects the files to observe, and passes the paths of the SDK and history files in environment
+/// variables. If the scenario sets one of those variables itself, zabsim observes that file
+/// instead.
 pub(crate) fn tap_files(host: &mut Host, options: &HostOptions, placeholders: &Placeholders<'_>) {
     let mut files = Vec::new();
     for (name, default, is_wanted) in [
@@ -74,8 +82,8 @@ pub(crate) fn tap_files(host: &mut Host, options: &HostOptions, placeholders: &P
     host.options.tapped_files = files.iter().map(absolute).collect();
 }
 
-/// Makes the host's command start a background loop for each polled claim first. The loops are not
-/// children of the program, and they pause and end with the host.
+/// Wraps the host's command in a shell script that first starts a background polling loop for each
+/// polled claim. The loops are not children of the program, and they pause and end with the host.
 pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: &Placeholders<'_>) {
     let mut script = String::new();
     for (index, claim) in options.claims.iter().enumerate() {

@@ -1,4 +1,5 @@
-//! A summary of one host's traffic to other hosts. The payloads are not saved with a run.
+//! A summary of the traffic from one program's host to other hosts. A saved run has only this
+//! summary, not the payloads.
 
 use crate::environment::host_event::HostEvent;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,8 @@ pub(crate) struct Traffic {
     bytes: u64,
     /// A running hash of the sent data and its send times.
     digest: u64,
-    /// The number of refusals by `host:port`, or `None` once a connection was accepted there.
+    /// For each destination (`host:port`), the number of refused connections. The value becomes
+    /// `None` once the destination accepts a connection.
     refusals: BTreeMap<String, Option<u32>>,
     /// The TCP ports on which the host has listened.
     pub(crate) ports: BTreeSet<u16>,
@@ -26,7 +28,8 @@ impl Traffic {
         self.digest = xxh3_64_with_seed(bytes, self.digest ^ now.0);
     }
 
-    /// Takes the summary of what was sent since the last call, if anything was.
+    /// Takes the summary of the data sent since the last call, or returns `None` if no data was
+    /// sent.
     pub(crate) fn take_summary(&mut self) -> Option<HostEvent> {
         let (bytes, digest) = (std::mem::take(&mut self.bytes), self.digest as u32);
         (bytes > 0).then_some(HostEvent::Traffic { bytes, digest })

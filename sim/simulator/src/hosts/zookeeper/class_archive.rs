@@ -1,7 +1,8 @@
 //! Builds a class data sharing (CDS) archive for ZooKeeper, which halves the JVM's startup time.
 //!
-//! The first run with a given release and JVM creates the archive. Every run uses it if it can be
-//! built, because loading classes from JARs makes different system calls and would change the run.
+//! The first run with a given release and JVM creates the archive. If the JVM can build an archive,
+//! every run must use it, because loading classes from JARs makes different system calls and would
+//! change the run.
 
 use crate::environment::program::Program;
 use crate::plan::{ForeignServer, Plan, ServerProgram};
@@ -21,12 +22,12 @@ const TRAINING_US: u64 = 2_000_000;
 /// The version of the training workload. Increment it when older archives would lack classes.
 const TRAINING_VERSION: u32 = 2;
 
-/// Runs a plan with one program. It is passed in because this module cannot depend on the
-/// simulator.
+/// A function that runs a plan with one client program. Callers pass it in because this module
+/// cannot depend on the `simulator` module.
 pub(crate) type RunOnce = fn(&Plan, Program);
 
-/// Returns the archive for `command` in `home`, creating it if necessary. Returns `None` if the JVM
-/// cannot create one, as before Java 10.
+/// Returns the path of the archive for the JVM `command`, creating it in the directory `home` if
+/// necessary. Returns `None` if the JVM cannot create one, as before Java 10.
 pub(super) fn archive(
     command: &[String],
     class_path: &str,
@@ -72,6 +73,7 @@ fn cache_key(java: &str, class_path: &str) -> Option<u64> {
     Some(xxh3_64(text.as_bytes()))
 }
 
+/// Collects the class list in a training run, and has the JVM dump those classes to `archive`.
 fn create_archive(
     command: &[String],
     class_path: &str,
@@ -80,11 +82,13 @@ fn create_archive(
 ) -> io::Result<()> {
     let list = archive.with_extension("classes");
     fs::write(&list, loaded_classes(command, &list, run)?)?;
-    // Raise the address space limit, because the JVM reserves more than a campaign worker allows.
+    // Raise the address space limit, because the JVM reserves more than the worker processes of a
+    // campaign are allowed.
     let status = Command::new("sh")
         .args(["-c", r#"ulimit -S -v "$(ulimit -H -v)"; exec "$0" "$@""#])
         .arg(&command[0])
-        // With G1 the archive includes heap objects. With the servers' collector it would not.
+        // Use G1 so that the archive includes heap objects. The serial collector, which the servers
+        // use, would omit them.
         .args(["-Xshare:dump", "-XX:+UseG1GC", "-Xmx256m"])
         .arg(format!("-XX:SharedClassListFile={}", list.display()))
         .arg(format!("-XX:SharedArchiveFile={}", archive.display()))
@@ -101,7 +105,8 @@ fn create_archive(
 }
 
 /// Runs three servers through an election and typical requests, and returns the classes that they
-/// loaded in the JVM's class list format.
+/// loaded in the JVM's class list format. The names of the temporary lists are derived from
+/// `base_path`.
 fn loaded_classes(command: &[String], base_path: &Path, run: RunOnce) -> io::Result<String> {
     let list = |server: &str| base_path.with_extension(format!("classes-{server}"));
     let mut command = command.to_vec();
@@ -126,7 +131,8 @@ fn loaded_classes(command: &[String], base_path: &Path, run: RunOnce) -> io::Res
         fs::remove_file(&list)?;
         // Killing the server may have cut off the last line, and the JVM rejects partial lines.
         let whole = text.rsplit_once('\n').map_or("", |(whole, _)| whole);
-        // IDs differ between servers, and a source marks a class from a custom class loader.
+        // Strip the class IDs, which differ between servers. Skip lines with a `source`, which are
+        // classes from a custom class loader.
         let named = whole.lines().filter(|line| !line.contains(" source: "));
         let named = named.map(|line| line.split(" id: ").next().unwrap_or(line).to_owned());
         classes.extend(named.filter(|line| !line.starts_with('#')));
@@ -134,6 +140,7 @@ fn loaded_classes(command: &[String], base_path: &Path, run: RunOnce) -> io::Res
     Ok(Vec::from_iter(classes).join("\n"))
 }
 
+/// Sends each common type of request, so that the servers load the classes that handle it.
 async fn typical_requests(client: &Client) -> Result<(), ClientError> {
     client.add_auth("digest", "user:password").await?;
     client.create("/a", b"", CreateMode::Persistent).await?;

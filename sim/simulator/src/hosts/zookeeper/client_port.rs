@@ -1,5 +1,6 @@
-//! A program's connection to ZooKeeper's client port. It converts between the program's bytes and
-//! the frames of the client protocol, so that every request is in the checked history.
+//! A program's connection to ZooKeeper's client port. This module converts between the program's
+//! bytes and the frames of the client protocol, so that every request appears in the history that
+//! the run checks.
 
 use crate::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
 use crate::environment::server_status::ServerStatus;
@@ -18,13 +19,16 @@ pub(crate) struct EnsembleConnection {
     /// The simulator's ID for the connection, or `None` once it is closed.
     pub(crate) id: Option<ConnectionId>,
     pub(crate) server: ServerId,
+    /// Whether the program has been told that its connection attempt succeeded.
     pub(crate) is_accepted: bool,
     /// Whether the server rejected the connection because it is not serving. The close is deferred
     /// until the program sends its first bytes, because ZooKeeper still responds to four-letter
     /// words.
     is_rejected: bool,
-    /// A four-letter word that the server has not answered yet.
+    /// A four-letter word (an admin command such as `srvr`) that the server has not responded to
+    /// yet.
     word: Option<Word>,
+    /// The server's end of the byte stream, with the codec that converts it to frames.
     pub(crate) wire: Connection,
     /// Bytes from the program that the codec is not ready for yet.
     backlog: Vec<u8>,
@@ -32,6 +36,7 @@ pub(crate) struct EnsembleConnection {
     unread: usize,
     /// Whether the program has been notified of the close or reset.
     has_reported_end: bool,
+    /// The session timeout that the program requested in its handshake.
     requested_timeout_ms: u32,
 }
 
@@ -67,8 +72,8 @@ impl EnsembleConnection {
         self.unread = self.unread.saturating_sub(bytes as usize);
     }
 
-    /// Returns the requested and granted session timeouts in milliseconds, if `output` grants a
-    /// different one.
+    /// If `output` is a handshake reply that grants a different session timeout than the program
+    /// requested, returns the requested and granted timeouts in milliseconds.
     pub(crate) fn clamped_timeout(&self, output: &ExternalOutput) -> Option<(u32, u32)> {
         let ExternalOutput::Frame(_, ServerFrame::Connected(reply)) = output else {
             return None;
@@ -90,8 +95,8 @@ impl EnsembleConnection {
         self.id = None;
     }
 
-    /// Forwards as much as possible in both directions. Returns the inputs for the program and
-    /// those for the simulator.
+    /// Forwards as much data as possible in both directions. Returns the resulting inputs for the
+    /// program and for the simulator, in that order.
     pub(crate) fn pump(&mut self) -> (Vec<Input>, Vec<ExternalInput>) {
         let (connection, mut inputs, mut requests) = (self.number, Vec::new(), Vec::new());
         let mut has_progressed = true;
@@ -144,7 +149,8 @@ impl EnsembleConnection {
     /// Responds to the pending four-letter word.
     pub(crate) fn respond_to_word(&mut self, status: &ServerStatus) {
         let Some(word) = self.word.take() else { return };
-        // ZooKeeper allows these two without `4lw.commands.whitelist`, and clients depend on them.
+        // ZooKeeper allows `srvr` and `isro` without `4lw.commands.whitelist`, and clients depend
+        // on them.
         self.wire.codec.answer(&match word {
             _ if !status.is_up => String::new(),
             Word::Srvr => status.srvr(None),
@@ -157,7 +163,8 @@ impl EnsembleConnection {
     fn handle_codec_event(&mut self, event: Event) -> Option<ExternalInput> {
         match event {
             Event::Opened if self.is_rejected => self.wire.codec.close(),
-            // The connection is already open, because a program sees the accept before it sends.
+            // The simulator's connection is already open, because it was accepted before the
+            // program could send anything.
             Event::Opened => {}
             Event::Word(word) => self.word = Some(word),
             Event::Frame(frame) => {

@@ -1,4 +1,5 @@
-//! Builds each real server's host, configuration files and command.
+//! Builds the host (simulated machine), configuration files and command of each real ZooKeeper
+//! server.
 
 use super::class_archive::{self, RunOnce};
 use super::members;
@@ -15,7 +16,8 @@ use std::fmt::Write;
 use std::path::Path;
 use std::{env, fs, io};
 
-/// Creates the servers' hosts below `root`, each with its configuration and command.
+/// Creates the servers' hosts below `root`, each with its configuration and command. `run` executes
+/// a training run if the JVM's class archive must be built.
 pub(crate) fn server_hosts(
     plan: &Plan,
     foreign: &ForeignServer,
@@ -90,7 +92,8 @@ fn zoo_cfg_entries(
     set("dataDir", "data".to_string());
     set("clientPort", CLIENT_PORT.to_string());
     set("admin.enableServer", "false".to_string());
-    // The limit is per address, and all clients share one address.
+    // Disable the connection limit, because it applies per address and all simulated clients share
+    // one address.
     set("maxClientCnxns", "0".to_string());
     set(
         "globalOutstandingLimit",
@@ -113,7 +116,7 @@ fn zoo_cfg_entries(
     // The time to roll back a log after a crash grows with its preallocation, so use 64 KB instead
     // of the default 64 MB.
     set("preAllocSize", "64".to_string());
-    // Nothing reads the metrics.
+    // Disable metrics, because nothing reads them.
     let none = "org.apache.zookeeper.metrics.impl.NullMetricsProvider";
     set("metricsProvider.className", none.to_string());
     if let Some(digest) = &ensemble.rules.super_digest {
@@ -138,6 +141,7 @@ fn zoo_cfg_entries(
     lines
 }
 
+/// Formats entries as `key=value` lines.
 fn to_properties(lines: &BTreeMap<String, String>) -> String {
     let mut text = String::new();
     for (key, value) in lines {
@@ -146,7 +150,8 @@ fn to_properties(lines: &BTreeMap<String, String>) -> String {
     text
 }
 
-/// Returns the server command, with placeholders. `home` is the parent of the runs' directories.
+/// Returns the server command, with its placeholders unexpanded. `here` is zabsim's working
+/// directory. `home` is the parent of the runs' directories, where the class archive is cached.
 fn command_of(
     plan: &Plan,
     foreign: &ForeignServer,
@@ -192,7 +197,7 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
         "-Xmx256m",
         "-Djava.net.preferIPv4Stack=true",
         // The default DNS cache of 30 s would hide a new server address for longer than the
-        // liveness phase.
+        // ensemble is given to recover after the faults end.
         "-Dsun.net.inetaddr.ttl=1",
         "-Dlogback.configurationFile=logback.xml",
     ];
@@ -209,8 +214,8 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
     let level = level.unwrap_or("error");
     argv.push(format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}"));
     let (ensemble, rules) = (&plan.ensemble, &plan.ensemble.rules);
-    // Without local sessions, a read-only server rejects new clients with an error that the
-    // handshake cannot carry.
+    // Enable read-only mode only with local sessions. Without them, a read-only server rejects new
+    // clients with an error that the handshake cannot carry.
     let is_read_only_enabled = ensemble.read_only_mode && ensemble.local_sessions;
     argv.extend([
         format!("-Djute.maxbuffer={}", rules.frame_bytes_max),

@@ -9,7 +9,7 @@ use zabsim_types::SyncMode;
 /// The root of ZooKeeper's internal nodes. They are skipped, because no transaction determines
 /// their times and versions.
 const SYSTEM_PATH: &str = "/zookeeper";
-/// Maximum number of nodes to read, in breadth-first order. Each costs three requests.
+/// Maximum number of nodes to read, in breadth-first order. Each node takes three requests.
 const NODES_MAX: usize = 1_000;
 /// Number of nodes read concurrently, far below a server's limit on outstanding requests.
 const BATCH_SIZE: usize = 50;
@@ -25,6 +25,8 @@ pub(crate) fn final_reads() -> Program {
     })
 }
 
+/// Syncs with the leader and then reads up to `NODES_MAX` nodes. Fails if the connection or session
+/// is lost.
 async fn read_tree(client: &Client) -> Result<(), ClientError> {
     client.open().await;
     client.sync("/", SyncMode::Leader).await?;
@@ -49,8 +51,8 @@ async fn read_node(client: &Client, path: &str) -> Result<Vec<String>, ClientErr
     Ok(below.collect())
 }
 
-/// Maps a service error, such as a missing node or a denied access, to `None`. Such a response is
-/// checked like any other.
+/// Maps a service error, such as a missing node or a denied access, to `None`. The error is still
+/// in the history, so it is checked like any other response.
 fn ignore_service_error<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
     match outcome {
         Ok(found) => Ok(Some(found)),

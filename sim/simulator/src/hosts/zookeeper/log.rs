@@ -10,9 +10,10 @@ use zabsim_model::{CommittedTxn, Life, TxnKind};
 use zabsim_types::{ErrorCode, Zxid};
 use zabsim_wire::{Change, NodeLife, Txn};
 
-/// The uncommitted proposals of real servers.
+/// The uncommitted proposals of real servers, and the position of the last commit.
 #[derive(Debug, Default)]
 pub(crate) struct ObservedLog {
+    /// The proposed transactions that have not committed, by zxid.
     proposed: BTreeMap<Zxid, CommittedTxn>,
     /// The last committed zxid.
     last: Zxid,
@@ -49,8 +50,8 @@ impl ObservedLog {
         self.proposed.remove(&zxid)
     }
 
-    /// Records that a leader whose history ends at `history` is established. Returns the
-    /// transactions that this commits.
+    /// Records that the leader of `epoch` is established, with a history that ends at the zxid
+    /// `history`. Returns the proposals that commit as part of that history.
     pub(crate) fn establish(&mut self, epoch: u32, history: Zxid) -> Vec<CommittedTxn> {
         self.epoch = self.epoch.max(epoch);
         let proposed = std::mem::take(&mut self.proposed);
@@ -68,6 +69,7 @@ impl ObservedLog {
     }
 }
 
+/// Converts a transaction from ZooKeeper's format to an entry of the simulator's committed log.
 pub(super) fn to_committed(txn: Txn) -> CommittedTxn {
     CommittedTxn {
         zxid: txn.zxid,
@@ -105,9 +107,10 @@ fn to_txn_kind(change: Change) -> TxnKind {
     }
 }
 
-/// Converts one part of a multi. A server that applies a failed multi marks the valid parts as
-/// errors but keeps their bytes. ZooKeeper 3.8 sends them to learners like that, so a positive
-/// error code is really a path length.
+/// Converts one part of a multi. When a server applies a failed multi, it relabels the valid parts
+/// as errors but keeps their original bytes. ZooKeeper 3.8 sends such parts to learners. Their
+/// first field, a path length, then decodes as a positive error code, which this function maps to
+/// `Ok`.
 fn to_multi_part(change: Change) -> TxnKind {
     match change {
         Change::Error(1..) => TxnKind::Error {
@@ -127,6 +130,7 @@ mod tests {
     use super::*;
     use zabsim_types::{SessionId, Xid};
 
+    /// Returns the zxid ⟨`epoch`,`counter`⟩.
     fn at(epoch: u64, counter: u64) -> Zxid {
         Zxid(epoch << 32 | counter)
     }

@@ -1,5 +1,6 @@
-//! Reads a real server's transaction log files. This finds holes in a log, and transactions that
-//! appear in no packet because a standalone server or a leader without followers logged them.
+//! Reads a real server's transaction log files, for two purposes. One is to find holes in a log.
+//! The other is to find transactions that appear in no packet, because a standalone server or a
+//! leader without followers logged them.
 //!
 //! The formats follow `FileTxnLog` and `FileSnap` in ZooKeeper 3.9.
 
@@ -36,8 +37,8 @@ impl LogFiles {
         }
     }
 
-    /// Returns the unread transactions of a file up to the offset `end`. The server may have
-    /// written more ahead of the simulator.
+    /// Returns the unread transactions of the file `name` up to the offset `end`. The file may be
+    /// longer, because the server can run ahead of the simulator's virtual time.
     pub(crate) fn up_to(&mut self, name: &str, end: u64) -> io::Result<Vec<CommittedTxn>> {
         if !name.starts_with("log.") {
             return Ok(Vec::new());
@@ -89,8 +90,8 @@ impl LogFiles {
     }
 }
 
-/// Returns the zxid up to which a snapshot is complete, or `None` if the file is not a finished
-/// snapshot. A compressed snapshot is assumed to be finished.
+/// Returns the zxid in the name of a snapshot, up to which the snapshot is complete. Returns `None`
+/// if the file is not a finished snapshot. A compressed snapshot is assumed to be finished.
 fn snapshot_zxid(file: &Path) -> Option<Zxid> {
     let rest = file.file_name()?.to_str()?.strip_prefix("snapshot.")?;
     let number = match rest.split_once('.') {
@@ -100,7 +101,7 @@ fn snapshot_zxid(file: &Path) -> Option<Zxid> {
     u64::from_str_radix(number, 16).ok().map(Zxid)
 }
 
-/// Reads the bytes at which a finished snapshot has its end marker.
+/// Reads the last bytes of a file, where a finished snapshot has `SNAPSHOT_END`.
 fn read_last_bytes(file: &Path) -> io::Result<[u8; 5]> {
     let (mut file, mut end) = (File::open(file)?, SNAPSHOT_END);
     file.seek(SeekFrom::End(-(end.len() as i64)))?;

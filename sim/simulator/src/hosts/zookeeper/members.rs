@@ -20,11 +20,12 @@ const ELECTION_PORT: u16 = 3888;
 
 /// The `zoo.cfg` key that names the dynamic configuration file.
 pub(super) const FILE_KEY: &str = "dynamicConfigFile";
-/// The dynamic file of a non-member. Its name has no version, so any member's configuration is
-/// newer.
+/// The name of a non-member's dynamic file. The name has no version, so any member's configuration
+/// is newer.
 const JOINER_FILE: &str = "zoo.cfg.joining";
 
-/// Returns the name of the initial dynamic file, from which ZooKeeper takes the version.
+/// Returns the name of the initial dynamic file. ZooKeeper takes the configuration's version from
+/// this name.
 pub(super) fn first_file() -> String {
     format!("zoo.cfg.dynamic.{FIRST_REAL_VERSION:x}")
 }
@@ -35,10 +36,11 @@ pub(super) fn lines(configuration: &str) -> impl Iterator<Item = &str> {
     lines.filter(|line| !line.starts_with("version="))
 }
 
-/// Adds a server to its own dynamic file as an observer, if that file exists and does not list it.
+/// Adds the server `host` as an observer to the dynamic file in its `directory`, if that file
+/// exists and does not list the server.
 pub(crate) fn add_own_entry(directory: &Path, host: &str) -> io::Result<()> {
     let path = directory.join("zoo.cfg");
-    // If a crash damaged the files, leave it to the server to detect that.
+    // Ignore read errors. If a crash damaged the files, the server itself should detect that.
     let settings = fs::read_to_string(&path).unwrap_or_default();
     let key = format!("{FILE_KEY}=");
     let Some(file) = settings.lines().find_map(|line| line.strip_prefix(&key)) else {
@@ -66,7 +68,8 @@ pub(crate) fn configuration_of(txn: &CommittedTxn) -> Option<Configuration> {
         return None;
     };
     let text = std::str::from_utf8(data.as_deref().filter(|_| &**path == CONFIG_NODE)?).ok()?;
-    // An ordinary write to the node does not end with its own zxid as the version.
+    // A reconfiguration ends with its own zxid as the version. An ordinary write to the node does
+    // not.
     let members = text.strip_suffix(&format!("\nversion={:x}", txn.zxid.0))?;
     let change = Change {
         joining: None,

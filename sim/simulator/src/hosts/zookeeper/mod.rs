@@ -1,5 +1,5 @@
-//! ZooKeeper support for hosts: the configuration of real servers, and the observers of their
-//! ports.
+//! Support for real ZooKeeper servers: their configuration, and the state that the simulator
+//! derives from the traffic on their ports.
 //!
 //! On the client port, bytes are converted to and from the simulator's frames. On the quorum port,
 //! packets reveal roles and commits. Client histories are therefore checked against the log that
@@ -36,7 +36,8 @@ pub(crate) struct Observer {
     pub(crate) servers: Vec<ObservedServer>,
     /// The proposals and commits in the leaders' packets.
     pub(crate) log: log::ObservedLog,
-    /// The log files of a standalone server, which replace `log`. `None` for an ensemble.
+    /// The log files of a standalone server, which sends no packets from which to build `log`.
+    /// `None` for an ensemble.
     pub(crate) standalone_log: Option<LogFiles>,
     /// The first violation in which a new leader lacked a committed transaction, if any.
     pub(crate) lost: Option<Violation>,
@@ -45,7 +46,8 @@ pub(crate) struct Observer {
 }
 
 impl Observer {
-    /// Returns the time at which a server that has received SIGTERM is killed.
+    /// Returns the time at which a server that has received SIGTERM is killed, or `None` if the
+    /// server is not shutting down.
     pub(crate) fn kill_at(&self, server: usize) -> Option<Time> {
         Some(self.servers.get(server)?.shutdown?.kill_at)
     }
@@ -58,12 +60,12 @@ pub(crate) struct ObservedServer {
     pub(crate) reached: (Zxid, u32),
     /// Whether the server has served clients at any time in the run.
     pub(crate) has_served: bool,
-    /// Set from SIGTERM until the process ends.
+    /// The graceful stop in progress, from SIGTERM until the process ends. Otherwise `None`.
     pub(crate) shutdown: Option<Shutdown>,
     pub(crate) output: output::ServerOutput,
     /// The connections on the client port, by socket number.
     pub(crate) clients: Lookup<u32, ClientSocket>,
-    /// The socket number of each client link.
+    /// The socket number of each client connection, by its link number in the simulator's network.
     pub(crate) by_link: Lookup<u32, u32>,
     /// The packet parsers on the quorum port, by socket number and direction (`true` for sent
     /// bytes).
@@ -75,7 +77,7 @@ pub(crate) struct ObservedServer {
 pub(crate) struct Shutdown {
     /// The time at which the server is killed if it is still running.
     pub(crate) kill_at: Time,
-    /// The time from its end to its next start, in microseconds.
+    /// The time from the end of the process to its next start, in microseconds.
     pub(crate) downtime_us: u64,
 }
 
@@ -83,12 +85,14 @@ pub(crate) struct Shutdown {
 pub(crate) struct ClientSocket {
     /// The connection's link number in the simulator's network.
     pub(crate) link: u32,
+    /// Converts between the client's frames and the server's bytes.
     pub(crate) codec: ClientConnection,
     /// Whether either end has closed the connection.
     pub(crate) is_closed: bool,
 }
 
 impl ObservedServer {
+    /// Forgets the client connection with this socket number.
     pub(crate) fn remove_client(&mut self, number: u32) {
         if let Some(socket) = self.clients.remove(&number) {
             self.by_link.remove(&socket.link);

@@ -1,5 +1,5 @@
-//! Collects a real server's output across restarts. The output is not part of the trace, because it
-//! contains machine-specific paths.
+//! Collects a real server's output across restarts. The output is not part of the run's trace,
+//! because it contains machine-specific paths and would change the trace hash.
 
 use std::io::Write;
 use zabsim_types::Time;
@@ -7,11 +7,12 @@ use zabsim_types::Time;
 /// Maximum number of output bytes kept per server.
 const LOG_BYTES_MAX: usize = 16 << 20;
 
+/// The output of one server, and the last message that it printed.
 #[derive(Debug, Default)]
 pub(crate) struct ServerOutput {
     /// The output, with each line prefixed by its virtual time.
     log: Vec<u8>,
-    /// The last message, which may explain an exit.
+    /// The last line that was not part of a stack trace. It may explain an exit.
     line: String,
     /// The time and text of the Java exception that accompanied the last message, if any.
     cause: Option<(Time, String)>,

@@ -3,7 +3,8 @@
 use std::env;
 use std::path::Path;
 
-/// The placeholders and their values for the server with this index, which runs in `directory`.
+/// Returns the placeholders and their values for the server with the zero-based index `server`,
+/// which runs in `directory`.
 pub(super) fn placeholders(directory: &Path, server: usize) -> [(&'static str, String); 4] {
     let here = env::current_dir().unwrap_or_default();
     [

@@ -1,4 +1,5 @@
-//! Locates the JARs of an Apache ZooKeeper release.
+//! Locates the program of the real servers: the JARs of an Apache ZooKeeper release, or the
+//! executable of a custom command.
 
 use super::placeholders::placeholders;
 use crate::environment::setup_error::SetupError;
@@ -10,8 +11,7 @@ use zabsim_collections::CompactSort;
 
 /// Checks that the real server's program and class path exist.
 ///
-/// # Errors
-/// Returns a message that says what is missing and how to fix it.
+/// # Errors Returns a message that names what is missing and explains how to fix it.
 pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
     let here = env::current_dir().unwrap_or_default();
     let argv: &[String] = match &foreign.program {
@@ -35,8 +35,8 @@ pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
 /// The name of the real servers in error messages.
 const OWNER: &str = "the servers";
 
-/// The executable that the first server starts, or `None` if it is in the server's own directory,
-/// which does not exist yet.
+/// Returns the executable that the first server starts. Returns `None` if the executable is in the
+/// server's own directory, which does not exist yet.
 pub(crate) fn executable(foreign: &ForeignServer) -> Result<Option<PathBuf>, SetupError> {
     let name = match &foreign.program {
         ServerProgram::ZooKeeper(_) => "java",
@@ -49,7 +49,8 @@ pub(crate) fn executable(foreign: &ForeignServer) -> Result<Option<PathBuf>, Set
     resolve(OWNER, name, &foreign.environment, &placeholders(&here, 0)).map(Some)
 }
 
-/// Resolves a directory, class path or version number to a class path.
+/// Resolves `home`, which is a directory, a class path or a version number, to a class path.
+/// Relative paths are resolved against `here`.
 pub(super) fn resolve_class_path(home: &str, here: &Path) -> Result<String, String> {
     if let Some(found) = class_path(home, here) {
         return Ok(found);
@@ -114,6 +115,7 @@ const DEBIAN_JARS: [&str; 6] = [
     "snappy-java.jar",
 ];
 
+/// Whether a file name is that of ZooKeeper's main JAR, with or without a version.
 fn is_zookeeper_jar(jar: &str) -> bool {
     let rest = jar.strip_prefix("zookeeper").unwrap_or_default();
     let version = rest.strip_prefix('-').unwrap_or_default();

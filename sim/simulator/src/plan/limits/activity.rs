@@ -1,4 +1,5 @@
-//! What the real processes of a run did, for comparison with another execution of that run.
+//! What the real processes of a run did. Comparing this with a replay explains why a run did not
+//! reproduce. A *host* is the simulated machine of one program or real server.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,9 +12,11 @@ pub const HOST_ACTIONS_MAX: usize = 200_000;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct HostActivity {
-    /// The machine's files that hosts read or executed, and the files or directories copied to them.
+    /// The files on the real machine that hosts read or executed, and the files or directories that
+    /// were copied to hosts.
     pub files: BTreeSet<PathBuf>,
-    /// A digest of the names in each of the machine's directories, when a host first listed it.
+    /// For each directory on the real machine that a host listed, a digest of the names in the
+    /// first listing.
     pub listings: BTreeMap<String, u64>,
     /// The first [`HOST_ACTIONS_MAX`] actions. Each host's actions are in order of time.
     pub actions: Vec<HostAction>,
@@ -27,7 +30,8 @@ pub struct HostAction {
     pub at_us: u64,
     /// The host's name.
     pub host: String,
-    /// The system call that caused it. `None` for the effect of an input, a timer or a signal.
+    /// The system call that caused the action. `None` for the effect of an input, a timer or a
+    /// signal.
     pub call: Option<String>,
     /// A description, which includes a digest of any data that was sent.
     pub what: String,

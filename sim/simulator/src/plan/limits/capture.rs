@@ -1,7 +1,8 @@
 //! Bounds on how much of a run is kept for display.
 //!
-//! A recording or a kept trace takes several times the memory of the run itself. A [`Capture`]
-//! keeps one window of each. It never changes the run or its trace hash.
+//! A run can keep a *trace*, with one line per event, and a *recording* of its steps for the HTML
+//! report. Each takes several times the memory of the run itself, so a [`Capture`] keeps only one
+//! window of each. Capturing never changes the run or its trace hash.
 
 use super::activity::HostActivity;
 use std::cell::RefCell;
@@ -12,6 +13,7 @@ use zabsim_types::Time;
 pub const TRACE_CHECKPOINT_EVENTS: u64 = 100_000;
 
 thread_local! {
+    /// The capture that `Capture::during` has set for this thread, if any.
     static CURRENT: RefCell<Option<Capture>> = const { RefCell::new(None) };
 }
 
@@ -25,6 +27,7 @@ pub struct Capture {
     /// The number of events after which no more trace lines are kept.
     pub(crate) trace_end: u64,
     pub(crate) keeps_host_activity: bool,
+    /// The result, which the run fills in and `during` returns.
     captured: Arc<Mutex<Captured>>,
 }
 
@@ -36,9 +39,11 @@ pub struct Captured {
     pub window: Option<StepWindow>,
     /// The number of events before the first kept trace line.
     pub trace_lines_skipped: u64,
-    /// The hash of the trace after every [`TRACE_CHECKPOINT_EVENTS`] events, if it was kept.
+    /// The hash of the trace after every [`TRACE_CHECKPOINT_EVENTS`] events. Empty unless the run
+    /// keeps its trace.
     pub trace_checkpoints: Vec<u64>,
-    /// What real processes did. It is empty without [`Capture::host_activity`].
+    /// What the real processes of programs and servers did. It is empty unless
+    /// [`Capture::host_activity`] was called.
     pub host_activity: HostActivity,
 }
 
@@ -87,7 +92,7 @@ impl Capture {
 
     /// Calls `run`, and applies these bounds to the run that it starts on this thread.
     pub fn during<T>(mut self, run: impl FnOnce() -> T) -> (T, Captured) {
-        /// Restores the outer capture, even if `run` panics.
+        /// Restores the thread's previous capture when dropped, even if `run` panics.
         struct Restore(Option<Capture>);
         impl Drop for Restore {
             fn drop(&mut self) {

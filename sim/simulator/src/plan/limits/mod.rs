@@ -1,7 +1,7 @@
-//! Limits that bound the time and memory that a run, or a view of a run, can take.
+//! Limits on the time and memory that a run, or its recording and trace, can take.
 //!
-//! Input past a limit is refused before the run starts. A limit that only the run itself can reach
-//! ends the run early, and the verdict names the limit.
+//! Input that exceeds a limit is rejected before the run starts. If a limit is reached only during
+//! the run, the run ends early and its verdict names the limit.
 
 mod activity;
 mod capture;
@@ -18,10 +18,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// Maximum number of processes in a run, counting every copy of every program.
 pub const PROCESSES_MAX: usize = 1_000;
 
-/// Maximum duration, in ticks, of a run with random faults. They are all generated up front.
+/// Maximum duration, in ticks, of a run with random faults. The limit exists because all faults are
+/// generated before the run.
 pub const RANDOM_FAULT_TICKS_MAX: u64 = 500_000;
 
-/// Maximum number of down-and-up cycles that the `flap` faults of one plan may add up to.
+/// Maximum total number of down-and-up cycles of the `flap` faults in one plan.
 pub const FLAP_CYCLES_MAX: u64 = 100_000_000;
 
 /// The check name in the violation of a run that reached the [history limit](history_limit_mib).
@@ -32,10 +33,11 @@ pub const HISTORY_LIMIT_VARIABLE: &str = "ZABSIM_HISTORY_LIMIT_MIB";
 
 static HISTORY_LIMIT_MIB: AtomicU32 = AtomicU32::new(1_024);
 
-/// The maximum size of a run's history and timeline in MiB, as estimated for the saved files.
+/// Returns the maximum size of a run's history and timeline in MiB, as estimated for the saved
+/// files.
 ///
-/// A run that reaches it stops injecting faults, finishes, and is checked as usual. If no check
-/// fails, its verdict is undecided. A run needs up to twice this amount of memory.
+/// A run that reaches this limit stops injecting faults, finishes, and is checked as usual. If no
+/// check fails, its verdict is undecided. A run needs up to twice this amount of memory.
 pub fn history_limit_mib() -> u32 {
     HISTORY_LIMIT_MIB.load(Ordering::Relaxed)
 }

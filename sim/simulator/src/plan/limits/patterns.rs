@@ -1,4 +1,5 @@
-//! Compiles claim patterns within a budget.
+//! Compiles a scenario's regular expressions within a budget for memory and time. Most are *claim
+//! patterns*, which match the lines in which a program reports that it holds a resource.
 //!
 //! The `regex` crate limits the size of one compiled pattern, but not the time to compile it or the
 //! total for many patterns. In particular, it case-folds a class one code point at a time, so
@@ -97,7 +98,8 @@ impl PatternBudget {
             return Err(PatternError::TooMuchCaseFolding);
         }
         let regex = compiled(pattern).map_err(|error| {
-            // The earlier lines repeat the pattern and point into it.
+            // Keep only the last line of the error. The earlier lines repeat the pattern and mark a
+            // position in it.
             let error = error.to_string();
             let reason = error.lines().last().unwrap_or_default();
             PatternError::Syntax(reason.trim_start_matches("error: ").to_string())
@@ -106,8 +108,10 @@ impl PatternBudget {
     }
 }
 
-/// Compiles a pattern once per process, because every copy of a program needs it in every run.
+/// Compiles a pattern, or returns it from a process-wide cache. The cache matters because every
+/// copy of a program needs its patterns in every run.
 pub(crate) fn compiled(pattern: &str) -> Result<Regex, regex::Error> {
+    /// The largest number of patterns that one budget can admit.
     const CACHED_MAX: usize = (SIZE_MAX / PER_PATTERN) as usize;
     static CACHE: Mutex<BTreeMap<String, Regex>> = Mutex::new(BTreeMap::new());
     let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
@@ -148,6 +152,7 @@ fn estimate_size(tree: &Ast) -> u64 {
     }
 }
 
+/// Estimates the compiled size of `\w`, `\d` or `\s`.
 fn perl_size(class: &ClassPerl) -> u64 {
     match class.kind {
         ClassPerlKind::Word => LARGE_CLASS,
@@ -155,6 +160,7 @@ fn perl_size(class: &ClassPerl) -> u64 {
     }
 }
 
+/// Estimates the compiled size of the contents of a bracketed class.
 fn set_size(set: &ClassSet) -> u64 {
     match set {
         ClassSet::Item(item) => item_size(item),
@@ -162,6 +168,7 @@ fn set_size(set: &ClassSet) -> u64 {
     }
 }
 
+/// Estimates the compiled size of one item in a bracketed class.
 fn item_size(item: &ClassSetItem) -> u64 {
     match item {
         ClassSetItem::Unicode(_) => LARGE_CLASS,
@@ -176,6 +183,7 @@ fn item_size(item: &ClassSetItem) -> u64 {
 /// is the number of code points that it matches.
 struct Folding<'a> {
     pattern: &'a str,
+    /// The number of case-folded code points so far.
     total: u64,
 }
 
@@ -234,6 +242,7 @@ impl Folding<'_> {
 
     /// Charges for the classes nested in an item, and returns an estimate of the item's width.
     fn charge_item(&mut self, item: &ClassSetItem) -> u64 {
+        /// An upper bound on the number of code points that `\w` matches.
         const WORD_CODE_POINTS: u64 = 150_000;
         let unless_negated = |negated, width| if negated { ALL_CODE_POINTS } else { width };
         match item {
