@@ -1,7 +1,7 @@
-//! Runs a plan from start to verdict.
+//! Runs a plan from start to verdict. A run has these phases:
 //!
 //! 1. In the safety phase, the workload runs under faults.
-//! 2. All faults are healed.
+//! 2. All faults are healed, which means that they end.
 //! 3. In the liveness phase, a leader must be established and every connected client must finish or
 //!    get its next response, within 60 ticks plus the longest election backoff.
 //! 4. The servers converge, and the end-of-run checks execute.
@@ -86,7 +86,8 @@ pub struct RunOutcome {
     pub trace: Option<Trace>,
     /// The run's diagram, or `None` unless `draw` was set.
     pub picture: Option<Recording>,
-    /// The recorded inputs, or `None` if the run did not accept external clients.
+    /// The inputs of external clients, from which the run can be replayed. `None` if the run did
+    /// not accept external clients.
     pub inputs: Option<RecordedInputs>,
     /// The output of real servers, keyed by file name, such as `s1.log`.
     pub server_logs: BTreeMap<String, Vec<u8>>,
@@ -165,7 +166,7 @@ fn assert_clients_for(plan: &Plan, programs: &[Program]) {
 /// A function that drives a simulation to its end.
 type Driver = Box<dyn FnOnce(&mut Simulator) -> Ending + Send>;
 
-/// Creates a simulation on its own thread, drives it with `driver`, and checks the result.
+/// Creates a simulation on its own thread, drives it with `driver`, and runs the final checks.
 pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driver) -> RunOutcome {
     if let Err(why) = crate::validate(plan) {
         panic!("invalid plan '{}': {why}", plan.name);
@@ -242,12 +243,12 @@ fn run_phases(simulator: &mut Simulator) -> Ending {
     finish(simulator)
 }
 
-/// Runs the phases that follow the safety phase.
+/// Runs the phases that follow the safety phase, and returns how the run ended.
 pub(crate) fn finish(simulator: &mut Simulator) -> Ending {
     if let Some(ending) = ended_early(simulator) {
         return ending;
     }
-    // A run with external clients may have been healed already.
+    // The driver of a run with external clients may have healed the faults already.
     if !simulator.healed {
         simulator.heal();
     }
@@ -255,7 +256,8 @@ pub(crate) fn finish(simulator: &mut Simulator) -> Ending {
         Ending::Finished { .. } if simulator.backend.start_final_reads(simulator) => {
             settle(simulator)
         }
-        // Scripted clients may still be waiting for a time that the run never reached.
+        // A run that was cut short is not stuck: scripted clients may be waiting for a time that it
+        // never reached.
         Ending::Stuck(_) if simulator.history_limit_violation().is_some() => {
             Ending::LivenessWaived("the run ended early at the history limit".to_string())
         }
@@ -263,7 +265,8 @@ pub(crate) fn finish(simulator: &mut Simulator) -> Ending {
     }
 }
 
-/// After the heal, waits for the clients to finish and then for the servers to converge.
+/// Waits for the clients to finish and then for the servers to converge. Call it after all faults
+/// have been healed.
 fn settle(simulator: &mut Simulator) -> Ending {
     let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
     let deadline = simulator
@@ -303,10 +306,11 @@ fn settle(simulator: &mut Simulator) -> Ending {
     }
 }
 
-/// Ticks within which a healed ensemble must serve again.
+/// The number of ticks within which an ensemble must serve again after all faults end.
 const LIVENESS_TICKS: u64 = 60;
 
-/// Advances in steps while `unfinished` holds. Returns `false` at the deadline or if the run halts.
+/// Advances by `step_us` at a time while `unfinished` holds. Returns `true` once it no longer
+/// holds, or `false` if the run reaches the deadline or halts first.
 fn run_while(
     simulator: &mut Simulator,
     deadline: Time,
@@ -322,7 +326,8 @@ fn run_while(
     true
 }
 
-/// Returns the ending if a violation, limitation, panic or livelock has halted the run.
+/// Returns how the run ended if a violation, a limitation of zabsim, a panic or a livelock has
+/// halted it. Otherwise returns `None`.
 fn ended_early(simulator: &Simulator) -> Option<Ending> {
     if simulator.violated {
         return Some(Ending::Violated);

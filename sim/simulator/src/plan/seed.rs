@@ -3,7 +3,8 @@
 use std::ops::RangeInclusive;
 
 /// Parses a seed: a decimal number, `0x` with up to 16 hexadecimal digits, or a 40-digit Git commit
-/// hash. A hash is cut to its first 16 digits, so a nightly job can use the commit under test.
+/// hash. Hashes are accepted so that a nightly job can use the commit under test as its seed. Only
+/// their first 16 digits count.
 pub fn parse_seed(text: &str) -> Result<u64, String> {
     let hex = |digits: &str| u64::from_str_radix(digits, 16).ok();
     let seed = if let Some(digits) = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {

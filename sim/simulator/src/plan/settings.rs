@@ -1,7 +1,8 @@
 //! The settings of a run: their fields, defaults and scenario keys.
 //!
-//! One table row drives parsing, writing, validation, shrinking and `format.toml`. Do not reorder
-//! the rows: scenarios are written in row order, and corpus file names depend on that text.
+//! Each table row drives a setting's parsing, writing, validation and shrinking, and its help in
+//! `format.toml`. Do not reorder the rows. Scenarios are written in row order, and the names of the
+//! scenario files in a campaign's corpus depend on that text.
 
 use super::fields::Field;
 use super::{ForeignServer, Plan};
@@ -122,8 +123,8 @@ pub struct Ensemble {
     pub voters: u8,
     /// Number of observers.
     pub observers: u8,
-    /// Number of non-members with blank disks. They follow without voting until a reconfiguration
-    /// adds them.
+    /// Number of servers that start outside the configuration, with empty disks. They follow
+    /// without voting until a reconfiguration adds them.
     pub joiners: u8,
     /// The groups of a hierarchical quorum. Empty means a majority quorum.
     pub groups: Vec<Vec<ServerId>>,
@@ -173,7 +174,8 @@ impl Ensemble {
         u32::from(self.voters) + u32::from(self.observers) + u32::from(self.joiners)
     }
 
-    /// Whether the servers can be observed only through their responses to clients.
+    /// Whether the servers can be observed only through their responses to clients. This is the
+    /// case for real servers that do not use ZAB.
     pub(crate) fn is_opaque(&self) -> bool {
         self.foreign.as_ref().is_some_and(|real| !real.speaks_zab)
     }
@@ -209,7 +211,7 @@ impl Ensemble {
 }
 
 /// Latencies and clock behavior in the absence of faults. Ranges are inclusive and in microseconds.
-/// Each link, disk and stage samples from its own stream.
+/// Each link, disk and pipeline stage samples from its own random stream.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Environment {
     /// One-way latency between two servers, in microseconds.
@@ -222,8 +224,8 @@ pub struct Environment {
     pub read_us: (u64, u64),
     /// Delay between a pipeline stage's `Schedule` effect and its execution, in microseconds.
     pub stage_us: (u64, u64),
-    /// Delay before the supervisor restarts a crashed server, in microseconds, unless the fault
-    /// sets a duration.
+    /// Delay before a crashed server restarts automatically, in microseconds. It applies unless the
+    /// fault sets a duration.
     pub restart_us: (u64, u64),
     /// Maximum initial offset of a server's clock, in microseconds.
     pub clock_offset_us_max: u64,

@@ -12,7 +12,8 @@ pub(crate) const ELECTION_LOSS: &str = "election loss";
 pub(crate) const LOST_TAIL: &str = "lost tail";
 /// Latencies of a server's disk operations.
 pub(crate) const DISK: &str = "disk";
-/// The effect of a crash on a disk's unsynced writes. The seed comes from the disk's stream.
+/// The effect of a crash on a disk's unsynced writes. This stream's seed is sampled from the `DISK`
+/// stream.
 pub(crate) const DISK_CRASH: &str = "disk fate";
 /// Offset and drift of a server's clock.
 pub(crate) const CLOCK: &str = "clock";
@@ -28,7 +29,8 @@ pub(crate) const CLIENT_SERVERS: &str = "client servers";
 pub(crate) const CLIENT_GUID: &str = "client guid";
 /// All random choices of a client's program.
 pub(crate) const WORKLOAD: &str = "workload";
-/// Thread scheduling and random numbers of an unmodified program. The index identifies the program.
+/// Thread scheduling and random numbers of an unmodified program. The index identifies the copy of
+/// the program.
 pub(crate) const PROGRAM: &str = "program";
 /// Start delays of the programs.
 pub(crate) const PROGRAM_START: &str = "program start";
@@ -40,23 +42,26 @@ pub(crate) const HOST_PATH: &str = "host path";
 pub(crate) const REAL_SERVER: &str = "foreign server";
 /// The unsynced changes that survive a real server's crash. The index identifies the server.
 pub(crate) const REAL_SERVER_DISK: &str = "foreign disk";
-/// Server and lifetime of a duplicate connection. The index is the hash of the fault's label.
+/// The server and lifetime of the second connection that a `client_duplicate` fault opens. The
+/// index is the hash of the fault's label.
 pub(crate) const DUPLICATE_CONNECTION: &str = "ghost";
 
-/// Delays of the prepare stage. The three stage names are also used in scenario files.
+/// Delays of the prepare stage of a server's request pipeline. The three stage names are also used
+/// in scenario files.
 pub(crate) const PREPARE: &str = "prepare";
 /// Delays of the apply stage.
 pub(crate) const APPLY: &str = "apply";
 /// Delays of the snapshot stage.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
-/// Fault rates of the `any` profile.
+/// Fault rates of the random fault profile `any`.
 pub(crate) const NEMESIS_RATES: &str = "nemesis weather";
 /// Start and end times of fault bursts.
 pub(crate) const NEMESIS_BURSTS: &str = "nemesis storms";
 /// Whether a fault kind is enabled for a seed. The index is the hash of the kind's name.
 pub(crate) const NEMESIS_SWARM: &str = "nemesis swarm";
-/// One fault in one burst. The index is the hash of the kind's name plus the burst number.
+/// The parameters of one random fault in one burst. The index is the hash of the kind's name plus
+/// the burst number.
 pub(crate) const NEMESIS_FAULTS: &str = "nemesis faults";
 /// Servers for targets such as `random-2`. The index is the hash of the fault's label.
 pub(crate) const NEMESIS_TARGETS: &str = "nemesis targets";

@@ -1,6 +1,6 @@
-//! Timeline entries for claims: who held each resource and for how long. They also show the
-//! overlaps that do not count as violations, because a holder could not detect that it had lost its
-//! claim.
+//! Timeline entries for claims, which are clients' statements that they hold a resource such as a
+//! lock. The entries show who held each resource and for how long. They also show each overlap that
+//! is not a violation because a holder could not detect that it had lost its claim.
 
 use zabsim_collections::Lookup;
 use zabsim_model::checks::excused_overlaps;
@@ -9,6 +9,7 @@ use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Unaware};
 
 /// Builds the entries from the complete history, in which the end of every claim is known.
+/// `unaware` lists the periods in which a client could not notice a loss.
 pub(crate) fn lines(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<TimelineEntry> {
     let mut lines: Vec<TimelineEntry> = Vec::new();
     let mut open: Lookup<(&str, &str), usize> = Lookup::new();

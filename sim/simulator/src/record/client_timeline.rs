@@ -1,12 +1,13 @@
 //! Timeline entries for clients: sessions, connections, locks, leadership terms and the results of
 //! scripted operations.
 //!
-//! The entries are built from the complete history after the run. A released lock is therefore one
-//! entry, and a lost connection's entry counts the requests that were in flight. At equal times the
-//! simulator's entries come first, so a fault precedes its effects on clients.
+//! The entries are built from the complete history after the run, so an entry can include later
+//! facts. A lock's entry includes its release, and a lost connection's entry counts the requests
+//! that were in flight. At equal times the simulator's entries come first, so a fault precedes its
+//! effects on clients.
 //!
-//! Unscripted operations are omitted, with one exception: the deletion of another holder's node,
-//! because it lets a third client acquire the resource.
+//! Only the operations that the scenario scripts are shown, with one exception. The deletion of
+//! another holder's node is always shown, because it lets a third client acquire the resource.
 
 use crate::plan::SCRIPTED;
 use crate::record::operation_text::{describe_op, describe_reply};
@@ -32,7 +33,8 @@ pub(crate) fn merge(
         let clients = program.clients.iter();
         clients.map(|client| (*client, program.name.as_str()))
     });
-    // A session can outlive the leader that tried to expire it, so rely on what its client saw.
+    // A session can outlive the leader that tried to expire it, so count only the expiries that the
+    // session's client saw.
     let seen_expired = history.iter().filter(|event| {
         let change = &event.kind;
         matches!(
@@ -74,7 +76,7 @@ pub(crate) fn merge(
     timeline
 }
 
-/// The session that the leader expires in this entry, if any.
+/// Returns the session that a leader expires in this entry, if any.
 fn expired_session(entry: &TimelineEntry) -> Option<SessionId> {
     match (entry.topic == Topic::Session).then(|| entry.event())? {
         TimelineEvent::LeaderExpiredSession { session, .. } => Some(session),
@@ -105,13 +107,14 @@ struct TimelineBuilder<'a> {
     clients: Lookup<ProcessId, Client>,
     /// In-flight scripted requests, with their start times.
     pending: Lookup<CallId, (Time, &'a Op)>,
-    /// The owner of each session.
+    /// The client that owns each session.
     sessions: Lookup<SessionId, ProcessId>,
-    /// Each client's sessions, with the time at which it first saw each.
+    /// Each client's sessions in order, each with the time of its first event.
     sessions_seen: Lookup<ProcessId, Vec<(Time, SessionId)>>,
     /// Completed scripted writes, as (completion time, zxid, client, operation).
     written: Vec<(Time, Zxid, ProcessId, &'a Op)>,
-    /// For each entry of `written`, the highest zxid up to and including it.
+    /// For each entry of `written`, the highest zxid up to and including that entry. This is
+    /// sorted, so it allows a binary search.
     newest_written: Vec<Zxid>,
     /// The time at which a leader expired each expired session.
     expired: Lookup<SessionId, Time>,
@@ -119,9 +122,10 @@ struct TimelineBuilder<'a> {
     checks: LookupSet<CallId>,
     /// In-flight creates and deletes, with their start times.
     changes: Lookup<CallId, (Time, &'a Op)>,
-    /// The creator of each node, and whether the node is ephemeral.
+    /// The client that created each node, and whether the node is ephemeral.
     creators: Lookup<ZPath, (ProcessId, bool)>,
-    /// The open claims, as (holder, resource).
+    /// The claims (statements of holding a resource) that have not been released, as (holder,
+    /// resource).
     claims: BTreeSet<(String, &'a str)>,
 }
 
@@ -130,21 +134,24 @@ struct TimelineBuilder<'a> {
 struct Hold {
     since: Time,
     session: SessionId,
-    /// The index of the hold's timeline entry.
+    /// The index of the hold's entry in `TimelineBuilder::lines`.
     line: usize,
 }
 
 /// A client's state at the current point in the history.
 #[derive(Default)]
 struct Client {
+    /// The server of the client's latest connection, or `None` if it has never connected.
     server: Option<ServerId>,
     session: SessionId,
     had_session: bool,
     /// Whether the server is closing the connection because of an unsupported request.
     is_refused: bool,
-    /// The time at which the connection was lost, and the index of that entry.
+    /// While the client is disconnected, the time at which it lost the connection and the index of
+    /// the entry for that loss.
     lost: Option<(Time, usize)>,
-    /// The last time that requests ended with an unknown outcome, and their number.
+    /// The last time at which requests ended with an unknown outcome, and the number of those
+    /// requests.
     unknown: (Time, u32),
     /// The client's current locks and leadership terms, by path and fencing token.
     holds: BTreeMap<(ZPath, Zxid), Hold>,
@@ -241,8 +248,8 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    /// Tracks a successful create or delete. An unscripted one is shown only if it takes a resource
-    /// from another client.
+    /// Tracks a successful create or delete. Adds an entry for an unscripted delete that takes a
+    /// resource from another client.
     fn track_create_or_delete(&mut self, who: ProcessId, id: CallId, result: &Reply) {
         let Some((since, op)) = self.changes.remove(&id) else {
             return;
@@ -276,6 +283,7 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
+    /// Returns the name of the client's program, or a name such as `c1` if it has none.
     fn display_name(&self, who: ProcessId) -> String {
         let program = self.programs.get(&who);
         program.map_or_else(|| format!("c{}", who.0), |name| name.to_string())
@@ -293,8 +301,9 @@ impl<'a> TimelineBuilder<'a> {
         sessions_seen.is_some_and(|(since, _)| *since <= at)
     }
 
-    /// Describes an earlier completed write that a read missed because its server was lagging, if
-    /// any.
+    /// If `read` missed a write because its server was lagging, describes that write. The read
+    /// started at `since` and saw the state at `zxid`. Only writes that completed before the read
+    /// started count.
     fn missed_write(&self, who: ProcessId, since: Time, zxid: Zxid, read: &Op) -> Option<String> {
         let path: &str = read.path()?;
         let is_seen = |change: &Op| match (read, change.path()) {
@@ -343,8 +352,8 @@ impl<'a> TimelineBuilder<'a> {
         });
     }
 
-    /// Adds the entry for a completed scripted operation. `zxid` is a write's transaction or the
-    /// state that a read saw.
+    /// Adds the entry for a completed call, if it is a scripted operation. `zxid` identifies a
+    /// write's transaction or the state that a read saw. It is `None` if there was no response.
     fn add_scripted_result(
         &mut self,
         at: Time,
@@ -462,6 +471,7 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
+    /// Adds or updates the entries for a step of a recipe, such as a lock or an election.
     fn add_recipe_step(&mut self, at: Time, who: ProcessId, event: &RecipeEvent) {
         let object = &event.object;
         let lost = |kind| TimelineEvent::HoldLost {
@@ -517,6 +527,7 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
+    /// Adds the entry for a new hold. `what` is the held path and its fencing token.
     fn begin_hold(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid), kind: HoldKind) {
         let (object, end) = (what.0.to_string(), HoldEnd::EndOfRun);
         let line = self.push_event(
@@ -535,6 +546,7 @@ impl<'a> TimelineBuilder<'a> {
         self.set_end(hold, self.end_of(hold, None));
     }
 
+    /// Updates how the hold's entry says that the hold ended.
     fn set_end(&mut self, hold: Hold, new: HoldEnd) {
         if let Content::Event(TimelineEvent::Held { end, .. }) = &mut self.lines[hold.line].content
         {
@@ -549,6 +561,7 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
+    /// Removes and returns the client's hold on `what`, a path and its fencing token.
     fn take_hold(&mut self, who: ProcessId, what: (&ZPath, Zxid)) -> Option<Hold> {
         let holds = &mut self.clients.entry(who).or_default().holds;
         holds.remove(&(what.0.clone(), what.1))
@@ -607,8 +620,11 @@ fn changes_data(op: &Op) -> bool {
     is_create_or_delete(op) || matches!(op, Op::SetData { .. })
 }
 
-/// Whether a call is a scripted operation rather than a program's request.
+/// Whether a call is one of the plan's scripted operations, as opposed to a request of a client's
+/// program.
 pub(crate) fn is_scripted(id: CallId) -> bool {
+    /// The bits of a history call ID that hold the client-local ID. The higher bits identify the
+    /// client.
     const CALL: u64 = (1 << 40) - 1;
     id.0 & CALL >= SCRIPTED
 }

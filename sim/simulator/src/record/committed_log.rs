@@ -1,10 +1,11 @@
-//! Reconstructs a run's committed log from the leaders' notes. The history checks use it as their
-//! witness: the order of writes against which they verify each response.
+//! Reconstructs a run's committed log from the leaders' notes (event reports). The history checks
+//! use the log as their *witness*: the order of writes against which they verify each response.
 //!
 //! A transaction is captured when it is proposed. It commits when an established leader reports it,
-//! individually or as part of the epoch's initial history. A leader reports only the last zxid, and
-//! each transaction's predecessor link leads back to the previous commit. Decoded transactions are
-//! reused from the step checks, which decode them anyway.
+//! individually or as part of the epoch's initial history. A leader reports only the last committed
+//! zxid, so the earlier transactions are found by following each one's link to its predecessor. The
+//! invariant checks that run at each step decode every transaction, and this module reuses their
+//! results.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,9 +31,10 @@ pub(crate) struct Log {
     open: BTreeSet<SessionId>,
     /// The number of committed transactions that `open` reflects.
     searched: usize,
-    /// Scratch space for walking the predecessor chain, kept to reuse its allocation.
+    /// Scratch space for following the links to predecessors, kept to reuse its allocation.
     chain: Vec<Proposal>,
-    /// Earlier ensembles of this run that lost all their data, oldest first.
+    /// The earlier ensembles of this run, oldest first. When all servers lose their data, they form
+    /// a new ensemble with a new log.
     pub(crate) lost: Vec<LostEnsemble>,
 }
 
@@ -41,16 +43,17 @@ pub(crate) struct Log {
 pub(crate) struct LostEnsemble {
     /// The number of history events at the time when the next ensemble started.
     pub(crate) history_len: usize,
-    /// Its committed log, followed by the end of each session that was still open.
+    /// The ensemble's committed log, followed by a close for each session that was still open.
     pub(crate) log: CommittedLog,
-    /// The results of its invariant checks.
+    /// The results of the ensemble's invariant checks.
     pub(crate) checks: Vec<CheckReport>,
 }
 
+/// A proposed transaction that has not committed yet.
 #[derive(Debug)]
 struct Proposal {
     txn: Arc<zab::Txn>,
-    /// The decoded payload, if a step check has supplied it.
+    /// The decoded payload, if an invariant check has supplied it through `cache_decoded`.
     decoded: Option<Txn>,
 }
 
@@ -105,8 +108,8 @@ impl Log {
         }
     }
 
-    /// Whether the creation of `session` is committed and its close is not. A local session is
-    /// never open in this sense.
+    /// Whether the creation of `session` is committed and its close is not. This is always false
+    /// for a local session, which has no transactions.
     pub(crate) fn is_open(&mut self, session: SessionId) -> bool {
         self.update_open_sessions();
         self.open.contains(&session)
@@ -141,6 +144,8 @@ impl Log {
         self.searched = 0;
     }
 
+    /// Applies the transactions that were committed since the last call to the set of open
+    /// sessions.
     fn update_open_sessions(&mut self) {
         for txn in &self.committed.txns[self.searched..] {
             match txn.what {
@@ -162,6 +167,7 @@ impl Log {
     }
 }
 
+/// Converts a built-in server's transaction to an entry of the committed log.
 fn to_committed(zxid: Zxid, txn: Txn) -> CommittedTxn {
     CommittedTxn {
         zxid: zabsim_types::Zxid(zxid.0),
@@ -218,6 +224,7 @@ mod tests {
     use super::*;
     use zab::Epoch;
 
+    /// Returns the note for the proposal of ⟨`epoch`,`counter`⟩, whose predecessor is `prev`.
     fn proposed(epoch: u32, counter: u32, prev: Zxid) -> Note {
         let body = TxnBody::CreateSession {
             timeout_ms: counter,

@@ -1,5 +1,6 @@
-//! Coverage marks for sessions and recipes. They are visible only in the client history and are
-//! counted after the run.
+//! Coverage marks for sessions and recipes. A *coverage mark* names a rare situation, so that a
+//! report can show which ones a run reached. The marks here are visible only in the client history,
+//! so they are counted after the run.
 
 use std::collections::BTreeMap;
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, RecipeStep, SessionChange};
@@ -71,6 +72,7 @@ pub(crate) fn history_marks(history: &[HistoryEvent]) -> BTreeMap<&'static str, 
     reached
 }
 
+/// Returns the mark that a history event reaches, if any.
 fn mark_of(kind: &HistoryKind) -> Option<&'static str> {
     let mark = match kind {
         HistoryKind::Fail {

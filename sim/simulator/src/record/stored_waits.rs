@@ -1,5 +1,6 @@
-//! Parses the message of a stuck test whose run has no typed cause. Current runs provide the result
-//! in [`Presentation::condensed`](zabsim_types::presentation::Presentation::condensed).
+//! Condenses the message of a stuck test by parsing its text. This is needed only for runs that
+//! were saved without a structured cause. Current runs provide the condensed message in
+//! [`Presentation::condensed`](zabsim_types::presentation::Presentation::condensed).
 
 use zabsim_collections::CompactSort;
 
@@ -37,6 +38,7 @@ pub fn longest_first(message: &str) -> String {
 /// The start of the description of a client that is waiting for a watch.
 const WATCH_WAIT_PREFIX: &str = "waited for a watch event on ";
 
+/// Whether `name` is a client's name, such as `c1`.
 fn is_client(name: &str) -> bool {
     let number = name.strip_prefix('c');
     number.is_some_and(|number| number.parse::<u32>().is_ok())

@@ -6,9 +6,9 @@ use zabsim_types::{
     CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, ZPath, parent_of,
 };
 
-/// Returns a path that looks like a contended lock whose holders were not checked. The run would
-/// pass even if two clients held that lock. Returns `None` if there is no contended path, or if a
-/// check examined any holder.
+/// Returns the path of what looks like a contended lock, if the run checked no lock holders. Such a
+/// run would pass even if two clients held that lock. Returns `None` if there is no contended path,
+/// or if a check examined any holder.
 pub fn unjudged_lock(report: &RunReport, history: &[HistoryEvent]) -> Option<String> {
     let checks = report.checks.iter();
     match judges_holders(checks.map(|check| (&*check.name, check.examined))) {

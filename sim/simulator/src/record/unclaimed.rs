@@ -1,4 +1,6 @@
-//! Detects claim patterns that never match.
+//! Detects claim patterns that never match. A *claim pattern* matches the output lines in which a
+//! program reports that it holds a resource. With a typo in the pattern, every run would pass
+//! without checking mutual exclusion.
 
 use crate::plan::programs::{ClaimSpec, regex};
 use regex::Regex;
@@ -6,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::text::quoted;
 use zabsim_types::{HistoryEvent, HistoryKind};
 
-/// The claim patterns that have not matched in any run so far. A typo in a pattern would otherwise
-/// make every run pass. Each entry is a pattern and its resource, or `None` for any resource.
+/// The claim patterns that have not matched in any run so far. Each entry is a pattern and its
+/// resource, which is `None` if the pattern can claim any resource.
 #[derive(Debug)]
 pub struct Unclaimed(Vec<(Regex, Option<String>)>);
 
@@ -21,10 +23,10 @@ impl Unclaimed {
         Unclaimed(specs.into_iter().map(rule).collect())
     }
 
-    /// Removes the patterns that made a claim in `history`.
+    /// Marks the patterns that made a claim in `history` as matched.
     ///
-    /// Ignores zero-length claims on a resource with several claimants. Buffered output gives every
-    /// claim zero length, which hides overlaps.
+    /// A zero-length claim does not count if its resource has several claimants. When a program
+    /// buffers its output, every claim has zero length, which hides overlaps.
     pub fn see(&mut self, history: &[HistoryEvent]) {
         let claims = history.iter().filter_map(|event| match &event.kind {
             HistoryKind::Claim(claim) => Some((event, claim)),

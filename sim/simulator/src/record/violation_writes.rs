@@ -1,6 +1,7 @@
-//! Timeline entries for the writes involved in a violation: those whose zxids it mentions, and the
-//! preceding write to the same node. Without them, the timeline would report a violation of
-//! something that it never showed. Locks and elections have their own entries.
+//! Timeline entries for the writes involved in a violation: each write whose zxid the violation
+//! mentions, and the preceding write to the same node. The timeline normally shows only scripted
+//! operations, so it would otherwise omit these writes. Nodes of locks and elections are skipped,
+//! because they have their own entries.
 
 use crate::record::client_timeline::{is_scripted, paths_of};
 use crate::record::operation_text::{describe_op, describe_reply};
@@ -24,7 +25,8 @@ struct Write<'a> {
     is_shown: bool,
 }
 
-/// Returns the entries in zxid order. `name` maps a client to its display name.
+/// Returns the entries for the writes involved in `violation`, in zxid order. `name` maps a client
+/// to its display name.
 pub(crate) fn lines(
     history: &[HistoryEvent],
     violation: &Violation,

@@ -1,6 +1,6 @@
 //! Explains what a client is still waiting for at the end of a history, since when, and which
-//! client could unblock it. The candidates are, in order: a recipe, a repeatedly failing request,
-//! an in-flight request and a watch.
+//! client could unblock it. The explanation is the first of these that applies: a recipe (such as a
+//! lock), a repeatedly failing request, an in-flight request or a watch.
 
 use crate::record::operation_text::describe_op;
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ pub(crate) struct Wait {
     pub(crate) since: Time,
     /// A description such as `has waited for …`. The caller prepends the client's name.
     pub(crate) what: String,
-    /// A clause about the client that could end the wait.
+    /// A description of the client that could end the wait, if one is known.
     blocker: Option<String>,
     /// Whether the client waits for a watch event, and so may simply be idle.
     pub(crate) is_watch: bool,
@@ -53,15 +53,15 @@ pub(crate) fn describe_wait(
 struct WaitTracker<'a> {
     /// The client's in-flight requests, with their start times.
     pending: Lookup<CallId, (Time, &'a Op)>,
-    /// The recipe objects that the client is waiting to acquire, with the start time and a
-    /// description.
+    /// The paths of the locks and elections that the client is waiting for, each with the start
+    /// time of the wait and a phrase such as "for the lock".
     wanted: Lookup<&'a ZPath, (Time, &'a str)>,
-    /// The last failed request, with the number of consecutive failures, the time of the first, and
-    /// the error.
+    /// The client's last request if it failed, as (request, number of consecutive failures, time of
+    /// the first failure, error).
     last_failure: Option<(&'a Op, u32, Time, ErrorCode)>,
     /// The client's watches that have not fired, with the time each was set.
     watched: Lookup<&'a ZPath, Time>,
-    /// The holder of each recipe object, with the time of acquisition.
+    /// The holder of each lock or election, with the time at which it acquired it.
     holders: Lookup<&'a ZPath, (ProcessId, Time)>,
     /// The creator of each node, with the time of creation.
     creators: Lookup<ZPath, (ProcessId, Time)>,
@@ -109,6 +109,8 @@ impl<'a> WaitTracker<'a> {
         }
     }
 
+    /// Updates the failure count and the watches for a response to the tracked client. `error` is
+    /// `None` on success.
     fn on_response(&mut self, id: CallId, at: Time, error: Option<ErrorCode>) {
         let Some((_, op)) = self.pending.remove(&id) else {
             return;
@@ -133,6 +135,7 @@ impl<'a> WaitTracker<'a> {
         }
     }
 
+    /// Updates the holders, and the tracked client's waits, for a step of a lock or election.
     fn on_recipe_step(&mut self, event: &HistoryEvent, recipe: &'a RecipeEvent, is_own: bool) {
         let object = &recipe.object;
         let wanted = match recipe.step {
@@ -165,6 +168,7 @@ impl<'a> WaitTracker<'a> {
         }
     }
 
+    /// Returns the tracked client's wait, choosing in the order given in the module documentation.
     fn describe(&self, crashed: &BTreeSet<ProcessId>) -> Option<Wait> {
         if let Some((object, (since, what))) =
             self.wanted.in_order().min_by_key(|(_, (since, _))| *since)
@@ -266,6 +270,7 @@ mod tests {
         event(ms, client, HistoryKind::Invoke { id, request })
     }
 
+    /// Returns a request that creates `/office`.
     fn create() -> Op {
         Op::Create {
             path: "/office".into(),

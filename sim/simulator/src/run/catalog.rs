@@ -1,10 +1,13 @@
-//! The catalog of checks and coverage marks, used by `zabsim list` and by scenario expectations.
+//! The catalog of checks and coverage marks, used by `zabsim list` and by scenario expectations. A
+//! *coverage mark* names a rarely executed code path, so that a report can show which ones a run
+//! reached.
 
 use crate::record::coverage::HISTORY_MARKS;
 use zabsim_collections::CompactSort;
 use zabsim_invariants::STEP_CHECKS;
 
-/// Coverage marks in addition to [`zab::MARKS`].
+/// The coverage marks of the server and the simulator, as (name, description). ZAB's own are in
+/// [`zab::MARKS`].
 const SIMULATOR_MARKS: &[(&str, &str)] = &[
     (
         "client-out-of-turn",
@@ -141,8 +144,8 @@ pub fn marks() -> Vec<(&'static str, &'static str)> {
 mod tests {
     use super::*;
 
-    /// Marks cover each synchronization mode, epoch rule, election branch, recovery path and recipe
-    /// edge case.
+    /// There should be a mark for each synchronization mode, epoch rule, election branch, recovery
+    /// path and recipe edge case.
     #[test]
     fn there_are_enough_coverage_marks() {
         assert!(marks().len() >= 60, "{}", marks().len());

@@ -12,9 +12,10 @@ use std::path::PathBuf;
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ResolvedCommands {
-    /// The variables that processes inherit from the user's shell, unless they set `PATH`.
+    /// The variables that processes inherit from the user's shell. A process inherits none of them
+    /// if the scenario sets its `PATH`.
     pub environment: BTreeMap<String, String>,
-    /// One entry for each copy of a program, and one for the real servers.
+    /// One entry for each command of each copy of a program, and one for the real servers.
     pub commands: Vec<ResolvedCommand>,
 }
 
@@ -22,7 +23,7 @@ pub struct ResolvedCommands {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ResolvedCommand {
-    /// The name of the program's copy, or `[server]`.
+    /// The name of the program's copy, or `[server]` for the real servers.
     pub process: String,
     /// The path that is executed.
     pub path: PathBuf,
@@ -61,7 +62,8 @@ impl ResolvedCommands {
                 .into_iter()
                 .chain(polls.iter().map(|poll| poll.first()))
                 .flatten();
-            // An executable in the host's directory does not exist yet.
+            // Skip executables in the host's own directory, because they do not exist until the run
+            // starts.
             for command in commands.filter(|command| {
                 placed_executable(command, &host).is_none()
                     && !["{host.directory}", "/host/"]
@@ -96,7 +98,8 @@ impl ResolvedCommands {
         Ok(ResolvedCommands::default())
     }
 
-    /// Makes the processes use this environment instead of inheriting the current one.
+    /// Adds the saved `environment` to each program and to the servers, unless they already set
+    /// `PATH`. They then inherit nothing from the current shell.
     pub fn pin(&self, programs: &mut [ProgramSpec], servers: Option<&mut ForeignServer>) {
         let of_programs = programs.iter_mut().map(|program| &mut program.environment);
         for explicit in of_programs.chain(servers.map(|servers| &mut servers.environment)) {

@@ -1,4 +1,5 @@
-//! Configures the history checks for a run, and applies them to its history or to a segment of it.
+//! Configures the history checks, which verify the clients' operations against a reference model of
+//! ZooKeeper, and applies them to a run's history or to a segment of it.
 
 use super::{lost_ensembles, violation_of};
 use crate::plan::Plan;
@@ -11,9 +12,9 @@ use zabsim_types::{Id, Time};
 
 /// Returns the maximum staleness of a response in the absence of faults, in microseconds.
 ///
-/// A server serves for at most syncLimit ticks after it last heard from its leader. A leader serves
-/// one tick longer, because it checks its quorum once per tick. The bound adds network, disk and
-/// stage latencies, two ticks of slack, and clock drift.
+/// A server serves for at most syncLimit ticks after it last received a message from its leader. A
+/// leader serves one tick longer, because it checks its quorum once per tick. The bound adds
+/// network, disk and pipeline latencies, two ticks of slack, and clock drift.
 fn staleness_bound_us(plan: &Plan) -> u64 {
     let tick_us = u64::from(plan.ensemble.tick_ms) * 1_000;
     let environment = &plan.climate;
@@ -73,9 +74,9 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
     let ensemble = &simulator.plan.ensemble;
     let mut options = Options {
         // A real leader responds to its own clients' syncs from its applied tree, which can lag a
-        // follower's tree. The checks allow that only for an ensemble of real servers.
+        // follower's tree. The checks allow this lag only for an ensemble of real servers.
         leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
-        // With opaque servers, zabsim cannot tell when everything has been delivered.
+        // If the servers do not use ZAB, zabsim cannot tell when everything has been delivered.
         quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { quiet: true },
         staleness: Some(Staleness {
             bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
@@ -95,14 +96,16 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
     options
 }
 
-/// Checks the history of a run in progress from `since` onward. Also returns whether a
-/// self-contained segment of the history ends here.
+/// Checks the history of a run in progress from `since` onward. `pieces` holds the state from
+/// earlier calls. The returned flag is true if a self-contained segment of the history ends here,
+/// so that later calls can skip it.
 pub(crate) fn check_segment(
     simulator: &mut Simulator,
     pieces: &mut Pieces,
     since: Time,
 ) -> (Vec<zabsim_model::checks::Report>, bool) {
-    // Requests may still be in flight, so this must not count as a quiet end.
+    // Requests may still be in flight, so pass an ending for which the checks do not expect
+    // everything to have been delivered.
     let options = check_options(simulator, &Ending::Violated);
     if !simulator.log.lost.is_empty() {
         let (history, log) = (&simulator.records.history, &simulator.log);

@@ -1,4 +1,4 @@
-//! Queries about the servers of a live run. None of them changes the run.
+//! Queries about the servers of a run in progress. No query changes the run.
 
 use super::live::Live;
 use crate::environment::server_status::ServerStatus;

@@ -1,5 +1,6 @@
-//! Runs with external clients, either live or replayed. The driver supplies inputs and advances
-//! virtual time.
+//! Runs with external clients, either live or replayed. The *driver*, which is the caller's
+//! closure, supplies inputs and advances virtual time. The run's *record* (its inputs, history and
+//! timeline) is kept in memory and has a size limit.
 
 use crate::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramOrder, RecordedInputs,
@@ -21,8 +22,8 @@ pub struct Live<'a> {
     pub(crate) simulator: &'a mut Simulator,
     /// The state of the incremental history checks.
     pieces: Pieces,
-    /// Receives the recorded inputs when the size limit is reached. If `None`, the limit ends the
-    /// run.
+    /// Receives the recorded inputs when the record reaches its size limit. If `None`, reaching the
+    /// limit ends the run.
     on_full: Option<Box<dyn FnMut(RecordedInputs) + 'a>>,
 }
 
@@ -96,10 +97,11 @@ impl<'a> Live<'a> {
 
     /// Advances to `at`, unless that is in the past, and then applies an input.
     ///
-    /// For a command, returns a description of its effect or the reason why it had none. Returns
-    /// `None` for other inputs and for a command without a target.
+    /// For a control command, such as a fault, returns a description of its effect or the reason
+    /// why it had none. Returns `None` for other inputs and for a command without a target.
     pub fn input(&mut self, at: Time, input: ExternalInput) -> Option<Result<String, String>> {
-        // Declarations precede even the events at time zero, because they can put faults on hold.
+        // Apply the programs' declarations before any event, even one at time zero, because a
+        // declaration can postpone the faults until the programs are ready.
         let is_declaration = matches!(&input, ExternalInput::Program(_, event)
             if matches!(HostEvent::of(event), Some(HostEvent::Declared { .. } | HostEvent::HintLevels(_))));
         if !is_declaration {
@@ -199,11 +201,12 @@ impl<'a> Live<'a> {
         self.simulator.log.all_open()
     }
 
-    /// Checks the responses and claims from `since` onward, given the earlier history. This does
-    /// not affect the run.
+    /// Checks the responses and claims from `since` onward, given the earlier history. A claim is a
+    /// client's statement that it holds a resource. Checking does not affect the run.
     ///
-    /// The returned flag is true if the run is at rest with no open session. The history so far
-    /// then cannot affect later events, so it is not checked again until the run ends.
+    /// The returned flag is true if there is no open session, in-flight request or active fault.
+    /// The history so far then cannot affect later events, so it is not checked again until the run
+    /// ends.
     pub fn judge(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
         check_segment(self.simulator, &mut self.pieces, since)
     }
@@ -218,8 +221,8 @@ impl<'a> Live<'a> {
         self.simulator.is_at_rest()
     }
 
-    /// Whether every running server serves clients. A server that rejoins must apply its history
-    /// first.
+    /// Whether every running server serves clients. A server that rejoins does not serve until it
+    /// has applied its history.
     pub fn all_serve(&self) -> bool {
         self.simulator.backend.all_serve(self.simulator)
     }
@@ -258,8 +261,8 @@ pub fn run_recorded(
     let settings = recorded.settings.clone();
     run_live(plan, seed, programs, options, settings, move |live| {
         let mut discarded = Vec::new();
-        // Free the inputs as they are consumed. The run records them again, which would double the
-        // memory.
+        // Free the inputs as they are consumed. The run records them again, so keeping them would
+        // double the memory use.
         let mut inputs = recorded.inputs;
         inputs.reverse();
         while let Some((at, input)) = inputs.pop() {

@@ -1,5 +1,6 @@
-//! Checks a run whose committed log is unknown. It searches for a log that explains the history, in
-//! the same way as for an imported history.
+//! Checks a run whose committed log is unknown, because its servers do not use ZAB. The check
+//! searches for a log that explains the clients' history, in the same way as for a history that is
+//! imported from a file.
 
 use crate::simulator::{Finding, Simulator};
 use zabsim_model::znode::{self, Settings};

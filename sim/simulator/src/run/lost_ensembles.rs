@@ -1,7 +1,8 @@
 //! Checks the history of a run in which the servers lost all their data and formed a new ensemble.
 //!
 //! Each session belongs to one ensemble, and its events are checked against that ensemble's log.
-//! Claims are statements of the application, not of the servers, so they are all checked together.
+//! Claims to hold a resource are statements of the application, not of the servers. They are
+//! therefore all checked together, with the last ensemble.
 
 use crate::record::committed_log::LostEnsemble;
 use std::sync::Arc;
@@ -11,9 +12,9 @@ use zabsim_model::{CommittedLog, InitialTree, Options, TxnKind};
 use zabsim_types::run::CheckReport;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionId, Time};
 
-/// Runs every history check on each ensemble of the run. `log` is the current ensemble's log.
-/// Each ensemble starts from `initial`. Violations count from `since`.
-/// Returns one report for each check.
+/// Runs every history check on each ensemble of the run, and returns one merged report for each
+/// check. `log` is the current ensemble's log. Each ensemble starts from the tree `initial`. Only
+/// violations at or after `since` count.
 pub(super) fn check(
     initial: Option<&Arc<InitialTree>>,
     history: &[HistoryEvent],
@@ -59,8 +60,8 @@ pub(super) fn check(
     merged
 }
 
-/// Adds the `examined` counts of the lost ensembles' invariant checks to `checks`. Only the counts
-/// matter, because a violation would have ended the run.
+/// Adds the `examined` counts of the lost ensembles' invariant checks to `checks`. Those checks all
+/// passed, because a violation would have ended the run.
 pub(super) fn add_invariant_counts(lost: &[LostEnsemble], checks: &mut [CheckReport]) {
     for lost in lost {
         for (check, earlier) in checks.iter_mut().zip(&lost.checks) {
@@ -69,7 +70,8 @@ pub(super) fn add_invariant_counts(lost: &[LostEnsemble], checks: &mut [CheckRep
     }
 }
 
-/// For each event of the history, the index of the ensemble that it belongs to.
+/// Returns, for each event of the history, the index of its ensemble. The current ensemble has the
+/// index `lost.len()`.
 fn ensemble_of_events(history: &[HistoryEvent], lost: &[LostEnsemble]) -> Vec<usize> {
     let mut of_session = Lookup::new();
     for (ensemble, lost) in lost.iter().enumerate() {

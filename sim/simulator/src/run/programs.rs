@@ -1,6 +1,6 @@
 //! The phases of a run with unmodified programs: startup, faults, and a fault-free period in which
-//! they must recover. Their requests, output and exit status are recorded as timed inputs, so a
-//! saved run can be displayed without them.
+//! the programs must recover. The programs' requests, output and exit status are recorded as timed
+//! inputs, so a saved run can be replayed without the programs.
 
 use crate::environment::external::{
     ExternalInput, ExternalSettings, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
@@ -22,7 +22,8 @@ use zabsim_types::{ProgramId, Time, Zxid};
 /// all servers serve, as if the ensemble had been running for a long time.
 const START_US: u64 = 10_000_000;
 
-/// Minimum time that programs run after the heal, in microseconds, unless all of them exit first.
+/// Minimum time that programs run after all faults end, in microseconds, unless all programs exit
+/// first.
 const RECOVERY_US: u64 = 30_000_000;
 
 /// The longest time that a session takes to expire with the usual 2 s tick, in microseconds.
@@ -31,8 +32,9 @@ const SESSION_EXPIRY_US: u64 = 42_000_000;
 /// A run ends early when its programs' saved traffic and output reach this many bytes.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
-/// Like [`run`](crate::run), but also runs unmodified programs. They continue after the faults end,
-/// long enough for [`hold_to_claims`] to detect a resource without a holder.
+/// Like [`run`](crate::run), but also runs unmodified programs. `held` lists resources that must
+/// have a holder after the faults end. The programs keep running for long enough that
+/// [`hold_to_claims`] can check this.
 ///
 /// # Panics
 /// Panics under the same conditions as [`run`](crate::run), or if [`validate_programs`] fails.
@@ -77,7 +79,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         });
     }
     live.simulator.start_unblocked_programs();
-    // The supervisor's start timeouts bound this phase.
+    // This wait needs no deadline, because each program has a start timeout.
     advance_while(live, Time(u64::MAX), |live| {
         live.simulator.faults_begin().is_none() && live.simulator.has_live_programs()
     });
@@ -129,7 +131,8 @@ fn expectations(programs: &[ProgramSpec]) -> impl Iterator<Item = Expectation> {
         .flat_map(|program| program.host().expectations)
 }
 
-/// Records each host's declaration and hint levels at time zero.
+/// Records an input at time zero that declares each copy of a program, and another with its hint
+/// levels if it has any.
 fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     let declarations = programs.iter().flat_map(|program| {
         let host = program.host();
@@ -157,14 +160,15 @@ fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     }
 }
 
-/// Advances one instant at a time while `condition` holds, but not beyond `end`.
+/// Advances to one event time after another while `condition` holds, but not beyond `end`.
 fn advance_while(live: &mut Live<'_>, end: Time, mut condition: impl FnMut(&mut Live<'_>) -> bool) {
     while !live.is_over() && condition(live) && live.now() < end {
         live.advance(live.next_at().map_or(end, |next| next.min(end)));
     }
 }
 
-/// Iterates over `held` and the programs' claims that must have a holder.
+/// Iterates over all resources that must have a holder: those in `held`, and those that the
+/// programs' claims require.
 fn all_held(programs: &[ProgramSpec], held: &[HeldInCalm]) -> impl Iterator<Item = HeldInCalm> {
     let of_programs = programs.iter().flat_map(ProgramSpec::held);
     held.iter().cloned().chain(of_programs)
@@ -174,7 +178,8 @@ fn all_held(programs: &[ProgramSpec], held: &[HeldInCalm]) -> impl Iterator<Item
 fn recovery_us(programs: &[ProgramSpec], held: &[HeldInCalm]) -> u64 {
     let within_us = all_held(programs, held).map(|held| held.within_us);
     let deadlines_us = expectations(programs).filter_map(|expectation| match expectation {
-        // An ephemeral node of an abandoned session must not satisfy the expectation.
+        // Wait for abandoned sessions to expire, so that their ephemeral nodes cannot satisfy the
+        // expectation.
         Expectation::Znode { within_us, .. } => Some(SESSION_EXPIRY_US + within_us),
         _ => expectation.deadline_us(),
     });
@@ -187,8 +192,8 @@ pub const NOT_EXERCISED: &str = "not-exercised";
 /// Returns the start and end of the fault-free period that follows the faults of a run with
 /// programs, or `None` if the run was stopped before that period could be evaluated.
 ///
-/// A run stops once every program has exited. No program can claim anything after that, so the
-/// period still has its planned length.
+/// A run stops early once every program has exited. No program can claim a resource after that, so
+/// the returned period still has its planned length.
 pub fn calm_period(
     programs: &[ProgramSpec],
     held: &[HeldInCalm],
@@ -215,8 +220,8 @@ pub fn calm_period(
 }
 
 /// Checks that each required resource gets a holder in time after all faults have ended. The
-/// required resources are the entries of `held` and the claims with `within_us`. A passing run
-/// fails if a holder is missing or if the run ended too early to tell.
+/// required resources are the entries of `held` and the programs' claims that set `within_us`. If a
+/// holder is missing, or the run ended too early to tell, a passing verdict changes to a failure.
 pub fn hold_to_claims(programs: &[ProgramSpec], held: &[HeldInCalm], outcome: &mut RunOutcome) {
     let Some(first) = all_held(programs, held).next() else {
         return;

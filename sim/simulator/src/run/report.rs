@@ -22,13 +22,15 @@ use zabsim_types::run::{
 };
 use zabsim_types::timeline::TimelineEvent;
 
-/// Performs the end-of-run checks and builds the report.
+/// Performs the end-of-run checks and builds the report. `started` is the real time at which the
+/// run began.
 pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instant) -> RunOutcome {
     let server_logs = simulator.take_server_logs();
     let checks_started = real_time::now();
     let options = check_options(&simulator, &ending);
-    // After a panic the servers' state is unreliable, but the checks' earlier results remain valid.
-    // If recording was off, the checks have seen nothing.
+    // Skip the final checks after a panic, because the servers' state is unreliable, and after
+    // recording has stopped, because the history is incomplete. The checks' earlier results remain
+    // valid.
     let (mut ending, mut violation, mut checks) = (ending, None, Vec::new());
     let (mut history_time, mut log, mut about) = (Duration::ZERO, None, Vec::new());
     let limit = simulator.history_limit_violation();
@@ -42,8 +44,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             checks = simulator.checks.reports();
             lost_ensembles::add_invariant_counts(&simulator.log.lost, &mut checks);
             simulator.release_servers();
-            // Requests on raw connections are not in the history, so the committed log would
-            // contain unexplained transactions.
+            // Skip the history checks if a test used raw connections. Their requests are not in the
+            // history, so the committed log would contain unexplained transactions.
             let history_started = real_time::now();
             let found = match simulator.raw_connections.is_empty() {
                 true if simulator.plan.ensemble.is_opaque() => {
@@ -60,7 +62,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             };
             history_time = history_started.elapsed();
             violation = violation.take().or(found);
-            // Prefer a violation that a client observed.
+            // A violation in the clients' history takes precedence over one that the backend found.
             let of_backend = simulator.backend.report_checks(&simulator, &mut checks);
             violation = violation.take().or(of_backend);
         }));
@@ -217,7 +219,8 @@ fn bug_ids(bugs: zab::InjectedBugs) -> Vec<String> {
     bugs.iter().map(|bug| bug.to_string()).collect()
 }
 
-/// Reports the liveness phase as a check of the leader and every surviving client.
+/// Reports the liveness phase as a check. The examined items are the leader and every surviving
+/// client.
 fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
     let clients = simulator
         .clients

@@ -16,28 +16,29 @@ use zabsim_types::{Op, OpResult, ServerId, SessionId};
 pub(crate) struct Crash {
     /// Describes the data that was lost.
     pub(super) disk: String,
-    /// What happens to its connections.
+    /// How the crash appears to the server's peers on the network.
     pub(super) termination: Termination,
 }
 
-/// An implementation of the servers. Its state is in the simulator, because any call can trigger a
-/// fault that calls the backend again. `server` is a zero-based index.
+/// An implementation of the servers. A backend keeps its state in the simulator, because any call
+/// can trigger a fault that calls the backend again. `server` is a zero-based index.
 pub(crate) trait ServerBackend: Sync {
     // Life cycle.
 
     /// Runs a server that the simulator has just marked as up.
     fn boot(&self, simulator: &mut Simulator, server: usize);
 
-    /// Ends a server that the simulator has just marked as down.
+    /// Stops the process of a server that the simulator has just marked as down.
     fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash;
 
     /// Crashes the machine of a server that was already down.
     fn power_off(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced);
 
-    /// Stops a running server as an operator would, and starts it `downtime_us` after it has ended.
+    /// Stops a running server as an operator would, and starts it again `downtime_us` after it has
+    /// stopped.
     fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64);
 
-    /// Prepares the start of a server that is down when all faults end.
+    /// Repairs a server that is still down when all faults end, so that it can start.
     fn repair(&self, simulator: &mut Simulator, server: usize);
 
     // Clients.
@@ -68,8 +69,8 @@ pub(crate) trait ServerBackend: Sync {
         None
     }
 
-    /// Returns the backend's own reason to refuse a wipe, if any. The damage budget is checked
-    /// separately.
+    /// Returns the backend's own reason to refuse to erase the server's disk, if any. The caller
+    /// separately checks that the ensemble can survive the loss.
     fn refuse_wipe(&self, _simulator: &Simulator, _server: usize) -> Option<&'static str> {
         None
     }

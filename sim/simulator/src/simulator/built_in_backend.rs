@@ -1,4 +1,5 @@
-//! The backend of built-in servers: state machines with simulated disks, whose state is visible.
+//! The backend for zabsim's built-in servers. These are state machines with simulated disks, so the
+//! simulator can inspect their state directly.
 
 use super::Simulator;
 use super::backend::{Crash, ServerBackend};
@@ -27,7 +28,8 @@ impl ServerBackend for BuiltInBackend {
         }
     }
 
-    /// Does nothing, because a built-in server's disk changes only when the server crashes.
+    /// Does nothing, because the crash that stopped the server has already resolved its unsynced
+    /// writes.
     fn power_off(&self, _: &mut Simulator, _: usize, _: Unsynced) {}
 
     /// Kills the server, which has no shutdown procedure.

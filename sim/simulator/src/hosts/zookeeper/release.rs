@@ -11,7 +11,9 @@ use zabsim_collections::CompactSort;
 
 /// Checks that the real server's program and class path exist.
 ///
-/// # Errors Returns a message that names what is missing and explains how to fix it.
+/// # Errors
+///
+/// Returns a message that names what is missing and explains how to fix it.
 pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
     let here = env::current_dir().unwrap_or_default();
     let argv: &[String] = match &foreign.program {

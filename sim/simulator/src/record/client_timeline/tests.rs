@@ -27,6 +27,7 @@ fn session_change(change: SessionChange) -> HistoryKind {
     HistoryKind::Session { change }
 }
 
+/// Returns the end of a request that was sent but got no response.
 fn unknown_outcome(id: u64) -> HistoryKind {
     HistoryKind::Info {
         id: CallId(id),
@@ -104,8 +105,8 @@ fn a_lost_connection_counts_in_flight_requests_in_either_order() {
     );
 }
 
-/// An abandoned session remains until a leader expires it, and must not be confused with the
-/// client's current session.
+/// A session that its client has abandoned remains until a leader expires it. The entry for that
+/// expiry must not suggest that the client's current session expired.
 #[test]
 fn a_superseded_session_is_shown_as_previous() {
     let session_event = |ms, session, kind| HistoryEvent {
@@ -232,7 +233,8 @@ fn a_hold_ends_when_its_session_expires() {
         event(30, 1, recipe_step(RecipeStep::LockAcquired { token })),
         event(90, 1, recipe_step(RecipeStep::LockReleased { token })),
     ];
-    // The client never saw the expiry, so that leader was deposed and the session survived.
+    // The client never saw the expiry. This implies that the expiring leader was deposed and the
+    // session survived.
     assert_eq!(rendered(&history), "holds /locks/ledger for 60 ms");
     history.push(event(91, 1, session_change(SessionChange::Expired)));
     let late = "holds /locks/ledger, unaware that its session expires at 0.040s";
@@ -271,8 +273,8 @@ fn a_disconnect_after_a_standalone_check_shows_its_reason() {
     assert_eq!(rendered[3], "6 c1 loses its connection to s2");
 }
 
-/// If unlocking deletes the lock's node, a client that resumes too late deletes the next holder's
-/// node.
+/// If unlocking deletes the lock's node, a paused client that resumes after its session has expired
+/// deletes the next holder's node.
 #[test]
 fn deleting_another_holders_node_is_shown_at_invocation() {
     let (one, two) = (Zxid::new(1, 1), Zxid::new(1, 2));
@@ -360,6 +362,7 @@ fn only_scripted_operations_are_shown_with_results() {
     );
 }
 
+/// Returns the timeline entry in which `leader` expires `session`.
 fn expiry(ms: u64, leader: &str, session: i64) -> TimelineEntry {
     let event = TimelineEvent::LeaderExpiredSession {
         session: SessionId(session),

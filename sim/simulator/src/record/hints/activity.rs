@@ -1,4 +1,6 @@
-//! An index of the hosts, sessions, calls and nodes of a run, which the detectors share.
+//! An index of the hosts, sessions, calls and nodes of a finished run. It is shared by the
+//! *detectors*, each of which looks for one kind of ZooKeeper misuse (a *hint*) in the programs'
+//! requests.
 
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
@@ -16,33 +18,39 @@ const RESTORE_US: u64 = 15_000_000;
 /// The result of one detector.
 #[derive(Default)]
 pub(super) struct Findings<'a> {
-    /// The number of items that the detector examined. [`Hint::unit`] names them.
+    /// The number of items that the detector examined. [`Hint::unit`] describes what an item is.
     pub(super) examined: u64,
     pub(super) misuses: Vec<Misuse<'a>>,
 }
 
-/// One occurrence of a hint.
+/// One occurrence of the misuse that a detector looks for.
 pub(super) struct Misuse<'a> {
     /// An index into [`Activity::hosts`].
     pub(super) host: usize,
     pub(super) at: Time,
+    /// The path of the affected node.
     pub(super) path: &'a str,
-    /// The rest of a sentence that starts with the host's name.
+    /// A description without its subject. The report prepends the host's name.
     pub(super) message: String,
 }
 
-/// One copy of a program.
+/// One copy of a program, which runs on its own simulated machine.
 #[derive(Default)]
 pub(super) struct Host {
+    /// The name of the copy, such as `db-1`.
     pub(super) name: String,
+    /// The name of the program, such as `db`.
     pub(super) program: String,
+    /// The severities that the scenario sets for hints.
     levels: Vec<(Hint, HintLevel)>,
+    /// The times at which the copy started or restarted.
     starts: Vec<Time>,
     /// Whether the program was running at the end of the run.
     is_running: bool,
 }
 
 impl Host {
+    /// Returns the severity of `hint` for this host. The last matching entry applies.
     pub(super) fn level(&self, hint: Hint) -> HintLevel {
         let entry = self.levels.iter().rfind(|(known, _)| *known == hint);
         entry.map_or_else(HintLevel::default, |(_, level)| *level)
@@ -56,7 +64,9 @@ pub(super) struct Session {
     pub(super) host: usize,
     /// The number of times that the host's program had started when it opened the session.
     pub(super) incarnation: usize,
+    /// The session timeout that the server granted.
     pub(super) timeout_us: u64,
+    /// The times at which the session lost its connection.
     pub(super) disconnects: Vec<Time>,
     /// Whether the program asked to close the session.
     pub(super) is_closed: bool,
@@ -65,6 +75,7 @@ pub(super) struct Session {
 /// A program's request.
 pub(super) struct Call<'a> {
     pub(super) session: SessionId,
+    /// The time of the invocation.
     pub(super) at: Time,
     pub(super) request: &'a Op,
     /// The event that ended the call, or `None` if it was still in flight at the end.
@@ -82,7 +93,8 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The committed effect of each of [`ops`](Self::ops), with its zxid.
+    /// Iterates over the committed effects of the operations in [`ops`](Self::ops), each with the
+    /// zxid of the call's transaction.
     pub(super) fn effects(&self) -> impl Iterator<Item = (Zxid, &'a TxnKind)> + use<'a> {
         let txn = self.txn.into_iter();
         txn.flat_map(|txn| parts(txn).iter().map(|part| (txn.zxid, part)))
@@ -92,6 +104,7 @@ impl<'a> Call<'a> {
 /// The lifetime of a znode.
 pub(super) struct Node<'a> {
     pub(super) path: &'a str,
+    /// The zxid of the transaction that created the node.
     pub(super) created: Zxid,
     /// The session of an ephemeral node, or `None` for other nodes.
     pub(super) owner: Option<SessionId>,
@@ -120,8 +133,9 @@ pub(super) struct Activity<'a> {
     pub(super) sessions: BTreeMap<SessionId, Session>,
     /// The calls in the order of their invocation.
     pub(super) calls: Vec<Call<'a>>,
+    /// The index of each call in `calls`.
     call_indexes: BTreeMap<CallId, usize>,
-    /// The successive nodes at each path.
+    /// For each path, the nodes that have existed there, in order of creation.
     nodes: BTreeMap<&'a str, Vec<Node<'a>>>,
     /// The time at which all faults ended, or `None` if the run stopped earlier.
     healed: Option<Time>,
@@ -130,6 +144,7 @@ pub(super) struct Activity<'a> {
 }
 
 impl<'a> Activity<'a> {
+    /// Indexes a finished run. `lanes` lists the copies of the programs, each with its clients.
     pub(super) fn new(
         history: &'a [HistoryEvent],
         log: &'a CommittedLog,
@@ -153,6 +168,7 @@ impl<'a> Activity<'a> {
         activity
     }
 
+    /// Records the end of the faults, and each host's declaration, starts and exits.
     fn read_inputs(&mut self, inputs: &RecordedInputs) {
         for (at, input) in &inputs.inputs {
             if matches!(input, ExternalInput::Heal) {
@@ -175,6 +191,7 @@ impl<'a> Activity<'a> {
         }
     }
 
+    /// Records the sessions and calls, and matches each call with its transaction in `log`.
     fn read_history(&mut self, log: &'a CommittedLog, lanes: &[ProgramLane]) {
         let mut hosts = BTreeMap::new();
         for (host, lane) in lanes.iter().enumerate() {
@@ -231,6 +248,7 @@ impl<'a> Activity<'a> {
         }
     }
 
+    /// Records the creation and removal of each node.
     fn read_log(&mut self, log: &'a CommittedLog) {
         let mut closes = BTreeMap::new();
         for txn in &log.txns {
@@ -288,7 +306,8 @@ impl<'a> Activity<'a> {
         session.incarnation == self.hosts[session.host].starts.len()
     }
 
-    /// Whether the host's program ran without faults for long enough after `loss` to recover.
+    /// Whether the host's program ran without faults for long enough to restore a node or watch
+    /// that it lost at the time `loss`.
     pub(super) fn had_time_to_restore(&self, host: usize, loss: Time) -> bool {
         let host = &self.hosts[host];
         let (Some(healed), Some(&start)) = (self.healed, host.starts.last()) else {

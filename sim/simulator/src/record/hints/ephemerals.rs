@@ -1,4 +1,5 @@
-//! Detects ephemeral nodes that the wrong host deleted, or that their own host never restored.
+//! Detects two misuses of ephemeral nodes: deleting another host's node, and failing to restore
+//! one's own node after its session expires. A *host* is one copy of a program.
 
 use super::activity::{Activity, Findings, Misuse, Node, path_shape};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +18,7 @@ pub(super) fn detect_deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
                 continue;
             };
             // If a multi deletes a node that it has just created, `node_before` returns an older
-            // node, which the filter drops.
+            // node. The filter drops that node, because this transaction did not remove it.
             let node = activity.node_before(path, zxid);
             let node = node.filter(|node| node.removal.is_some_and(|txn| txn.zxid == zxid));
             let Some(owner) = node.and_then(|node| node.owner) else {
@@ -40,9 +41,9 @@ pub(super) fn detect_deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
     findings
 }
 
-/// Finds expired ephemeral nodes that their host never restored. Locks are exempt. A node counts as
-/// a lock if its program ever asks to delete a node with the same [`path_shape`], or if another
-/// session takes over its path.
+/// Finds expired ephemeral nodes that their host never restored. Lock nodes need no restoring, so
+/// they are exempt. A node counts as a lock if its program ever asks to delete a node with the same
+/// [`path_shape`], or if another session takes over its path.
 pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let mut lock_shapes = BTreeSet::new();
     for call in &activity.calls {
@@ -56,7 +57,8 @@ pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let owned = activity
         .nodes()
         .filter_map(|node| Some((node, activity.sessions.get(&node.owner?)?)));
-    // The replacement of a node may have another name, such as a new sequence number.
+    // Track the newest node by host and path shape, because the replacement of a node may have
+    // another name, such as a new sequence number.
     let mut newest = BTreeMap::<_, &Node<'_>>::new();
     for (node, session) in owned.clone() {
         let known = newest

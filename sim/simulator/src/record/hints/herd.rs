@@ -1,5 +1,6 @@
-//! Detects locks whose release wakes all contenders. A change that wakes only readers, such as a
-//! new configuration, is not a herd, because all of them need it.
+//! Detects the herd effect: locks whose release wakes all contenders, although only one can
+//! proceed. A change that wakes only readers, such as a new configuration, is not a herd, because
+//! every reader needs the change.
 
 use super::activity::{Activity, Findings, Misuse};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,8 @@ const HERD_MIN: usize = 8;
 
 /// Finds herds, and reports one for each program and path.
 pub(super) fn detect<'a>(activity: &Activity<'a>) -> Findings<'a> {
-    // A contender tries to create the lock node itself, or queues below it.
+    // A contender either tries to create the lock node itself (`creators`), or creates a sequential
+    // child of the lock node (`queued`).
     let (mut creators, mut queued) = (BTreeSet::new(), BTreeSet::new());
     for call in &activity.calls {
         for op in call.ops() {

@@ -1,8 +1,9 @@
-//! Detects well-known misuse of ZooKeeper in the requests of unmodified programs.
+//! Detects well-known misuse of ZooKeeper in the requests of unmodified programs. Each kind of
+//! misuse is a *hint*, and has its own detector.
 //!
 //! Hints are computed after the run from its history and committed log, so they cannot affect the
-//! trace. Requests do not reveal a program's intent. Each detector therefore stays silent where a
-//! common correct recipe would produce the same requests.
+//! run. Requests do not reveal a program's intent. A detector therefore reports nothing if a common
+//! correct recipe would produce the same requests.
 
 mod activity;
 mod ephemerals;
@@ -23,8 +24,9 @@ use zabsim_types::{HistoryEvent, diagnosis};
 /// The page of the manual that has a section for each hint.
 const MANUAL: &str = "docs/reference/hints.md";
 
-/// Adds a check for each hint to `report`, and at most one warning for each hint and host. The
-/// earliest hint at the level `Error` fails a run that has passed so far.
+/// Adds a check for each hint to `report`, and at most one warning for each hint and copy of a
+/// program. If the run has passed so far, the earliest hint at the level `Error` fails it. `lanes`
+/// lists the copies of the programs, each with its clients.
 pub(crate) fn add_to_report(
     report: &mut RunReport,
     history: &[HistoryEvent],

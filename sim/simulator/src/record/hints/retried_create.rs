@@ -1,4 +1,5 @@
-//! Detects a sequential create that succeeded without a reply and was then sent again.
+//! Detects a sequential create that committed but whose reply was lost, and that the program then
+//! retried. The retry creates a second node.
 
 use super::activity::{Activity, Call, Findings, Misuse};
 use std::collections::BTreeMap;
@@ -66,7 +67,8 @@ pub(super) fn detect<'a>(activity: &Activity<'a>) -> Findings<'a> {
     findings
 }
 
-/// Groups the creates that could be retries of each other. Each group is in invocation order.
+/// Groups the creates that could be retries of each other: those with the same location and data
+/// that a program sent without restarting in between. Each group is in invocation order.
 fn group_identical_creates<'a, 'b>(activity: &'b Activity<'a>) -> Vec<Vec<Create<'a, 'b>>> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for call in &activity.calls {
@@ -82,7 +84,8 @@ fn group_identical_creates<'a, 'b>(activity: &'b Activity<'a>) -> Vec<Vec<Create
                 && mode.is_sequential()
             {
                 let is_ephemeral = mode.is_ephemeral();
-                // A lock recipe may choose a new random prefix for each attempt.
+                // Group ephemeral nodes by their parent, because a lock recipe may choose a new
+                // random prefix for each attempt.
                 let location = parent_of(path).filter(|_| is_ephemeral).unwrap_or(prefix);
                 let key = (
                     session.host,
@@ -103,9 +106,9 @@ fn group_identical_creates<'a, 'b>(activity: &'b Activity<'a>) -> Vec<Vec<Create
     groups.into_values().collect()
 }
 
-/// Whether the ephemeral node that `first` created is an orphan. An orphan still existed at the
-/// retry, and its session neither found the node before the retry nor deleted it later. The node of
-/// an earlier session is not an orphan, because it expires.
+/// Whether the ephemeral node that `first` created is an orphan. It is an orphan if it still
+/// existed at the retry, and its session neither listed the node before the retry nor deleted it
+/// later. A node of an earlier session is not an orphan, because it expires with that session.
 fn is_orphan(
     activity: &Activity<'_>,
     first: &Create<'_, '_>,

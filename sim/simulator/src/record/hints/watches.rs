@@ -1,4 +1,5 @@
-//! Detects watches that a program lost with a connection or session and never set again.
+//! Detects watches that a program lost with a connection or session and never set again. A *host*
+//! is one copy of a program, identified by its index.
 
 use super::activity::{Activity, Findings, Misuse, path_shape};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,14 +16,14 @@ const SEQUENCE_DIGITS: usize = 10;
 struct Watches<'a> {
     /// The time of the latest registration of each watch that has neither fired nor been removed.
     pending: BTreeMap<(SessionId, &'a str, WatcherType), Time>,
-    /// Every path that was watched, by host.
+    /// Every path that was watched, as (host, path).
     watched: BTreeSet<(usize, &'a str)>,
     /// The time at which each host last read each path.
     reads: BTreeMap<(usize, &'a str), Time>,
 }
 
-/// Finds lost watches. A host is exempt if it later reads a path with the same [`path_shape`],
-/// because it then polls or has moved on to the next round of a recipe.
+/// Finds lost watches. A host is exempt if it later reads a path with the same [`path_shape`]. Such
+/// a read shows that the host polls, or has moved on to the next round of a recipe.
 pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let watches = Watches::of(activity);
     let mut reads = BTreeMap::new();
@@ -62,8 +63,8 @@ pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     }
 }
 
-/// Whether `host` still needs a watch on `path` at the end of the run. Locks and barriers correctly
-/// stop watching absent nodes, predecessors in a queue, and nodes that the host now owns.
+/// Whether `host` still needs a watch on `path` at the end of the run. A correct lock or barrier
+/// stops watching absent nodes, predecessors in a queue, and nodes that the host now owns.
 fn is_worth_watching(activity: &Activity<'_>, host: usize, path: &str) -> bool {
     let is_sequential =
         path.bytes().rev().take_while(u8::is_ascii_digit).count() >= SEQUENCE_DIGITS;
@@ -75,6 +76,7 @@ fn is_worth_watching(activity: &Activity<'_>, host: usize, path: &str) -> bool {
 }
 
 impl<'a> Watches<'a> {
+    /// Replays the history to find the watches that are still pending at its end.
     fn of(activity: &Activity<'a>) -> Self {
         use WatcherType::{Children, Data, Persistent};
         let mut watches = Watches::default();
@@ -124,7 +126,8 @@ impl<'a> Watches<'a> {
         watches
     }
 
-    /// Records the read and the watch of a completed `op`. `exists` is false after `NoNode`.
+    /// Records the read and the watch of a completed `op`. `exists` is false if the result was
+    /// `NoNode`.
     fn record_op(
         &mut self,
         (host, session): (usize, SessionId),
@@ -138,7 +141,8 @@ impl<'a> Watches<'a> {
             Op::GetData { path, watch } => (path, Data, *watch && exists),
             Op::GetChildren { path, watch, .. } => (path, Children, *watch && exists),
             Op::AddWatch { path, .. } => (path, Persistent, true),
-            // The Java client removes a single watcher locally, and sends only `checkWatches`.
+            // Treat `checkWatches` as a removal. To remove a single watcher, the Java client sends
+            // only that request and removes the watcher locally.
             Op::RemoveWatches { path, .. } | Op::CheckWatches { path, .. } => {
                 return self.remove(session, path, &[Data, Children, Persistent]);
             }

@@ -1,5 +1,8 @@
-//! The client side of a recording. Steps are recorded during the run. Operations, holds and
-//! connections are derived from the history at the end.
+//! The client side of a recording, the data from which a run's diagram is rendered. A *step* is a
+//! process's handling of one input, and a *lane* is a process's row in the diagram.
+//!
+//! Steps are recorded during the run. Operations, connections and *holds* (periods of holding a
+//! lock or leadership) are derived from the history at the end.
 
 use super::labels::{client_frame, server_frame};
 use super::{Awaited, Recorder, RecorderLinks};
@@ -17,6 +20,7 @@ use zabsim_types::{
 };
 
 impl Recorder {
+    /// Records the step in which a client's session handles `input`.
     pub(super) fn on_client_input(
         &mut self,
         at: Time,
@@ -63,8 +67,8 @@ impl Recorder {
         }
     }
 
-    /// Records a program's request. Its cause is the client's step at the same virtual time, if
-    /// any.
+    /// Records a step for a request of the client's program. If the client's previous step was at
+    /// the same virtual time, that step is the cause.
     fn record_program_step(&mut self, at: Time, lane: Lane, what: String) {
         let cause = self.current.get(&lane).copied();
         let cause = cause.filter(|&step| {
@@ -76,6 +80,8 @@ impl Recorder {
         self.record_step(at, lane, StepInput::Program(what.into()), cause);
     }
 
+    /// Records an effect of the client's current step: a message, a close, the start of a wait or
+    /// the completion of a call.
     pub(super) fn on_client_effect(
         &mut self,
         at: Time,
@@ -118,8 +124,8 @@ impl Recorder {
         }
     }
 
-    /// Completes the recording. `about` holds the indexes of the history events involved in a
-    /// violation.
+    /// Completes the recording of a run that ended at `end`. `about` holds the indexes of the
+    /// history events that are involved in the `violation`.
     pub(crate) fn finish(
         mut self,
         end: Time,
@@ -149,7 +155,8 @@ impl Recorder {
         let evidence = about
             .iter()
             .filter_map(|index| history.get(*index as usize))
-            // Only clients have a lane. The violation's message names any other claimant.
+            // Skip the claims of holders that are not clients, because they have no lane. The
+            // violation's message names them.
             .filter(|event| event.process != ProcessId(0))
             .map(|event| evidence(event, calls))
             .filter(|evidence| {
@@ -174,6 +181,7 @@ impl Recorder {
     }
 }
 
+/// Returns the link of the client's second connection, on which it probes another server.
 fn probe_link(ends: &RecorderLinks) -> Option<u32> {
     ends.links.1
 }
@@ -189,7 +197,8 @@ struct ClientActivity {
 }
 
 impl ClientActivity {
-    /// Processes one event. `steps` has the steps that started and completed each call.
+    /// Processes one history event. `steps` maps each call to the steps that started and completed
+    /// it.
     fn add_history_event(
         &mut self,
         event: &HistoryEvent,
@@ -263,6 +272,7 @@ impl ClientActivity {
         }
     }
 
+    /// Ends the client's current connection, and starts a new one if `change` is a connect.
     fn update_connections(&mut self, event: &HistoryEvent, change: &SessionChange) {
         let mut open = self.connections.iter_mut().rev();
         let open = open.find(|open| open.client == event.process);
@@ -289,6 +299,7 @@ impl ClientActivity {
         }
     }
 
+    /// Starts or ends a hold on `object`, according to a step of its recipe.
     fn update_holds(&mut self, at: Time, client: ProcessId, object: &ZPath, step: RecipeStep) {
         let (token, lost) = match step {
             RecipeStep::LockAcquired { token }

@@ -1,4 +1,4 @@
-//! Records the servers' disk operations, from submission to completion.
+//! Records the servers' disk operations for a run's diagram, from submission to completion.
 
 use super::Recorder;
 use crate::faults::disk_event;
@@ -48,8 +48,9 @@ impl Recorder {
         });
     }
 
-    /// Records a disk completion. A failure has no ticket, so it is attributed to the first
-    /// operation on its file, or to the first overall if it names no file.
+    /// Records the completion of a disk operation. `ticket` identifies the operation, and is `None`
+    /// for a failure. A failure is attributed to the first in-flight operation on `file`, or to the
+    /// server's first in-flight operation if `file` is `None`.
     pub(super) fn disk_completed(
         &mut self,
         at: Time,

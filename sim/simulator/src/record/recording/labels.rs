@@ -1,4 +1,4 @@
-//! Labels for the messages, timers and states in a recording.
+//! The text labels of the messages, timers and states in a run's diagram.
 
 use super::shared_zxid;
 use crate::record::trace::{describe_message, describe_notification};
@@ -12,7 +12,9 @@ use zabsim_types::{ClientFrame, ProcessId, ServerFrame, ServerId, Zxid, text};
 pub(super) struct Label {
     /// The message type, such as `PROPOSAL`.
     pub(super) kind: Word,
+    /// The zxid that the message carries, if any.
     pub(super) zxid: Option<Zxid>,
+    /// The details of the message, shortened to `TEXT_MAX`.
     pub(super) text: String,
 }
 
@@ -68,7 +70,7 @@ fn describe_payload(message: &zab::Message) -> Option<String> {
     }
 }
 
-/// Describes a packet between real servers.
+/// Labels a packet between real servers.
 pub(super) fn packet(name: &'static str, zxid: Zxid) -> Label {
     let zxid = Some(zxid).filter(|zxid| *zxid != Zxid::ZERO && *zxid != Zxid::NO_STATE);
     Label::new(
@@ -88,6 +90,7 @@ pub(super) fn notification(notification: &zab::Notification) -> Label {
     )
 }
 
+/// Labels a frame from a client to a server.
 pub(super) fn client_frame(frame: &ClientFrame) -> Label {
     match frame {
         ClientFrame::Connect(request) => {
@@ -106,6 +109,7 @@ pub(super) fn client_frame(frame: &ClientFrame) -> Label {
     }
 }
 
+/// Labels a frame from a server to a client.
 pub(super) fn server_frame(frame: &ServerFrame) -> Label {
     match frame {
         ServerFrame::Connected(reply) if reply.timeout_ms == 0 => {
@@ -128,6 +132,7 @@ pub(super) fn server_frame(frame: &ServerFrame) -> Label {
     }
 }
 
+/// Returns the name of a server's timer.
 pub(super) fn timer(timer: zabsim_server::Timer) -> Word {
     use zabsim_server::Timer;
     Word::Borrowed(match timer {
@@ -139,12 +144,14 @@ pub(super) fn timer(timer: zabsim_server::Timer) -> Word {
     })
 }
 
+/// Returns the name of a stage of a server's request pipeline.
 pub(super) fn stage(stage: zabsim_server::Stage) -> Word {
     let (_, name) = crate::environment::server_process::STAGES
         [crate::environment::server_process::stage_slot(stage)];
     Word::Borrowed(name)
 }
 
+/// Returns the name of a server's ZAB state.
 pub(super) fn state(state: zab::PeerState) -> Word {
     Word::Borrowed(match state {
         zab::PeerState::Looking => "looking",
@@ -154,6 +161,7 @@ pub(super) fn state(state: zab::PeerState) -> Word {
     })
 }
 
+/// Returns the name of a server's ZAB phase.
 pub(super) fn phase(phase: zab::Phase) -> Word {
     Word::Borrowed(match phase {
         zab::Phase::Recovery => "recovery",

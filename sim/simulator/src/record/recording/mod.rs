@@ -1,10 +1,11 @@
-//! Builds the recording of a run ([`zabsim_types::recording`]) on request. An ordinary run has no
-//! [`Recorder`] and costs only one branch per event.
+//! Builds the recording of a run ([`zabsim_types::recording`]), from which its diagram is rendered.
+//! Each process has a *lane* in the diagram, and a *step* is a process's handling of one input.
+//! Recording is optional. A run without a [`Recorder`] pays only one branch per event.
 //!
-//! The recorder receives the same entries as the trace, and infers which message each input was and
-//! which step caused it. A connection is FIFO and loses only its tail, so an arrival is always the
-//! oldest in-flight message. Election messages can be reordered and carry their number instead.
-//! Recording uses no randomness and does not affect the run.
+//! The recorder receives the same entries as the trace. For each input, it infers which sent
+//! message has arrived and which step sent it. A connection is FIFO and loses only its tail, so an
+//! arrival is always the oldest in-flight message. Election messages can be reordered, so each
+//! carries its index in the recording. Recording uses no randomness and does not affect the run.
 
 mod clients;
 mod disk;
@@ -30,7 +31,8 @@ use zabsim_types::{CallId, ServerId, Time, Zxid};
 /// The context needed to find the peer of an event's connection.
 pub(crate) struct RecorderLinks<'a> {
     pub(crate) net: &'a Net,
-    /// For a client's event, its connection and its probe connection to another server.
+    /// For a client's event, the link numbers of its connection and of its probe connection to
+    /// another server. Each is `None` if there is no such connection.
     pub(crate) links: (Option<u32>, Option<u32>),
     /// The number of servers. Their network nodes precede those of the clients.
     pub(crate) servers: u32,
@@ -48,7 +50,8 @@ impl RecorderLinks<'_> {
     }
 }
 
-/// A recording has room for at least this many network cuts, even if it keeps fewer steps.
+/// A recording has room for at least this many cuts (periods in which a network path is blocked),
+/// even if it keeps fewer steps.
 const CUTS_KEPT_MIN: usize = 100_000;
 
 /// Returns the lane of a network node.
@@ -63,9 +66,13 @@ pub(crate) fn lane_of(node: Node, servers: u32) -> Lane {
 /// handles the event.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Awaited {
+    /// The expiry of the timer in this slot.
     Timer(usize),
+    /// A run of the pipeline stage in this slot.
     Stage(usize),
+    /// The end of the program's sleep with this ID.
     Sleeper(u64),
+    /// The result of a connection attempt to this process.
     Connection(Lane),
 }
 
@@ -74,8 +81,9 @@ enum Awaited {
 pub(crate) struct Recorder {
     /// Everything except the steps, messages and disk operations, which are in `window`.
     recording: Recording,
+    /// The steps, messages and disk operations, which may cover only part of the run.
     window: Window,
-    /// The index of the latest fault with each label.
+    /// For each label, the index in `recording.faults` of the latest fault with that label.
     faults: Lookup<String, usize>,
     /// The current step of each process.
     current: Lookup<Lane, Place>,
@@ -89,7 +97,7 @@ pub(crate) struct Recorder {
     disk: BTreeMap<(Lane, zab::Ticket), Place>,
     /// The number and total bytes of the appends to each file since its last sync.
     appended: Lookup<(Lane, zab::FileName), (u32, usize)>,
-    /// The step that closed each connection.
+    /// The step that closed each connection, by link number.
     closed: Lookup<u32, Place>,
     /// The last recorded state of each server.
     states: Lookup<ServerId, ServerState>,
@@ -100,14 +108,14 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    /// A recorder that keeps the steps that `capture` asks for.
+    /// Creates a recorder that keeps the part of the run that `capture` selects.
     pub(crate) fn new(capture: Capture) -> Recorder {
         let mut recorder = Recorder::default();
         recorder.window.capture = capture;
         recorder
     }
 
-    /// Records a trace entry.
+    /// Records a trace entry of the process `place`.
     pub(crate) fn record(
         &mut self,
         at: Time,
@@ -121,7 +129,7 @@ impl Recorder {
             TraceProcess::Client(id) => Lane::Client(zabsim_types::ProcessId(id)),
             TraceProcess::Program(id) => Lane::Program(zabsim_types::ProgramId(id)),
         };
-        // These are recorded for the whole run, even outside the window.
+        // Process states and roles are recorded for the whole run, even outside the window.
         match entry {
             Entry::Process(event) => self.record_liveness(at, lane, *event),
             Entry::ServerEffect(zabsim_server::Effect::Zab(effect)) => {
@@ -170,6 +178,8 @@ impl Recorder {
         }
     }
 
+    /// Appends a step and makes it the lane's current step. `cause` is the step that led to it, if
+    /// known.
     fn record_step(&mut self, at: Time, lane: Lane, input: StepInput, cause: Option<Place>) {
         let step = self.window.push_step(Step {
             at,
@@ -180,6 +190,7 @@ impl Recorder {
         self.current.insert(lane, step);
     }
 
+    /// Records that the lane's current step starts to wait for `what`.
     fn begin_wait(&mut self, lane: Lane, what: Awaited) {
         if let Some(&step) = self.current.get(&lane) {
             self.awaited.insert((lane, what), step);
@@ -208,6 +219,7 @@ impl Recorder {
         })
     }
 
+    /// Records a message that `lane` sends to the other end of `link`.
     fn send_on_link(
         &mut self,
         at: Time,
@@ -239,6 +251,8 @@ impl Recorder {
         self.receive_from(at, (ends.other(link, lane), lane), link, label);
     }
 
+    /// Records the arrival of the oldest in-flight message on `link`. `label` is used only if the
+    /// message's send was not recorded.
     fn receive_from(&mut self, at: Time, (from, lane): (Lane, Lane), link: u32, label: Label) {
         let queue = self.in_flight.get_mut(&(link, from));
         let message = queue.and_then(VecDeque::pop_front);
@@ -268,6 +282,7 @@ impl Recorder {
         message.expect("the message is in the window")
     }
 
+    /// Records the step in which `lane` receives `message`.
     fn record_receive(&mut self, at: Time, lane: Lane, mut message: Place) {
         if self.message_mut(message).received.is_some() {
             // The network duplicated this message.
@@ -282,7 +297,8 @@ impl Recorder {
         self.record_step(at, lane, StepInput::Message(message), cause);
     }
 
-    /// Returns the index of the last message sent, which an election message carries with it.
+    /// Returns the index of the last message sent. An election message carries this index, so that
+    /// its arrival can be matched with its send.
     pub(crate) fn last_message(&self) -> Place {
         self.window.messages.end().saturating_sub(1)
     }
@@ -380,6 +396,7 @@ impl Recorder {
         }
     }
 
+    /// Records a step in which a connection opens, fails or breaks.
     fn record_link_step(&mut self, at: Time, lane: Lane, what: String, cause: Option<Place>) {
         self.record_step(at, lane, StepInput::Link(what.into()), cause);
     }
@@ -413,6 +430,8 @@ impl Recorder {
         }
     }
 
+    /// Records that the lane's current step closes `link`, so that the step becomes the cause of
+    /// the peer's disconnect.
     fn record_close(&mut self, lane: Lane, link: u32) {
         if let Some(&step) = self.current.get(&lane) {
             self.closed.insert(link, step);
@@ -439,6 +458,7 @@ impl Recorder {
         }
     }
 
+    /// Records a role change, if `effect` is one or establishes a leader.
     fn record_role_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect) {
         use zab::Effect;
         match effect {
@@ -481,6 +501,7 @@ impl Recorder {
         });
     }
 
+    /// Records whether a process is now up, down or paused.
     fn record_liveness(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
         let state = match event {
             ProcessEvent::Crashes => Liveness::Down,
@@ -490,10 +511,12 @@ impl Recorder {
         self.recording.lives.push(Life { at, lane, state });
     }
 
+    /// Records the step for a crash, pause or resume. A crash also discards the process's pending
+    /// waits and disk operations.
     fn record_process_event(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
         let word = StepInput::Process(event.word().into());
         match event {
-            // The `Boot` input that follows is recorded as the step.
+            // No step is needed, because the `Boot` input that follows is recorded as one.
             ProcessEvent::Starts => {}
             ProcessEvent::Crashes => {
                 self.record_step(at, lane, word, None);
@@ -516,7 +539,7 @@ impl Recorder {
 
     // State that is sampled after each event.
 
-    /// Records a server's progress if it has changed.
+    /// Records a server's zxids and epochs if they have changed.
     pub(crate) fn state(&mut self, at: Time, server: ServerId, state: ServerState) {
         if self.states.insert(server, state) != Some(state) {
             let change = StateChange { at, server, state };
@@ -524,14 +547,16 @@ impl Recorder {
         }
     }
 
-    /// Records the set of paths that are currently cut.
+    /// Records the network paths that are currently cut, and ends the cuts that are no longer in
+    /// `cut`.
     pub(crate) fn cuts(&mut self, at: Time, servers: u32, cut: impl Iterator<Item = (Node, Node)>) {
         let mut before = std::mem::take(&mut self.cut);
         for path in cut {
             let since = before.remove(&path).unwrap_or(at);
             self.cut.insert(path, since);
         }
-        // A fast flap ends many cuts between two steps, so cuts need a bound of their own.
+        // A quickly flapping link ends many cuts between two steps, so the limit on steps does not
+        // bound the cuts. They need their own limit.
         let max = self.window.capture.steps_max.max(CUTS_KEPT_MIN);
         if self.recording.cuts.len() >= max {
             if at > self.window.capture.focus {

@@ -1,5 +1,6 @@
-//! Builds a reduced recording from a saved run's report and client history. It has no steps,
-//! messages or disk operations, and only the role changes that the timeline mentions.
+//! Builds a reduced recording (the data for a run's diagram) from a saved run's report and client
+//! history. The result has no steps, messages or disk operations, and only the role changes that
+//! the timeline mentions.
 
 use super::Recorder;
 use zabsim_collections::CompactSort;
@@ -8,8 +9,8 @@ use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, ServerId, Time};
 
-/// The name of the file, next to `run.json`, that stores the recording of a test's run. It is saved
-/// because only the test itself could recreate it.
+/// The name of the file, next to `run.json`, that stores the recording of a test's run. The
+/// recording is saved because only the test itself could reproduce the run.
 pub const PICTURE: &str = "picture.json";
 
 /// Builds a recording of a saved run without executing it, for builds that cannot reproduce the
@@ -22,7 +23,8 @@ pub fn picture_of_saved(report: &RunReport, history: &[HistoryEvent]) -> Recordi
     }
     recorder.recording.lives = infer_liveness(report);
     recorder.recording.roles = infer_roles(report);
-    // The report counts a program once, but each of its sessions has a lane.
+    // The report counts a program as one client, but the diagram has a row for each of its
+    // sessions.
     let clients = history.iter().map(|event| event.process.0);
     let lanes = (report.servers as u8, clients.fold(report.clients, u32::max));
     let end = Time::from_ms(report.virtual_ms);
@@ -115,7 +117,7 @@ mod tests {
                 .filter(|role| role.established)
                 .map(|role| (role.at, role.server, role.epoch))
                 .collect();
-            // A phase change repeats the leader's entry.
+            // The recording repeats a leader's entry at each phase change.
             leaders.dedup_by_key(|(_, server, epoch)| (*server, *epoch));
             leaders
         };

@@ -1,18 +1,19 @@
-//! The steps, messages and disk operations of a recording, limited to a window of the run.
+//! The steps, messages and disk operations of a recording (the data for a run's diagram). To bound
+//! memory, only a window of the run is kept. A *step* is a process's handling of one input.
 //!
-//! While the run executes, items keep the index that they would have in a complete recording.
-//! [`Window::finish`] renumbers the items that remain.
+//! While the run executes, each item keeps the index (`Place`) that it would have in a complete
+//! recording. [`Window::finish`] renumbers the items that remain.
 
 use crate::plan::limits::{Capture, StepWindow};
 use std::collections::VecDeque;
 use zabsim_types::Time;
 use zabsim_types::recording::{DiskWork, Message, Place, Recording, Step, StepInput};
 
-/// An undelivered message that was sent within this time of the window's end may still be in
-/// flight. It is omitted, so that it does not appear as lost.
+/// An undelivered message that was sent within this many microseconds of the window's end may still
+/// be in flight. Such a message is omitted, so that it does not appear as lost.
 const IN_FLIGHT_US: u64 = 100_000;
 
-/// The end of a list whose oldest items may have been dropped.
+/// A list whose oldest items can be dropped without changing the indexes of the others.
 #[derive(Debug)]
 pub(super) struct Tail<T> {
     /// The number of items dropped from the front.
@@ -70,6 +71,7 @@ impl<T> Tail<T> {
 /// later than the capture's focus time.
 #[derive(Debug, Default)]
 pub(super) struct Window {
+    /// The maximum number of steps, and the focus time around which to keep them.
     pub(super) capture: Capture,
     pub(super) steps: Tail<Step>,
     pub(super) messages: Tail<Message>,
@@ -99,7 +101,7 @@ impl Window {
         let index = self.steps.push(step);
         if self.steps.items.len() > self.capture.steps_max {
             self.steps.drop_first();
-            // Keep whatever a remaining step refers to.
+            // Drop the messages and disk operations that no remaining step refers to.
             let (first, since) = (self.steps.dropped, self.steps.items[0].at);
             self.messages.drop_while(|message| match message.received {
                 Some(step) => step < first,
@@ -111,7 +113,8 @@ impl Window {
         index
     }
 
-    /// Moves the items into `recording`, and reports the window if it is not the whole run.
+    /// Moves the items into `recording` and renumbers them. If the window does not cover the whole
+    /// run, reports its bounds to the capture.
     pub(super) fn finish(self, recording: &mut Recording) {
         let bounds = self.steps.items.front().zip(self.steps.items.back());
         let bounds = bounds.map(|(first, last)| (first.at, last.at));

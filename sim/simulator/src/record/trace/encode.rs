@@ -1,4 +1,5 @@
-//! The stable binary encoding of everything in the trace hash.
+//! The stable binary encoding of events from which a run's trace hash is computed. Two runs with
+//! the same hash behaved identically.
 //!
 //! Each variant has a number, integers are little-endian, and sequences are length-prefixed. Never
 //! change an assigned number, because that changes trace hashes. Prose and `Debug` output are never
@@ -153,8 +154,8 @@ impl<T: Encode, E: Encode> Encode for Result<T, E> {
     }
 }
 
-// Implements `Encode` for structs, as the listed fields in order. It avoids method syntax, because
-// a type that dereferences to `str` would silently be hashed as text.
+// Implements `Encode` for structs, as the listed fields in order. The macro avoids method call
+// syntax, because a type that dereferences to `str` would then silently be hashed as text.
 macro_rules! structs {
     ($($t:ty { $($field:tt),* })*) => {
         $(impl Encode for $t {
@@ -199,7 +200,7 @@ structs! {
     Id { scheme, id }
     AclEntry { perms, id }
     RecipeEvent { object, step }
-    // `line` is omitted because a program's output is a separate event.
+    // `line` is omitted because the output line that made the claim is hashed as a separate event.
     ClaimEvent { what, who, held, lasts_us, grace_us }
 
     zab::PeerId { 0 }
@@ -256,8 +257,8 @@ impl Encode for ErrorCode {
     }
 }
 
-/// Encodes only the action's number. Its fields are in the scenario, and its effects in later
-/// events.
+/// Encodes only the action's number. The scenario already fixes the action's fields, and later
+/// events cover its effects.
 impl Encode for Action {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(self.row().number);

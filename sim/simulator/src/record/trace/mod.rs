@@ -1,9 +1,11 @@
 //! The trace of a run: always a hash, and readable lines on request.
 //!
 //! The hash covers the time, process, kind and payload of every input and effect, in the encoding
-//! of `encode.rs`. Encodings accumulate in a buffer that starts with the previous hash and is
-//! hashed when full. Two runs with the same hash behaved identically. The lines help to find the
-//! first differing event or the cause of a violation.
+//! of `encode.rs`. Two runs with the same hash behaved identically. The lines help to find the
+//! first event in which two runs differ, or the cause of a violation.
+//!
+//! Encoded events accumulate in a buffer. When the buffer is full, its contents are replaced by
+//! their hash, and later events are appended to that hash.
 
 mod encode;
 mod render;
@@ -75,7 +77,7 @@ pub(crate) enum Entry<'a> {
     },
     /// An event of an unmodified program, other than its traffic with servers.
     Program(&'a ProgramEvent),
-    /// A claim is made or released.
+    /// A claim (a statement of holding a resource, such as a lock) is made or released.
     Claim(&'a ClaimEvent),
     /// A real server sends bytes to another server or receives some.
     Bytes {
@@ -129,8 +131,8 @@ impl ProcessEvent {
 /// The start or end of a fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FaultStage {
-    /// The fault was injected. The fields count the effects that were applied immediately, deferred
-    /// until a server crashes, and refused.
+    /// The fault was injected. `now` counts the effects that were applied immediately, `later`
+    /// those that were deferred until a server crashes, and `refused` those that were refused.
     Applied { now: u32, later: u32, refused: u32 },
     /// The fault was undone.
     Over,
@@ -271,6 +273,8 @@ impl Trace {
         }
     }
 
+    /// Appends the readable line of an event, within the limits of `capture`. Also records the
+    /// periodic hash checkpoints.
     #[cold]
     #[inline(never)]
     fn keep_line(&mut self, at: Time, place: Place, entry: &Entry<'_>) {

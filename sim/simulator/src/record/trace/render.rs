@@ -63,6 +63,7 @@ pub(crate) fn program_event(event: &ProgramEvent) -> String {
     }
 }
 
+/// Renders an event of a program's host, as a sentence without its subject.
 fn host_event(event: &HostEvent) -> String {
     match event {
         HostEvent::Declared { program, .. } => format!("is a host of {program}"),
@@ -94,6 +95,7 @@ fn host_event(event: &HostEvent) -> String {
     }
 }
 
+/// Renders how a program ended, as a sentence without its subject.
 fn program_end(end: &ProgramEnd) -> String {
     match end {
         ProgramEnd::Exited(0) => "has finished".to_string(),

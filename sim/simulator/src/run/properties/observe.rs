@@ -1,4 +1,6 @@
-//! Converts a run's recorded inputs to the observations that properties are checked against.
+//! Converts a run's recorded inputs to the observations against which the programs' declared
+//! properties are checked. A *claim* is a program's statement that it holds a resource, such as a
+//! lock.
 
 use crate::environment::external::{
     ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
@@ -14,10 +16,12 @@ use zabsim_properties::{Instance, Observed};
 use zabsim_types::run::Verdict;
 use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
 
-/// The changes of claims, each with its time and the index of the program copy that reported it.
+/// The starts and ends of claims, each with its time and the index of the program copy that
+/// reported it.
 type ClaimEvents = Vec<(Time, usize, ClaimChange)>;
 
-/// Collects the observations of a run. It copies the output lines only if `needs_output` is set.
+/// Collects the observations and claim events of a run. The programs' output lines are copied only
+/// if `needs_output` is set.
 pub(super) fn observe<'a>(
     inputs: &RecordedInputs,
     outcome: &'a RunOutcome,
@@ -42,7 +46,8 @@ pub(super) fn observe<'a>(
             (Some(HostEvent::Declared { name, program, .. }), _) => {
                 run.instances.push(Instance::new(name, program))
             }
-            // Earlier releases saved no declarations, and had no properties.
+            // Ignore the events of undeclared copies. They come from runs of earlier releases,
+            // which had no properties.
             _ if index >= run.instances.len() => {}
             (Some(HostEvent::AllReady), _) => begin = Some(at),
             (Some(HostEvent::Assertion(text)), _) => run.assertions.push(run.line(at, index, text)),
@@ -88,14 +93,16 @@ pub(super) fn observe<'a>(
     (run, claims)
 }
 
-/// Builds the periods of claims. `history` shows when an exit or a session's end released them.
+/// Builds the period during which each claim was held. `history` supplies the end of a claim that
+/// was released by an exit or by the end of a session.
 pub(super) fn claim_periods<'a>(
     run: &'a Observed<'_>,
     events: ClaimEvents,
     (programs, hosts): (&[ProgramSpec], &'a [HostOptions]),
     history: &[HistoryEvent],
 ) -> Claims<'a> {
-    // The times of the history's claim events, by holder, resource and whether they acquire it.
+    // The times of the history's claim events, by (holder, resource, whether the event acquires the
+    // resource).
     let mut recorded: BTreeMap<(&str, &str, bool), Vec<Time>> = BTreeMap::new();
     for event in history {
         if let HistoryKind::Claim(claim) = &event.kind {
@@ -126,7 +133,8 @@ pub(super) fn claim_periods<'a>(
         });
         if !change.held {
             claims.release(holder, change.what, at);
-        // The history omits a claim whose session had already ended.
+        // Skip a claim that is not in the history, which omits claims whose session had already
+        // ended.
         } else if starts.binary_search(&at).is_ok() {
             let released = releases.get(releases.partition_point(|time| *time <= at));
             let mut until = released.copied().unwrap_or(run.end);
