@@ -1,5 +1,9 @@
-//! Records claims from all sources in the history. Also records the periods in which a holder could
-//! not detect that it had lost a claim. `claim.rs` in `zabsim-types` describes the design.
+//! Records claims in the history. A *claim* is the statement of a client, a program or a control
+//! command that it holds a resource, such as a lock or leadership.
+//!
+//! This module also records *unaware spans*: the periods in which a holder could not detect that it
+//! had lost a claim. The mutual exclusion check excuses an overlap that such a period explains.
+//! `claim.rs` in `zabsim-types` describes the design.
 
 use super::{Simulator, record_size};
 use crate::record::trace::{Entry, Place};
@@ -45,20 +49,23 @@ pub(crate) struct Claims {
     /// The open claims by (holder, resource). If a claim ends with a session, the value is that
     /// session.
     open: BTreeMap<(Claimant, Arc<str>), Option<SessionId>>,
-    /// The end of each claim that is a lease.
+    /// The expiry time of each claim that is a lease.
     leases: BTreeMap<(Claimant, Arc<str>), Time>,
     /// Number of open claims that end with a session.
     session_bound: usize,
+    /// All unaware spans so far, in order of their start.
     unaware: Vec<UnawareSpan>,
     /// Until this time, a session expiry counts as early, meaning that its client could not foresee
     /// it.
     early_until: Time,
-    /// The (client, session) pairs that expired early and whose clients have not found out yet.
+    /// The (client index, session) pairs whose session expired early and whose client has not
+    /// learned of the expiry yet.
     unnotified: Vec<(usize, SessionId)>,
 }
 
-/// How long expiries count as early after a server's clock jumps ahead, in microseconds. The expiry
-/// must commit first, and there may be no leader for a while.
+/// How long expiries count as early after a server's clock jumps ahead, in microseconds. The period
+/// is long because an expiry must commit before it is visible, and there may be no leader for a
+/// while.
 const EARLY_US: u64 = 10_000_000;
 
 /// A period in which a holder could not know that it had lost a claim.
@@ -168,8 +175,8 @@ impl Simulator {
         });
     }
 
-    /// Makes or releases a claim for a control command. Returns a description, or `None` if the
-    /// claim to release was not open.
+    /// Makes a claim for a control command, or releases the claim if `end` is `None`. Returns a
+    /// description, or `None` if the claim to release was not open.
     pub(super) fn external_claim(
         &mut self,
         what: Arc<str>,
@@ -197,7 +204,7 @@ impl Simulator {
         }
     }
 
-    /// Releases the claims whose session has a committed close.
+    /// Releases the claims that end with a session, if that session's close has committed.
     pub(super) fn end_claims_with_sessions(&mut self) {
         if self.claims.session_bound == 0 {
             return;
@@ -223,8 +230,8 @@ impl Simulator {
         }
     }
 
-    /// Starts a period in which `who` cannot detect that it lost a claim, for example while paused
-    /// or after its session expired early. Calls nest.
+    /// Starts a period in which `who` cannot detect that it lost a claim, for example while it is
+    /// paused or after its session expired early. Each call must be matched by `end_unaware_span`.
     pub(crate) fn begin_unaware_span(&mut self, who: Claimant) {
         match self.open_span(&who) {
             Some(span) => span.reasons += 1,
@@ -246,13 +253,14 @@ impl Simulator {
         }
     }
 
+    /// Returns the span of `who` that has not ended yet, if any.
     fn open_span(&mut self, who: &Claimant) -> Option<&mut UnawareSpan> {
         let mut spans = self.claims.unaware.iter_mut();
         spans.find(|span| span.until.is_none() && span.who.as_ref() == Some(who))
     }
 
-    /// Records a zero-length `UnawareSpan` for every holder, after an event that none could
-    /// foresee.
+    /// Records a zero-length `UnawareSpan` for every holder. Call it after an event that no holder
+    /// could foresee, such as a forced session expiry.
     pub(super) fn mark_all_holders_unaware(&mut self) {
         self.claims.unaware.push(UnawareSpan {
             who: None,
@@ -269,8 +277,9 @@ impl Simulator {
 
     /// Starts an `UnawareSpan` for each connected holder whose session expired early.
     pub(super) fn begin_early_expiry_spans(&mut self) {
-        // This runs after every event, so skip it unless there are claims. Also skip it with local
-        // sessions, because the committed log does not show whether they are open.
+        // This runs after every event, so return early unless there are claims. Also return early
+        // if sessions are local, because the committed log does not show whether a local session is
+        // open.
         let is_early = self.now <= self.claims.early_until;
         if !is_early || !self.claims.has_open() || self.plan.ensemble.local_sessions {
             return;

@@ -1,4 +1,6 @@
-//! Event handlers for clients. They step sessions, run programs and record the history.
+//! Event handlers for simulated clients. Each client has a session state machine and may run an
+//! async *program*, which talks to the session through a *port*. The handlers step the sessions,
+//! run the programs and record the history of operations.
 
 use super::Simulator;
 use super::claims::Claimant;
@@ -30,7 +32,8 @@ impl Simulator {
         Place::Client(self.clients[client].id.0)
     }
 
-    /// Passes an input to a client's session, or queues it while the client is paused.
+    /// Passes an input to a client's session, or queues it while the client is paused. `link` is
+    /// the connection on which the input arrived, if any.
     pub(crate) fn client_input(&mut self, client: usize, link: Option<u32>, input: Input) {
         let process = &mut self.clients[client];
         if !process.alive {
@@ -277,6 +280,8 @@ impl Simulator {
         self.record_history_in(client, session, kind);
     }
 
+    /// Adds an event to the history under `session`, which need not be the client's current
+    /// session.
     fn record_history_in(&mut self, client: usize, session: SessionId, kind: HistoryKind) {
         self.records.history.push(HistoryEvent {
             time: self.now,
@@ -372,10 +377,11 @@ impl Simulator {
         }
     }
 
+    /// Performs the commands that the client's program has issued through its port.
     fn perform_commands(&mut self, client: usize) {
         let process = &self.clients[client];
-        // A paused client is not skipped: its program still runs on the response that triggered the
-        // pause. Its requests are queued until it resumes.
+        // Do not skip a paused client. If a response triggered the pause, the program still handles
+        // that response. The requests that it then makes are queued until it resumes.
         if !process.alive {
             return;
         }
@@ -434,7 +440,8 @@ impl Simulator {
         self.client_input(client, None, Input::Submit { call, op });
     }
 
-    /// Ends a program's sleep, or queues the wake-up while the client is paused.
+    /// Ends the program's sleep with the ID `sleeper`, or queues the wake-up while the client is
+    /// paused.
     pub(super) fn wake_sleeper(&mut self, client: usize, sleeper: u32) {
         let process = &mut self.clients[client];
         if !process.alive {
@@ -467,14 +474,16 @@ impl Simulator {
         self.end_scripted_ops();
     }
 
-    /// Signals the end of the script to programs once faults are healed and no operation is
-    /// pending.
+    /// Tells the programs that the script has ended, if all faults are healed and no scripted
+    /// operation is still scheduled.
     pub(super) fn end_scripted_ops(&mut self) {
         if self.healed && self.ops_due == 0 {
             self.has_runnable_tasks |= self.scripted.end();
         }
     }
 
+    /// Submits the plan's operation at index `op`, or queues it while its client is paused. Opens a
+    /// session first for a client that has no program to do so.
     fn submit_scripted_op(&mut self, op: usize) {
         let scripted = &self.plan.ops[op];
         let call = scripted_call(op);
@@ -574,9 +583,9 @@ impl Simulator {
         self.has_runnable_tasks = true;
     }
 
-    /// Handles an arrival on a duplicate connection. Once the server accepts the connection, it
-    /// takes over the client's session. Later arrivals are ignored, unless the connection's purpose
-    /// is to close the session.
+    /// Handles an arrival on a second connection that a fault opened for the client's session. Once
+    /// the server accepts the connection, it takes over the session. Later arrivals are ignored,
+    /// unless the connection's purpose is to close the session.
     fn arrive_at_duplicate(&mut self, client: usize, arrival: Arrival) {
         if self.session_closers.contains_key(&arrival.link) {
             self.arrive_at_session_closer(arrival);
@@ -586,11 +595,11 @@ impl Simulator {
     }
 }
 
-/// Maximum number of rounds that programs may run at one instant. A program that retries a failed
-/// request without waiting would otherwise stop virtual time.
+/// Maximum number of times that programs may be run at one instant of virtual time. Without a
+/// limit, a program that retries a failed request without waiting would stop virtual time.
 const ROUNDS_MAX: u32 = 10_000;
 
-/// A reserved sleeper ID with which the simulator schedules the reopening of a session.
+/// A sleep ID that no program uses. A wake-up with this ID reopens the client's session.
 const REOPEN: u32 = u32::MAX;
 
 /// Sorts the lists in a result whose order ZooKeeper leaves unspecified.

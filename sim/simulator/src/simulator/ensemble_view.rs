@@ -1,4 +1,5 @@
-//! The view of the servers that the nemesis uses to resolve targets.
+//! The view of the servers from which the nemesis (the fault injector) resolves targets such as
+//! "the leader".
 
 use crate::environment::membership::MembershipHistory;
 use crate::environment::server_process::ServerProcess;
@@ -11,9 +12,11 @@ use zabsim_types::ServerId;
 /// The parts of the simulator's state that the nemesis reads.
 pub(super) struct EnsembleView<'a> {
     pub(super) servers: &'a [ServerProcess],
+    /// The voters of the active and pending configurations.
     pub(super) voters: &'a [ServerId],
     /// The servers that are not voters.
     pub(super) others: &'a [ServerId],
+    /// The configurations that define a quorum.
     pub(super) memberships: &'a MembershipHistory,
 }
 

@@ -1,4 +1,7 @@
-//! Passes events to the observers: the nemesis for fault triggers, and the step checks.
+//! Passes the servers' and clients' events to their two observers. The *nemesis* fires the faults
+//! that an event triggers. The *step checks* verify the protocol's invariants after each event.
+//!
+//! `server` and `client` are zero-based indexes.
 
 use super::{Simulator, ensemble_view};
 use crate::environment::network::Node;
@@ -66,7 +69,8 @@ impl Simulator {
         self.triggered(server, peer, kind);
     }
 
-    /// Fires the faults that wait for a client's response or watch notification.
+    /// Fires the faults that wait for a client's response or watch notification. `kind` builds the
+    /// event from the client's one-based number.
     pub(super) fn fire_client_triggers(
         &mut self,
         client: usize,
@@ -80,7 +84,8 @@ impl Simulator {
         }
     }
 
-    /// Fires the faults that wait for this protocol event.
+    /// Fires the faults that wait for this protocol event. `peer` is the other server that the
+    /// event involves, if any.
     #[inline]
     pub(super) fn triggered(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
         if self.nemesis.waits_for(&kind, self.now) {
@@ -88,6 +93,7 @@ impl Simulator {
         }
     }
 
+    /// Passes the event to the nemesis and fires the faults that the nemesis returns.
     #[inline(never)]
     fn notify_nemesis(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
         let event = ProtocolEvent {
@@ -106,8 +112,8 @@ impl Simulator {
 
     // Step checks.
 
-    /// Passes an observation to the checks. A violation ends the run after the current event. Some
-    /// calls are timed, which never affects the trace.
+    /// Passes an observation to the checks. A violation ends the run after the current event. A
+    /// sample of the calls is timed for the report, which never affects the run.
     #[inline]
     pub(super) fn check_observation(&mut self, server: usize, observed: &Observed<'_>) {
         if !self.checks_invariants {
@@ -185,7 +191,8 @@ impl Simulator {
             }
             Effect::CloseClient { conn } => {
                 let link = conn.0 as u32;
-                // Closing is harmless if the client has already disconnected.
+                // Closing a connection is harmless if the client has already disconnected, so do
+                // not report the ensemble as quiet then.
                 let quiet = self.is_quiet() && self.net.is_open(link, self.net.initiator(link));
                 self.check_observation(server, &Observed::Client(&AtClients::Closes(*conn, quiet)));
             }
@@ -220,7 +227,7 @@ impl Simulator {
                 return self.checks.awaits_turn(self.servers[server].id, false);
             }
             Input::ExpireSession { session } => AtClients::Ends(*session),
-            // The server ignores the remaining messages on a link that it has closed.
+            // Skip messages on a link that the server has closed, because the server ignores them.
             Input::Zab(zab::Input::Message { link, message })
                 if matches!(message, zab::Message::App(_))
                     && self.net.is_open(link.0 as u32, server as Node) =>
@@ -232,8 +239,8 @@ impl Simulator {
         self.check_observation(server, &Observed::Client(&what));
     }
 
-    /// If the ensemble is idle, reports each of the server's connections to the checks. A request
-    /// that is still pending then will never get a response.
+    /// Reports each of the server's connections to the checks if the ensemble has no work left. A
+    /// request that is still pending at such a time will never get a response.
     fn check_idle(&mut self, server: usize) {
         if self.is_recorded && self.is_idle() {
             let quiet = self.is_quiet();
@@ -251,8 +258,8 @@ impl Simulator {
         self.check_observation(server, &Observed::Client(&AtClients::GivenUp(client, why)));
     }
 
-    /// Reports a disk completion. The data is durable whether or not the server receives the
-    /// completion.
+    /// Reports a disk completion to the checks when it occurs. The data is then durable, even if
+    /// the server never receives the completion.
     pub(super) fn check_completion(&mut self, server: usize, input: &zab::Input) {
         if let zab::Input::DiskDone { ticket } = input {
             self.check_observation(server, &Observed::DiskDone(*ticket));
@@ -295,9 +302,9 @@ impl Simulator {
         self.check_observation(server, &Observed::Damaged(damage));
     }
 
-    /// Clears a server's damaged flag after a leader has synchronized it. The leader's note may
-    /// refer to an incarnation before the damage, so the disk must also be marked as fit to vote
-    /// and have no flipped bit.
+    /// Clears a server's damaged flag after a leader has synchronized it. The leader may be
+    /// reporting a synchronization from before the damage, so the flag is cleared only if the disk
+    /// is also marked as fit to vote and has no flipped bit.
     pub(super) fn mark_resynchronized(&mut self, server: usize) {
         let process = &mut self.servers[server];
         let marked = process

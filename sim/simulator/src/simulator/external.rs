@@ -1,4 +1,6 @@
-//! Applies and records the inputs of external clients. See `environment/external.rs` for the model.
+//! Applies and records the inputs of external clients, which run outside the simulator. A *driver*
+//! passes in their frames and takes the outputs. The *record* is the data that is kept for checking
+//! and replaying the run. `environment/external.rs` describes the model.
 
 mod connections;
 
@@ -23,10 +25,11 @@ pub(crate) struct External {
     pub(super) settings: ExternalSettings,
     /// The connections that are open at the client's end.
     pub(super) connections: BTreeMap<ConnectionId, Connection>,
+    /// The ID of each open connection, by its link number.
     by_link: Lookup<u32, ConnectionId>,
     /// The client index of each session that may still be resumed.
     pub(super) by_session: Lookup<SessionId, usize>,
-    /// Clients that never got a session. They are reused for new connections.
+    /// The indexes of clients that never got a session. They are reused for new connections.
     unused: Vec<usize>,
     /// Number of connections opened so far, which is also the newest connection's ID.
     opened: u32,
@@ -38,28 +41,30 @@ pub(crate) struct External {
     inputs: Vec<(Time, ExternalInput)>,
     /// Estimated size of the external clients' data in a saved run, in bytes.
     recorded_bytes: u64,
-    /// The time at which the external clients' phase ended.
+    /// The time at which the driver stopped supplying inputs.
     end: Time,
     /// The unmodified programs, in ID order.
     pub(super) programs: Vec<ProgramProcess>,
-    /// Program connections that were accepted since the driver last asked.
+    /// The programs' connections that servers have accepted and the driver has not taken yet.
     pub(super) accepted: Vec<ConnectionId>,
     /// Pending instructions for the programs' processes.
     pub(super) orders: Vec<(ProgramId, HostOrder)>,
-    /// Active faults that also apply to new clients, as (injection, effect).
+    /// The active faults that also apply to clients that connect later, as (injection number,
+    /// effect).
     pub(super) new_client_faults: Vec<(usize, Disruption)>,
 }
 
 /// The client's end of an external connection.
 pub(super) struct Connection {
+    /// The connection's link number in the simulated network.
     pub(super) link: u32,
     server: ServerId,
     /// The index of the connection's client.
     pub(super) client: usize,
     state: State,
-    /// Frames that are held until the connection can forward them.
+    /// The client's frames that cannot be forwarded yet, because of the handshake or a stall fault.
     pub(super) held: VecDeque<ClientFrame>,
-    /// Requests that await a response. Responses arrive in this order.
+    /// The frames that await a response, in the order in which the responses arrive.
     pending: VecDeque<PendingFrame>,
 }
 
@@ -84,7 +89,7 @@ enum PendingFrame {
     Request {
         /// The xid that the client chose.
         client_xid: Xid,
-        /// The xid that was sent to the server.
+        /// The xid that the simulator substituted, which is unique within the session.
         server_xid: Xid,
         /// The call in the history, or `None` if the request is unrecorded or already recorded as
         /// lost.
@@ -138,11 +143,12 @@ impl External {
         !(self.outputs.is_empty() && self.accepted.is_empty() && self.orders.is_empty())
     }
 
+    /// Drops the inputs that have been recorded so far.
     pub(super) fn forget_inputs(&mut self) {
         self.inputs.clear();
     }
 
-    /// Returns the recorded inputs.
+    /// Returns the recorded inputs of a finished run.
     pub(crate) fn recorded(mut self) -> RecordedInputs {
         self.take_record(self.end)
     }
@@ -168,9 +174,9 @@ impl Simulator {
         external.expect("external clients are enabled")
     }
 
-    /// Records and applies an external input. For a command, returns a description of its effect or
-    /// the reason for a refusal. Returns `None` for other inputs and for a command without a
-    /// target.
+    /// Records and applies an external input. For a control command, returns a description of its
+    /// effect or the reason for a refusal. Returns `None` for other inputs and for a command
+    /// without a target.
     pub(crate) fn external_input(
         &mut self,
         input: ExternalInput,
@@ -256,7 +262,8 @@ impl Simulator {
         self.external.as_deref().is_some_and(is_full)
     }
 
-    /// Adds `bytes` to the record's estimated size. The timeline notes when it reaches the limit.
+    /// Adds `bytes` to the record's estimated size. Adds a timeline entry when the size reaches the
+    /// limit.
     pub(super) fn add_to_record(&mut self, bytes: u64) {
         let was_full = self.is_record_full();
         let external = self.external_mut();
@@ -271,6 +278,7 @@ impl Simulator {
         }
     }
 
+    /// Returns the ID of the most recently opened connection, or ID 0 if there is none.
     pub(crate) fn last_external_connection(&self) -> ConnectionId {
         ConnectionId(self.external.as_ref().map_or(0, |external| external.opened))
     }
@@ -279,8 +287,9 @@ impl Simulator {
         outputs.append(&mut self.external_mut().outputs);
     }
 
-    /// Expires a session at the leader and, for a local session, at its own server. Returns a
-    /// description, or `None` if that is not possible now.
+    /// Expires a session at the leader and, for a local session, also at the session's own server.
+    /// Returns a description, or `None` if the session cannot be expired now, for example without a
+    /// leader.
     pub(super) fn expire_external(&mut self, session: SessionId) -> Option<String> {
         let any = self.servers.iter().find(|server| server.serves());
         let any = any.filter(|_| self.plan.ensemble.is_opaque());

@@ -1,4 +1,5 @@
-//! The periods in which faults were active, for checks that apply only without faults.
+//! The periods in which faults were active, for checks that apply only without faults. An
+//! *injection* is one firing of a fault, and is identified by its number.
 
 use zabsim_collections::Lookup;
 use zabsim_types::Time;
@@ -8,13 +9,13 @@ use zabsim_types::Time;
 pub(crate) struct FaultPeriods {
     /// The start and end of each injection. The end is `None` while the fault is active.
     spans: Vec<(Time, Option<Time>)>,
-    /// The index in `spans` of each injected fault that is still active.
+    /// The index in `spans` of each injection that is still active.
     open: Lookup<usize, usize>,
 }
 
 impl FaultPeriods {
-    /// Records an injection. An instantaneous fault ends immediately, although its effects may take
-    /// longer to be noticed.
+    /// Records the start of an injection. Unless `lasts` is set, the injection also ends
+    /// immediately, although its effects may be noticed later.
     pub(crate) fn record_start(&mut self, injection: usize, now: Time, lasts: bool) {
         if lasts {
             self.open.insert(injection, self.spans.len());

@@ -1,4 +1,5 @@
-//! Ends the fault phase of a run whose history reaches the limit, before it exhausts memory.
+//! Stops injecting faults and ends the run early when its history reaches the size limit, so that
+//! the run does not exhaust memory.
 
 use super::{Simulator, record_size};
 use crate::plan::limits::{HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, history_limit_mib};
@@ -9,6 +10,7 @@ use zabsim_types::run::{Topic, Violation};
 #[derive(Debug)]
 pub(super) struct HistorySize {
     limit_mib: u32,
+    /// The estimated size so far, as the data would be saved.
     bytes: u64,
     /// The numbers of history events and of timeline entries that `bytes` includes.
     counted: (usize, usize),
@@ -56,12 +58,13 @@ impl Simulator {
         }
     }
 
-    /// Whether the fault phase must end now because of the limit.
+    /// Whether the history has reached the limit while faults are still being injected. The run
+    /// must then move on to its final phases.
     pub(crate) fn is_history_full(&self) -> bool {
         self.history_size.limit_reached_at.is_some() && !self.healed
     }
 
-    /// Why the run is undecided, if it reached the limit.
+    /// Returns the reason why the run is undecided if it reached the limit, and otherwise `None`.
     pub(crate) fn history_limit_violation(&self) -> Option<Violation> {
         let at = self.history_size.limit_reached_at?;
         Some(Violation {

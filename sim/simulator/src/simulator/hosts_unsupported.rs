@@ -1,4 +1,5 @@
-//! Replaces the driver of hosts on platforms that cannot run real processes.
+//! Stubs that replace the `hosts` module on platforms that cannot run programs or real servers.
+//! Adding programs fails with an error, and every other method does nothing.
 
 use super::Simulator;
 use crate::environment::host_event::{HostOrder, Impairment};

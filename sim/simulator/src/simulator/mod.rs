@@ -1,9 +1,14 @@
 //! The simulator's state and event loop.
 //!
-//! Each event is handled to completion before the next: a process receives an input, its effects
-//! are performed one by one, and woken programs run until they block. A process can crash between
-//! any two effects. Each effect is, in order, added to the trace, shown to the nemesis (which may
-//! fire a fault), shown to the checks, and performed.
+//! Each event is handled to completion before the next: a process receives an input, its *effects*
+//! (such as sends and disk writes) are performed one by one, and woken client programs run until
+//! they block. A process can crash between any two effects.
+//!
+//! Each effect is first added to the trace. It is then passed to the *nemesis*, which may fire a
+//! fault, and to the *step checks*, which verify the protocol's invariants. Finally, it is
+//! performed.
+//!
+//! Faults fire during the *safety phase*, which ends when the *heal* undoes them all.
 
 mod backend;
 mod built_in_backend;
@@ -73,20 +78,24 @@ use zabsim_types::{ConnectRequest, HistoryEvent, ProcessId, ServerId, SessionId,
 /// The data from which a run's report is built.
 #[derive(Debug, Default)]
 pub(crate) struct Records {
+    /// The clients' operations and session events, in order.
     pub(crate) history: Vec<HistoryEvent>,
+    /// The numbers of client operations, by outcome.
     pub(crate) ops: ClientOps,
+    /// The number of times that a leader was established.
     pub(crate) elections: u32,
+    /// The faults that took effect.
     pub(crate) faults: Vec<FaultRecord>,
     pub(crate) fault_periods: fault_periods::FaultPeriods,
     /// The faults that were skipped, with the reasons.
     pub(crate) refused: Vec<RefusalRecord>,
-    /// How often each coverage mark was reached.
+    /// How often each coverage mark (a named, rarely executed code path) was reached.
     pub(crate) reached: BTreeMap<&'static str, u64>,
     pub(crate) timeline: Vec<TimelineEntry>,
 }
 
-/// Maximum number of events at one instant before the run counts as stuck. A normal run has a few
-/// dozen.
+/// Maximum number of events at one instant of virtual time before the run counts as stuck. A normal
+/// run has a few dozen per instant.
 const EVENTS_AT_INSTANT_MAX: u32 = 1_000_000;
 
 /// A client's delay between connection attempts, in microseconds.
@@ -104,26 +113,34 @@ pub(crate) struct Simulator {
     pub(crate) recorder: Option<Box<Recorder>>,
     pub(crate) servers: Vec<ServerProcess>,
     pub(crate) clients: Vec<ClientProcess>,
+    /// Runs the clients' async programs.
     pub(crate) executor: Box<dyn Executor>,
     pub(crate) records: Records,
     history_size: history_limit::HistorySize,
+    /// Set at the heal, to ask the clients' programs to finish.
     pub(crate) stopping: Stopping,
     /// The progress of scripted operations, shared with programs.
     scripted: ScriptedOps,
     /// Number of scripted operations that are scheduled but not yet due.
     ops_due: usize,
     pub(crate) nemesis: Nemesis,
+    /// Decides whether the ensemble can survive a fault that destroys durable data.
     pub(crate) damage_budget: DamageBudget,
+    /// The step checks.
     pub(crate) checks: Checks,
+    /// The ensemble's past, active and pending configurations.
     memberships: MembershipHistory,
-    /// The voters of the active and pending configurations. `others` holds the remaining servers.
+    /// The voters of the active and pending configurations.
     voters: Vec<ServerId>,
+    /// The servers that are not in `voters`.
     others: Vec<ServerId>,
-    /// Every injection so far, including those that have ended, indexed by injection number.
+    /// Every injection (one firing of a fault) so far, including those that have ended. An
+    /// injection's number is its index.
     active_faults: Vec<ActiveFault>,
-    /// The faults that are waiting for a target, with the time at which each was due.
+    /// The plan indexes of the faults that are waiting for a target, with the time at which each
+    /// was due.
     waits_since: BTreeMap<usize, Time>,
-    /// The faults that have taken effect.
+    /// The plan indexes of the faults that have taken effect.
     done: LookupSet<usize>,
     /// Whether the safety phase is over, so that no more faults fire.
     pub(crate) healed: bool,
@@ -147,29 +164,32 @@ pub(crate) struct Simulator {
     events_at_instant: u32,
     /// Sessions that their clients have abandoned. The leader may take a while to expire them.
     abandoned_sessions: Vec<SessionId>,
-    /// The open claims.
+    /// The open claims, which are statements that a client or program holds a resource.
     claims: Claims,
     /// The committed log.
     pub(crate) log: Log,
-    /// Number of observations passed to the checks.
+    /// Number of observations passed to the step checks.
     observations: u64,
-    /// The real time that the checks spent on the sampled observations.
+    /// The real time that the step checks spent on the sample of observations that was timed.
     sampled_ns: u64,
     /// The real time spent on checking disk contents.
     full_checks_ns: u64,
     /// The implementation of the servers.
     pub(crate) backend: &'static dyn backend::ServerBackend,
+    /// Creates the state machine and the initial files of each server.
     software: Box<dyn Software>,
-    /// Reusable buffers for effects and commands.
+    /// A reusable buffer for a server's effects.
     server_effects: Vec<zabsim_server::Effect>,
+    /// A reusable buffer for a session's effects.
     client_effects: Vec<zabsim_client::Effect>,
+    /// A reusable buffer for a client program's commands.
     commands: Vec<zabsim_client::Command>,
     /// The clients whose programs have pending commands.
     calling: Calling,
     /// A test's raw connections, by link.
     pub(crate) raw_connections: BTreeMap<u32, Mailbox>,
-    /// The connections that are expiring a session on a real server, each with its `Connect`
-    /// request.
+    /// The connections that the simulator opened to close a session on a real server, by link
+    /// number. Each has its `Connect` request.
     session_closers: Lookup<u32, ConnectRequest>,
     /// The state of the async test, or `None` if no test drives the run.
     test_driver: Option<TestDriver>,
@@ -180,7 +200,8 @@ pub(crate) struct Simulator {
     checks_invariants: bool,
     /// The external clients, or `None` if the run does not accept any.
     pub(crate) external: Option<Box<External>>,
-    /// The hosts of programs and real servers, or `None` if the run has no real processes.
+    /// The simulated machines of programs and real servers, or `None` if the run has no real
+    /// processes.
     hosts: Option<Box<hosts::Hosts>>,
     /// Whether programs may have been woken since they last ran.
     has_runnable_tasks: bool,
@@ -480,8 +501,9 @@ impl Simulator {
                     self.start_server(usize::from(server));
                 }
             }
-            // A replay has no events for the hosts of programs. Those events return early, so that
-            // the code after this `match` runs equally often in a replay.
+            // A replay has no events for the hosts of programs. Return early for those events, so
+            // that the code after this `match` runs equally often in the original run and in a
+            // replay.
             Event::Exchange => return self.exchange_due(),
             Event::Host { host } => {
                 if !self.host_due(host as usize) {
@@ -531,7 +553,7 @@ impl Simulator {
         }
     }
 
-    /// Reports a connect timeout to the initiator `from` as a refusal.
+    /// Handles a connect timeout by delivering a refusal to the initiator `from`.
     fn connect_failed(&mut self, link: u32, from: Node, to: Node, kind: LinkKind) {
         let refused = Arrival {
             link,
@@ -546,7 +568,7 @@ impl Simulator {
         }
     }
 
-    /// Adds a free-text timeline entry, which is only displayed.
+    /// Adds a free-text timeline entry. Such an entry is only displayed, and no code interprets it.
     pub(crate) fn log_text(&mut self, topic: Topic, who: impl ToString, text: String) {
         let entry = TimelineEntry::note(self.now, who.to_string(), topic, text);
         self.records.timeline.push(entry);

@@ -1,4 +1,5 @@
-//! The end of a run: healing all faults, testing for completion, and explaining why a run is stuck.
+//! The end of a run: healing (undoing) all faults, testing for completion, and explaining why a run
+//! is stuck.
 
 use super::ensemble_view::leader_of;
 use super::{Simulator, new_checks};
@@ -20,8 +21,9 @@ use zabsim_types::{ProcessId, ServerId};
 pub use zabsim_types::timeline::LAST_READS;
 
 impl Simulator {
-    /// Ends the safety phase: stops firing faults, undoes active ones, and restarts crashed
-    /// servers, except for those that are to stay broken.
+    /// Ends the safety phase, in which faults are injected. Stops firing faults, undoes the active
+    /// ones and restarts crashed servers. If the plan sets `leave_broken`, some servers stay down
+    /// or paused.
     pub(crate) fn heal(&mut self) {
         self.log_event(Topic::Phase, "", &TimelineEvent::FaultsEnded);
         self.log_missed_faults();
@@ -90,8 +92,8 @@ impl Simulator {
                 let index = usize::from(id.0) - 1;
                 !broken.contains(&index) && !self.damage_budget.is_damaged(*id)
             });
-            // Require the previous quorum too, since only the leader may have known that a
-            // reconfiguration completed.
+            // `can_elect` also requires a quorum of the previous configuration, because only the
+            // leader may have known that a reconfiguration completed.
             if !self.memberships.can_elect(rest) {
                 broken.pop();
             }
@@ -99,8 +101,9 @@ impl Simulator {
         broken
     }
 
-    /// Replaces the disk of a server that refuses to start from it, as an operator would. The
-    /// damage budget need not be consulted, because a blank disk is no worse than a corrupt one.
+    /// Replaces the disk of a server that refuses to start from it, as an operator would. This
+    /// needs no check of the damage budget (the limit on survivable data loss), because a blank
+    /// disk is no worse than a corrupt one.
     pub(super) fn replace_bad_disk(&mut self, server: usize) {
         let process = &self.servers[server];
         if process.fatal.is_some() && process.disk.is_corrupt() {
@@ -112,8 +115,8 @@ impl Simulator {
         }
     }
 
-    /// Whether a leader is established. Also true if the servers are opaque or there are none,
-    /// because no leader can be observed then.
+    /// Whether a leader is established. Also true if no leader can be observed, because the servers
+    /// do not use ZAB or there are no servers.
     pub(crate) fn has_leader_if_observable(&self) -> bool {
         self.established_leader().is_some()
             || self.plan.ensemble.is_opaque()
@@ -130,8 +133,8 @@ impl Simulator {
     }
 
     /// Describes why the run is stuck, or returns `None` if it is not. A run is stuck if it has no
-    /// leader, a program has not returned, or a request is still in flight. A test's client may
-    /// have requests in flight if it has received a response since the heal.
+    /// leader, a program has not returned, or a request is still in flight. As an exception, a
+    /// test's client is not stuck if it has received any response since the heal.
     pub(crate) fn diagnose_stuck(&self) -> Option<Diagnosis> {
         if !self.has_leader_if_observable() {
             return Some(self.with_server_waits(self.diagnose_no_leader()));
@@ -149,9 +152,9 @@ impl Simulator {
 
     /// Describes a pending reconfiguration that can never complete, or returns `None`.
     ///
-    /// The damage budget considers only the configurations known at the time. A leader can later
-    /// propose one whose quorum needs the damaged or permanently broken servers. No protocol can
-    /// make progress then, so this is not a liveness violation.
+    /// Disk damage is checked only against the configurations that are known when it is injected. A
+    /// leader can later propose a configuration whose quorum needs the damaged or permanently
+    /// broken servers. No protocol can make progress then, so this is not a liveness violation.
     pub(crate) fn blocked_reconfiguration(&mut self) -> Option<String> {
         let servers = &self.servers;
         self.damage_budget
@@ -180,7 +183,8 @@ impl Simulator {
         ))
     }
 
-    /// Describes what each client and server is waiting for when a test exceeds `us_max`.
+    /// Describes what each client and server is waiting for, after a test has run for more than
+    /// `us_max` microseconds of virtual time.
     pub(crate) fn test_timeout(&self, us_max: u64) -> Diagnosis {
         let seconds = us_max / 1_000_000;
         let overdue = format!("the test is still waiting after {seconds} s of virtual time");
@@ -199,7 +203,8 @@ impl Simulator {
             .collect();
         let mut clauses = vec![overdue, leadership];
 
-        // The test's output names only the longest wait and the servers that are not idle.
+        // The condensed message, which the test prints, names only the longest wait and the servers
+        // that are not idle.
         let longest = waits
             .iter()
             .min_by_key(|(_, wait)| (wait.is_watch, wait.since.as_ms()));
@@ -300,7 +305,7 @@ impl Simulator {
         dead.map(|client| client.id).compact_collect()
     }
 
-    /// Appends what each server is waiting for, unless all of them are idle.
+    /// Appends to the diagnosis what each server is waiting for, unless all servers are idle.
     pub(crate) fn with_server_waits(&self, mut found: Diagnosis) -> Diagnosis {
         if !self.servers.iter().all(is_idle) {
             for server in &self.servers {
@@ -320,6 +325,7 @@ impl Simulator {
         }
     }
 
+    /// Returns the running leader with the highest established epoch, if it is serving.
     pub(crate) fn established_leader(&self) -> Option<ServerId> {
         let id = leader_of(&self.servers)?;
         let leader = &self.servers[usize::from(id.0) - 1];
@@ -346,7 +352,8 @@ impl Simulator {
     /// Whether all servers serve at the same zxid and every abandoned session has been closed.
     pub(crate) fn has_settled(&mut self) -> bool {
         let Some(leader) = self.established_leader() else {
-            // For opaque servers, the final reads check convergence.
+            // If the servers do not use ZAB, their zxids are unknown. Clients then check
+            // convergence by reading each server's tree at the end.
             return self.plan.ensemble.is_opaque() || self.servers.is_empty();
         };
         let applied = self.servers[usize::from(leader.0) - 1].applied;
@@ -367,6 +374,7 @@ impl Simulator {
         !self.is_fault_active() && servers.all(|s| s.serves() && s.applied == applied)
     }
 
+    /// Whether the close of every session that a client abandoned has committed.
     fn are_abandoned_sessions_closed(&mut self) -> bool {
         let log = &mut self.log;
         self.abandoned_sessions
@@ -374,8 +382,8 @@ impl Simulator {
         self.abandoned_sessions.is_empty()
     }
 
-    /// Frees the servers' disks and trees and the state of the step checks, to make room for the
-    /// history checks.
+    /// Frees the servers' disks and trees and the state of the invariant checks, to make room for
+    /// the history checks.
     pub(crate) fn release_servers(&mut self) {
         for server in &mut self.servers {
             server.machine = None;

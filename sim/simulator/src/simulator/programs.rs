@@ -1,5 +1,6 @@
 //! The simulator's view of unmodified programs: their names, clients, output and exit status. The
-//! view is built from recorded inputs alone. The processes themselves are in `hosts`.
+//! view is built from recorded inputs alone, so it is the same in a replay without the programs.
+//! The processes themselves are in `hosts`.
 
 use super::Simulator;
 use super::claims::{Claimant, Terms};
@@ -17,30 +18,31 @@ use zabsim_types::run::{Topic, Verdict, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 
-/// After this many failures since the heal, a restart no longer clears a program's failure.
+/// Once a program has failed this many times after all faults ended, a restart no longer clears its
+/// failure.
 const FAILURES_MAX: u32 = 3;
 
-/// The state of an unmodified program.
+/// The state of one copy of an unmodified program.
 #[derive(Debug, Default)]
 pub(crate) struct ProgramProcess {
     name: Arc<str>,
     /// The name of the program that this is a copy of.
     program: String,
-    /// Whether only network faults apply to it.
+    /// Whether only network faults apply to the program.
     pub(super) is_protected: bool,
     has_started: bool,
-    /// Whether it has communicated with another host.
+    /// Whether the program has communicated with another program or host.
     has_peers: bool,
     /// The program's first `NeverReady`, `NotRunning` or `NotFinished` event, with its time.
     unmet: Option<(Time, HostEvent)>,
-    /// When and how the program ended for good, if it has.
+    /// When and how the program ended permanently, or `None` if it has not.
     end: Option<Ended>,
-    /// When and how the program last failed. A restart clears this, unless the program has failed
-    /// `FAILURES_MAX` times since the heal.
+    /// When and how the program last failed. A restart clears this, unless `failures_since_heal`
+    /// has reached `FAILURES_MAX`.
     failing: Option<Ended>,
-    /// The last lines that it printed since it started.
+    /// The last lines that the program printed since its latest start.
     output: LastOutput,
-    /// Number of failures since the heal.
+    /// Number of failures since all faults ended.
     failures_since_heal: u32,
     /// The faults that are active on the program.
     pub(super) faults: ActiveFaults,
@@ -52,24 +54,25 @@ type Ended = (Time, ProgramEnd, String);
 /// The faults that are active on a program.
 #[derive(Debug, Default)]
 pub(super) struct ActiveFaults {
-    /// The injections that keep the program down.
+    /// The numbers of the fault injections that keep the program down.
     pub(super) crashed_by: Vec<usize>,
     /// Number of active pause faults.
     pub(super) paused: u16,
     /// Number of active stall faults.
     pub(super) stalls: u16,
-    /// Whether a fault has expired a session and the program has not found out yet.
+    /// Whether a fault has expired a session and the program has not learned of it yet.
     pub(super) expired: bool,
-    /// The faults on its paths to the servers. They also apply to its future clients.
+    /// The faults on the program's paths to the servers. They also apply to its future clients.
     pub(super) paths: Vec<PathFault>,
 }
 
 /// A fault on one direction between a program and a server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PathFault {
+    /// The number of the fault injection that caused this.
     pub(super) injection: u32,
     pub(super) server: Node,
-    /// Whether it affects what the program sends.
+    /// Whether the fault affects what the program sends, as opposed to what it receives.
     pub(super) is_outbound: bool,
     pub(super) how: Impairment,
 }
@@ -95,7 +98,7 @@ impl ProgramProcess {
         *self.name == *name || self.program == name
     }
 
-    /// Whether the program has started, and has neither ended for good nor been crashed.
+    /// Whether the program has started, has not ended permanently, and is not kept down by a fault.
     pub(super) fn is_up(&self) -> bool {
         self.has_started && self.end.is_none() && !self.is_crashed()
     }
@@ -194,12 +197,14 @@ impl Simulator {
             .map_or(&[], |external| &external.programs)
     }
 
-    /// Returns the time from which fault times count, or `None` while programs are starting.
+    /// Returns the time from which the faults' trigger times are measured, or `None` while programs
+    /// are starting.
     pub(crate) fn faults_begin(&self) -> Option<Time> {
         self.nemesis.origin()
     }
 
-    /// Halts the run because of a limitation of zabsim or the machine. The host is not at fault.
+    /// Halts the run because a limitation of zabsim or of the real machine prevents simulating
+    /// `host`. This does not count as a failure of the host's program.
     pub(super) fn halt_at_limitation(&mut self, host: &str, why: &str) {
         let message = format!("zabsim cannot simulate {host}: {why}");
         self.limitation
@@ -233,7 +238,7 @@ impl Simulator {
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
-            // The first three events contain prose, which stays out of the trace hash.
+            // The next three events contain prose, so they return without being added to the trace.
             HostEvent::Limitation(why) => return self.halt_at_limitation(&name, &why),
             HostEvent::Warning(summary) => {
                 return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
@@ -241,7 +246,8 @@ impl Simulator {
             HostEvent::PowerLost(_) => return self.log_text(Topic::Process, name, summary),
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
             HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}
-            // These are read only after the run, and stay out of the trace hash too.
+            // The following events are needed only after the run, so they are not added to the
+            // trace either.
             HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
             HostEvent::CutAssertion(_) | HostEvent::ClockFault => return,
             HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
@@ -302,7 +308,8 @@ impl Simulator {
         Some((verdict, (violation, cause)))
     }
 
-    /// Returns the condition that ends a new claim, or `None` if its session has already ended.
+    /// Returns the condition that ends a program's new claim to hold a resource. Returns `None` if
+    /// the claim depends on a session that has already ended.
     fn claim_end(&mut self, id: ProgramId, lapse: Option<Lapse>) -> Option<ClaimEnd> {
         let index = id.0 as usize - 1;
         match lapse {
@@ -319,7 +326,7 @@ impl Simulator {
         }
     }
 
-    /// Notes an accepted connection for the driver if it belongs to a program.
+    /// Queues an accepted connection for `take_accepted`, if it belongs to a program.
     pub(super) fn on_program_connected(&mut self, client: usize, id: ConnectionId) {
         let external = self.clients[client].external.as_ref();
         if external.is_some_and(|external| external.program.is_some()) {
@@ -327,6 +334,7 @@ impl Simulator {
         }
     }
 
+    /// Takes the pending fault instructions, for a caller that runs the programs itself.
     pub(crate) fn take_program_orders(&mut self) -> Vec<(ProgramId, ProgramOrder)> {
         let orders = self.external_mut().orders.drain(..);
         orders
@@ -334,12 +342,13 @@ impl Simulator {
             .collect()
     }
 
+    /// Takes the programs' connections that servers have accepted since the last call.
     pub(crate) fn take_accepted(&mut self) -> Vec<ConnectionId> {
         std::mem::take(&mut self.external_mut().accepted)
     }
 
-    /// Handles a closed connection. From then on, the program must assume that its session may have
-    /// expired.
+    /// Handles a closed connection. A program that was unaware of a forced session expiry must now
+    /// assume that its session may have expired.
     pub(super) fn on_program_disconnected(&mut self, client: usize) {
         let external = self.clients[client].external.as_ref();
         let Some(id) = external.and_then(|external| external.program) else {
@@ -361,7 +370,8 @@ impl Simulator {
         let latency_us = external.settings.link_us.0;
         let in_flight = external.connections.values();
         let in_flight = in_flight.filter_map(|open| self.net.next_at_initiator(open.link));
-        // A new frame needs a server event plus one hop, or another client's request plus two hops.
+        // A new frame takes one hop after a server's next event, or two hops if another client's
+        // request causes it.
         let next = self.queue.next_at().map(|at| at.plus(latency_us));
         let others = self.now.plus(2 * latency_us);
         in_flight.chain(next).fold(others, Time::min)
@@ -388,7 +398,8 @@ impl Simulator {
     pub(crate) fn failed_program(&self) -> Option<(Verdict, Finding)> {
         let programs = self.external.as_ref().map(|external| &external.programs)?;
         let ended = programs.iter().enumerate().filter_map(|(index, program)| {
-            // Restarts must not hide that a program never connected to a server.
+            // A program that still restarts after failures counts as failed if it never reached a
+            // server or another host.
             let unrecovered = (program.failing.as_ref())
                 .filter(|_| !program.has_peers && self.clients_of(index).is_empty());
             let (at, end, error) = program.end.as_ref().or(unrecovered)?;
@@ -418,7 +429,7 @@ impl Simulator {
     }
 }
 
-/// The cause for a program that ended with `end` after it printed `error`.
+/// Returns the failure cause for a program that ended with `end` after it printed `error`.
 fn failure_cause(name: &str, end: &ProgramEnd, error: &str) -> Cause {
     let cause = match end {
         ProgramEnd::Exited(status) => Cause::new("exited")
@@ -444,8 +455,9 @@ fn failure_cause(name: &str, end: &ProgramEnd, error: &str) -> Cause {
 /// The check name for the failure of an unmodified program.
 const PROGRAM: &str = "program";
 
-/// Phrases in the reasons for a program's end, each with its original wording. Fingerprints use the
-/// original, so that stored failures keep their identity.
+/// Phrases in the reasons for a program's end, as (current wording, original wording). A failure's
+/// fingerprint uses the original wording, so that rewording a message does not change the identity
+/// of stored failures.
 const FINGERPRINT_TEXTS: [(&str, &str); 7] = [
     ("cannot continue", "cannot go on"),
     (

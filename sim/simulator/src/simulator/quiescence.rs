@@ -1,6 +1,6 @@
-//! Predicates that the step checks rely on. In a *quiet* ensemble, no server has a reason to leave
-//! its role or close a connection. In an *idle* ensemble, a request that is still pending will
-//! never get a response.
+//! Two predicates that the invariant checks rely on. In a *quiet* ensemble, no server has a reason
+//! to leave its role or close a connection. In an *idle* ensemble, no work is in progress, so a
+//! request that is still pending will never get a response.
 
 use super::Simulator;
 use crate::environment::event_queue::Event;
@@ -10,8 +10,8 @@ use zab::{PeerState, StepDownReason};
 use zabsim_types::{ServerId, Time};
 
 impl Simulator {
-    /// Records a disturbance that may have consequences: the start or end of a fault, a crash,
-    /// start or pause, or a change of role or configuration.
+    /// Records a *disturbance*, an event after which servers may legitimately change roles: the
+    /// start or end of a fault, a crash, start or pause, or a change of role or configuration.
     pub(super) fn record_disturbance(&mut self) {
         self.disturbed_at = self.now;
     }
@@ -25,8 +25,9 @@ impl Simulator {
         }
     }
 
-    /// Whether all servers serve, no fault is active, and the last disturbance is older than the
-    /// time that servers need to detect a failure (syncLimit plus a few ticks).
+    /// Whether the ensemble is quiet: all servers serve, no fault is active, and the last
+    /// disturbance is older than the time that servers need to detect a failure (syncLimit plus a
+    /// few ticks).
     pub(super) fn is_quiet(&self) -> bool {
         let ensemble = &self.plan.ensemble;
         let detection_us =
@@ -37,8 +38,8 @@ impl Simulator {
             && self.servers.iter().all(|server| server.serves())
     }
 
-    /// Whether all servers serve under one leader, every voter acts as a voter, and only a timer or
-    /// a client can cause further work.
+    /// Whether the ensemble is idle: all servers serve under one leader, no voter still acts as an
+    /// observer, and only a timer or a client can cause further work.
     pub(super) fn is_idle(&self) -> bool {
         let is_work = |event: &Event| matches!(event, Event::Stage { .. } | Event::Disk { .. });
         let rests = |server: &ServerProcess| {
@@ -60,6 +61,6 @@ impl Simulator {
     }
 }
 
-/// Ticks added to syncLimit: one for the periodic check, one for in-flight messages, and one of
-/// slack.
+/// The ticks beyond syncLimit that a server may need to detect a failure: one for its periodic
+/// check, one for in-flight messages, and one of slack.
 const DETECTION_TICKS: u32 = 3;

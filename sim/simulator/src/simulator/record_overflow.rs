@@ -1,6 +1,7 @@
-//! Lets external clients continue after the record is full. Nothing is recorded or checked from
-//! then on, and the simulator keeps only the state that it needs to run. The recorded prefix is
-//! replayed and checked separately.
+//! Lets external clients continue after the run's *record* (its inputs, history and timeline)
+//! reaches the size limit. Nothing is recorded or checked from then on, and the simulator keeps
+//! only the state that it needs to run. The part that was recorded is replayed and checked
+//! separately.
 
 use super::{Simulator, new_checks};
 use crate::environment::client_process::{ClientProcess, ExternalClient};
@@ -36,8 +37,9 @@ impl Simulator {
         self.external_mut().forget_inputs();
     }
 
-    /// Returns the slot of a client whose session has ended, for reuse. Returns `None` while
-    /// recording, because the record must keep clients distinct.
+    /// Resets a client of `program` whose session has ended, and returns its index for reuse.
+    /// Returns `None` if there is no such client. Also returns `None` while recording, because the
+    /// record must keep clients distinct.
     pub(super) fn vacant_client(&mut self, program: Option<ProgramId>) -> Option<usize> {
         if self.is_recorded {
             return None;

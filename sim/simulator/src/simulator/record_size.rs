@@ -9,8 +9,8 @@ pub(super) const EVENT: u64 = 300;
 /// Size of a claim, which is saved as an input and in the history.
 pub(super) const CLAIM: u64 = 2 * EVENT;
 
-/// Extra size of a `Connect`, which may create a client. A client needs several times more memory
-/// than its saved lines and is kept until the run ends.
+/// Extra size charged for a `Connect`, which may create a client. A client is kept in memory until
+/// the run ends, and takes several times more space there than in the saved files.
 const CLIENT: u64 = 1_000;
 
 /// Size of one data byte in JSON: up to three digits and a comma.
@@ -63,14 +63,17 @@ pub(super) fn of_history_event(event: &HistoryEvent) -> u64 {
         }
 }
 
+/// Estimates the size of a node's data.
 fn of_data(data: &Data) -> u64 {
     data.as_ref().map_or(0, |data| DATA * data.len() as u64)
 }
 
+/// Estimates the size of a list of paths, each with two quotes and a comma.
 fn of_paths<'a>(paths: impl Iterator<Item = &'a ZPath>) -> u64 {
     paths.map(|path| path.len() as u64 + 3).sum()
 }
 
+/// Estimates the size of a request's data, excluding the event itself.
 fn of_op(op: &Op) -> u64 {
     match op {
         Op::Create { data, .. } | Op::SetData { data, .. } => of_data(data),
@@ -79,6 +82,7 @@ fn of_op(op: &Op) -> u64 {
     }
 }
 
+/// Estimates the size of a reply's data, excluding the event itself.
 fn of_reply(reply: &Reply) -> u64 {
     match reply {
         Reply::Data { data, .. } | Reply::Reconfigured { data, .. } => of_data(data),

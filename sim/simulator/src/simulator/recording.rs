@@ -1,4 +1,5 @@
-//! Feeds the simulator's events and state to the recorder, if the run has one.
+//! Feeds the simulator's events and state to the recorder, which collects the data for the run's
+//! diagram. A run has a recorder only if a diagram was requested.
 
 use super::Simulator;
 use crate::environment::network::{Datagram, Node};
@@ -34,7 +35,8 @@ impl Simulator {
         }
     }
 
-    /// Records each server's progress and the blocked network paths. Call it after each event.
+    /// Records each server's zxids and epochs, and the blocked network paths. Call it after each
+    /// event.
     pub(super) fn record_server_states(&mut self) {
         if let Some(mut recorder) = self.recorder.take() {
             self.feed_server_states(&mut recorder);
@@ -46,7 +48,8 @@ impl Simulator {
         for (index, server) in self.servers.iter().enumerate() {
             recorder.state(self.now, server.id, self.backend.progress(self, index));
         }
-        // With many clients, scanning all paths would dominate the cost of an event.
+        // Scan the paths only if one has changed. With many clients, the scan would otherwise
+        // dominate the cost of an event.
         if !self.net.take_cuts_changed() {
             return;
         }

@@ -1,5 +1,5 @@
-//! Detects when a run is at rest, so that later events can be checked independently of earlier
-//! ones.
+//! Detects when a run is *at rest*: nothing that happened so far can affect later events. The
+//! history can be split there, and each segment checked independently.
 
 use super::Simulator;
 use zabsim_types::{HistoryKind, Time};
@@ -8,8 +8,8 @@ use zabsim_types::{HistoryKind, Time};
 const IN_FLIGHT_US: u64 = 1_000_000;
 
 impl Simulator {
-    /// Whether there are no sessions, claims, in-flight requests or active faults, and all servers
-    /// are at the same zxid.
+    /// Whether there are no sessions, claims to hold a resource, in-flight requests or active
+    /// faults, and all servers are at the same zxid.
     pub(crate) fn is_at_rest(&mut self) -> bool {
         let is_idle = self
             .clients

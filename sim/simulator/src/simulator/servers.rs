@@ -1,5 +1,6 @@
-//! Event handlers for servers. They deliver inputs, perform effects one by one, and start, crash
-//! and pause processes.
+//! Event handlers for servers. They start, crash and pause processes, and deliver inputs. A *step*
+//! handles one input and produces *effects*, such as sends, disk writes and *notes* (event
+//! reports), which are performed one by one. `server` is a zero-based index.
 
 mod data_loss;
 mod inspect;
@@ -135,7 +136,7 @@ impl Simulator {
             };
             let pending = self.servers[server].crash;
             self.perform_effect(server, effect);
-            // A crash that this effect triggered starts counting at the next effect.
+            // Count this effect toward a pending crash, unless this effect triggered the crash.
             if let Some(crash) = &mut self.servers[server].crash
                 && pending == Some(*crash)
             {
@@ -147,6 +148,8 @@ impl Simulator {
         }
     }
 
+    /// Adds an effect to the trace, passes it to the fault triggers and the checks, and performs
+    /// it.
     fn perform_effect(&mut self, server: usize, effect: Effect) {
         let id = self.servers[server].id;
         self.record(Place::Server(id.0), &Entry::ServerEffect(&effect));
@@ -284,7 +287,8 @@ impl Simulator {
         }
     }
 
-    /// Updates the list of voters after a membership change and adds a timeline entry.
+    /// Updates the list of voters after the server `by` reported a membership change in `note`, and
+    /// adds a timeline entry.
     pub(super) fn voters_changed(&mut self, by: ServerId, note: &Note) {
         self.record_disturbance();
         self.voters = self.memberships.voters();
@@ -310,7 +314,8 @@ impl Simulator {
             self.voters_changed(id, note);
         }
         if self.servers[server].role.state == zab::PeerState::Leading {
-            // The checks have already seen this note, so reuse the transactions that they decoded.
+            // The invariant checks have already seen this note, so reuse the transactions that they
+            // decoded.
             for (txn, decoded) in self.checks.decoded() {
                 self.log.cache_decoded(&txn, decoded);
             }
@@ -413,12 +418,12 @@ impl Simulator {
         }
     }
 
-    /// Counts a coverage mark.
+    /// Counts a visit to a coverage mark, which is a named, rarely executed code path.
     pub(crate) fn count_mark(&mut self, mark: &'static str) {
         *self.records.reached.entry(mark).or_default() += 1;
     }
 
-    /// Handles a server's fatal error. The supervisor restarts the server with exponential backoff.
+    /// Handles a server's fatal error. The server stops, and restarts with exponential backoff.
     pub(super) fn server_stopped(&mut self, server: usize, reason: &str) {
         let process = &mut self.servers[server];
         let id = process.id;
@@ -438,8 +443,9 @@ impl Simulator {
         }
     }
 
-    /// Crashes a server. With `Unsynced::Kept` only the process crashes, and otherwise its machine
-    /// does too.
+    /// Crashes a server if it is up. With `Unsynced::Kept` only the process crashes, and otherwise
+    /// its machine does too. The server restarts after `restart_after_us`, or stays down if that is
+    /// `None`.
     pub(crate) fn crash_server(
         &mut self,
         server: usize,
@@ -487,7 +493,7 @@ impl Simulator {
         self.servers[server].crash = Some(crash);
     }
 
-    /// Pauses a server. Pauses nest.
+    /// Pauses a server. It stays paused until every call has been matched by `resume_server`.
     pub(crate) fn pause_server(&mut self, server: usize) {
         self.servers[server].paused += 1;
         self.order_host(server, HostOrder::Pause);
@@ -510,7 +516,8 @@ impl Simulator {
             self.check_observation(server, &Observed::Paused(false));
         }
         let suspended: VecDeque<Effect> = std::mem::take(&mut self.servers[server].suspended);
-        // As in any step, a crash that an effect triggers occurs after that effect.
+        // Mark the server as stepping, so that a crash that an effect triggers occurs after that
+        // effect.
         let stepping = self.stepping.replace(server);
         self.perform_effects(server, suspended.into_iter());
         self.stepping = stepping;

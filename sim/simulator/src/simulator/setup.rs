@@ -1,4 +1,5 @@
-//! Builds the initial servers and step checks from a plan.
+//! Builds the initial servers from a plan, and the *step checks*, which verify the protocol's
+//! invariants after each event.
 
 use super::Simulator;
 use crate::StartingTree;
@@ -42,7 +43,8 @@ impl Simulator {
         self.expect_starting_tree();
     }
 
-    /// Adds the starting tree, if any, to new step checks and a new log.
+    /// Makes newly created step checks and a new committed log expect the starting tree, if there
+    /// is one.
     pub(super) fn expect_starting_tree(&mut self) {
         if let Some(start) = &self.starting_tree {
             let paths = start.tree().nodes().iter().map(|node| node.path.clone());
@@ -56,8 +58,9 @@ impl Simulator {
         self.starting_tree.as_ref().map(StartingTree::tree)
     }
 
-    /// The servers' default clock reading at time zero, in microseconds. It follows the last change
-    /// to the starting tree, so that TTL nodes expire and timestamps keep increasing.
+    /// Returns the servers' default clock reading at time zero, in microseconds. It is not earlier
+    /// than the last change to the starting tree, so that TTL nodes expire and timestamps keep
+    /// increasing.
     pub(super) fn clock_start_us(&self) -> u64 {
         let modified_us = self.starting_tree.as_ref().map(|start| start.modified_us);
         modified_us.unwrap_or(0).max(CLOCK_START_US)

@@ -1,4 +1,5 @@
-//! Runs an async test and performs its requests as they arrive.
+//! Runs an async test inside the simulation. The test sends requests, such as to create a client or
+//! inject a fault, and this module performs them as they arrive.
 
 mod executor_clock;
 
@@ -29,7 +30,8 @@ pub(super) struct TestDriver {
 /// The executor process in which the test runs.
 pub(super) const TEST_PROCESS: u32 = 0;
 
-/// The client number that marks an event as belonging to the test.
+/// A reserved client index. A wake-up event with this index ends a sleep of the test instead of a
+/// client's.
 pub(super) const TEST_EVENT: u32 = u32::MAX;
 
 impl Simulator {
@@ -112,6 +114,8 @@ impl Simulator {
         }
     }
 
+    /// Performs one request. The response is immediate, except for a sleep or a wait for the
+    /// leader.
     fn handle_request(&mut self, channel: &TestChannel, request_id: u32, request: TestRequest) {
         let response = match request {
             TestRequest::Client => {
@@ -143,7 +147,8 @@ impl Simulator {
                 TestResponse::Injected(self.inject_for_test(*action, lasts_us))
             }
             TestRequest::ClientFault(client, action, lasts_us) => {
-                // An unknown client must match no target. An empty list would select other clients.
+                // Give an unknown client a number that matches no target. An empty list would
+                // instead select other clients.
                 let unused = self.clients.len() as u32 + 1;
                 let clients = vec![self.client_number(&client).unwrap_or(unused)];
                 TestResponse::Injected(self.inject_for_test(action(clients), lasts_us))
@@ -187,7 +192,8 @@ impl Simulator {
         self.test_driver.is_some()
     }
 
-    /// Returns the client number that faults use for a test's client.
+    /// Returns the one-based number by which faults refer to a test's client, or `None` if the
+    /// client is not part of this run.
     fn client_number(&self, client: &Client) -> Option<u32> {
         let mut clients = (1..).zip(&self.clients);
         let found = clients.find(|(_, process)| client.is_of(&process.port));
@@ -242,7 +248,8 @@ impl Simulator {
     }
 }
 
-/// Raw connections. Each has its own client process, which does nothing else.
+/// Raw connections, on which a test sends and receives individual frames. Each has its own client
+/// process, which does nothing else.
 impl Simulator {
     fn open_raw_connection(&mut self, server: ServerId) -> Mailbox {
         let client = self.new_client();

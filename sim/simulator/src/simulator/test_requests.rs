@@ -66,14 +66,19 @@ impl fmt::Debug for TestResponse {
 #[derive(Clone, Default)]
 pub(crate) struct TestChannel(Arc<Mutex<Inner>>);
 
+/// The state that all clones of a `TestChannel` share.
 #[derive(Default)]
 struct Inner {
+    /// The virtual time that the test sees.
     now: Time,
     next_request_id: u32,
+    /// The requests that the simulator has not taken yet, with their IDs.
     requests: Vec<(u32, TestRequest)>,
+    /// The responses that the test has not taken yet, by request ID.
     responses: BTreeMap<u32, TestResponse>,
     /// The IDs of the requests whose responses are discarded.
     unawaited: BTreeSet<u32>,
+    /// The task that waits for each response, by request ID.
     wakers: BTreeMap<u32, Waker>,
 }
 
@@ -163,9 +168,11 @@ impl Future for PendingRequest {
     }
 }
 
-/// The frames that have arrived on a raw connection and not been consumed. Clones share them.
+/// The frames that have arrived on a raw connection (one that a test drives frame by frame) and
+/// have not been consumed. Clones share the frames.
 #[derive(Clone)]
 pub(crate) struct Mailbox {
+    /// The connection's link number in the simulated network.
     pub(crate) link: u32,
     inbox: Arc<Mutex<Inbox>>,
 }

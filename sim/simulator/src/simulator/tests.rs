@@ -20,7 +20,9 @@ use zabsim_types::{
 #[derive(Default)]
 struct Echo {
     server: u8,
+    /// The number of frames handled so far, which is the counter of the latest zxid.
     completed: u32,
+    /// The number of connect requests so far, from which new session IDs are made.
     sessions: i64,
 }
 
@@ -66,6 +68,7 @@ impl Machine for Echo {
     }
 }
 
+/// Installs `Echo` on every server.
 pub(crate) struct EchoSoftware;
 
 impl Software for EchoSoftware {
@@ -81,6 +84,7 @@ impl Software for EchoSoftware {
     }
 }
 
+/// Returns a plan of ten seconds without faults.
 pub(crate) fn plan(voters: u8, clients: u32) -> Plan {
     let mut plan = Plan::of(voters, clients);
     plan.ensemble.snap_count = 1_000;
@@ -99,6 +103,7 @@ fn create(path: &str) -> Op {
     }
 }
 
+/// Returns the bare executor and the default one, which is madsim if that feature is enabled.
 fn executors() -> [Box<dyn Executor>; 2] {
     [Runtime::Bare, Runtime::default()].map(executor)
 }
@@ -209,6 +214,7 @@ fn programs_have_the_same_trace_bare_and_under_madsim() {
 #[derive(Default)]
 struct WaitQueue {
     waiting: Mutex<Vec<Waker>>,
+    /// The number of waits that have ended so far.
     woken: Mutex<u32>,
 }
 
@@ -230,12 +236,14 @@ impl WaitQueue {
         *woken
     }
 
+    /// Wakes all waiting tasks.
     fn open(&self) {
         let waiting = std::mem::take(&mut *self.waiting.lock().expect("the mutex is not poisoned"));
         waiting.into_iter().for_each(Waker::wake);
     }
 }
 
+/// Opens the queue when it is dropped, as happens when its owner's process crashes.
 struct OpensWhenDropped(Arc<WaitQueue>);
 
 impl Drop for OpensWhenDropped {
@@ -314,7 +322,7 @@ fn a_crash_between_two_effects_performs_only_the_first() {
             true,
         );
         simulator.start(Vec::new());
-        // Run until the session is attached. The request follows.
+        // Run until the session is attached, which is just before the server receives the request.
         while simulator.clients[0].session.attached_to().is_none() {
             let next = simulator.queue.next_at().expect("an event is pending");
             simulator.run_until(next);
@@ -359,6 +367,7 @@ impl Machine for Spinner {
     }
 }
 
+/// Installs `Spinner` on every server.
 struct SpinningSoftware;
 
 impl Software for SpinningSoftware {
@@ -406,7 +415,7 @@ fn no_sentence_is_hashed() {
         let mut windows = hashed.windows(text.len());
         windows.any(|window| window == text.as_bytes())
     };
-    // Names are hashed, which proves that the search works.
+    // Fault labels and mark names are hashed. Finding them proves that the search works.
     assert!(
         simulator
             .plan

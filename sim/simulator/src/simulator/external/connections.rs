@@ -1,12 +1,14 @@
-//! The life cycle of external connections.
+//! The life cycle of the connections of external clients, which run outside the simulator. Each
+//! session counts as one client.
 //!
 //! A connection's owner is unknown until its first frame names a session. The connection therefore
 //! starts with a placeholder client, and moves to an existing client if it resumes that client's
 //! session. Frames that a client pipelines after `Connect` are held until the response arrives,
-//! because servers accept nothing earlier.
+//! because servers accept no other frame during the handshake.
 //!
-//! Requests get new xids that increase across connections. Client libraries restart at 1 on each
-//! connection, so the log could not otherwise distinguish the requests of a session.
+//! The simulator gives each request a new xid, which increases across the session's connections.
+//! Client libraries restart their xids at 1 on each connection, so the committed log could not
+//! otherwise distinguish the requests of a session.
 
 use super::{Connection, PendingFrame, State};
 use crate::environment::client_process::ExternalClient;
@@ -23,7 +25,8 @@ use zabsim_types::{
 use zabsim_wire::sasl;
 
 impl Simulator {
-    /// Opens a connection to `server`, for a reused client without a session or for a new client.
+    /// Opens a connection to `server`. Its placeholder client is a reused one without a session, or
+    /// else a new one. `program` is the program that owns the connection, if any.
     pub(super) fn open_external(&mut self, server: ServerId, program: Option<ProgramId>) {
         let clients = &self.clients;
         let is_owned = |client: &usize| {
@@ -38,7 +41,8 @@ impl Simulator {
         let client = unused.or_else(|| self.vacant_client(program));
         let client = match client {
             Some(client) => {
-                // The reused client may predate an active fault.
+                // An active fault on all clients may not have been applied to the reused client
+                // yet.
                 if program.is_none() {
                     self.disrupt_new_client(client);
                 }
@@ -70,7 +74,8 @@ impl Simulator {
     fn new_external_client(&mut self, program: Option<ProgramId>) -> usize {
         let client = self.new_client();
         self.clients[client].external = Some(Box::new(ExternalClient::new(program)));
-        // The simulator does nothing on this client's behalf.
+        // Treat the client like a test's client, for which the simulator opens no session by
+        // itself.
         self.clients[client].is_test_client = true;
         let (node, link_us) = (
             self.client_node(client),
@@ -103,7 +108,7 @@ impl Simulator {
         self.external_mut().outputs.push(ExternalOutput::Broken(id));
     }
 
-    /// Drops a connection whose client lost power. The server is not notified.
+    /// Drops a connection whose client's machine lost power. The server is not notified.
     pub(in crate::simulator) fn abandon_connection(&mut self, id: ConnectionId) {
         let client = self.external_mut().connections[&id].client;
         let node = self.client_node(client);
@@ -112,6 +117,7 @@ impl Simulator {
         self.forget_external(id);
     }
 
+    /// Adds an entry to the trace under this client.
     fn record_external(&mut self, client: usize, entry: &Entry<'_>) {
         self.record(Place::Client(self.clients[client].id.0), entry);
     }
@@ -225,7 +231,7 @@ impl Simulator {
         external.requests += 1;
         let call = CallId(u64::from(external.requests));
         let server_xid = Xid(external.requests as i32);
-        // Of a SASL exchange, the history contains only the token that names the user.
+        // The history omits the tokens of a SASL exchange, except for the one that names the user.
         let token = sasl::relayed_token(&op);
         let request = match &token {
             Some(token) => sasl::attempted_login(token),
@@ -258,6 +264,7 @@ impl Simulator {
         )
     }
 
+    /// Adds a frame to the trace and sends it to the connection's server.
     fn send_external(&mut self, id: ConnectionId, frame: ClientFrame) {
         let connection = &self.external_mut().connections[&id];
         let (link, client) = (connection.link, connection.client);
@@ -281,7 +288,7 @@ impl Simulator {
         }
     }
 
-    /// Ends the external clients' phase and closes all their connections.
+    /// Records the end of the external inputs and closes all external connections.
     pub(crate) fn close_all_external(&mut self) {
         let now = self.now;
         if let Some(external) = &mut self.external {
@@ -463,7 +470,7 @@ impl Simulator {
         let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         let client = connection.client;
-        // This is the first pending request, unless a server bug reorders responses.
+        // The match is the first pending request, unless a server bug reorders responses.
         let is_match = |pending: &PendingFrame| matches!(pending, PendingFrame::Request { server_xid, .. } if *server_xid == xid);
         let at = connection.pending.iter().position(is_match);
         let Some(PendingFrame::Request {
@@ -517,7 +524,8 @@ impl Simulator {
         let known = known.expect("the client is external");
         let former = known.connection;
         if reply.session == SessionId::NONE || reply.timeout_ms == 0 {
-            // A wrong password or a session from another run gets the same response as an expiry.
+            // A wrong password or a session from another run gets the same response as an expiry,
+            // so record an expiry only if the client owns the session.
             let is_owned = request.session != SessionId::NONE
                 && request.session == known.session
                 && request.password == known.password;

@@ -26,6 +26,7 @@ pub(in crate::simulator) enum Disruption {
 }
 
 impl Simulator {
+    /// Crashes the target clients permanently.
     pub(super) fn kill_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
         self.apply_to_clients(&clients, "kills", |simulator, client| {
@@ -41,8 +42,8 @@ impl Simulator {
         let clients = self.pick_clients(context);
         self.apply_to_clients(&clients, "pauses", |simulator, client| {
             if simulator.clients[client].external.is_some() {
-                // The simulator cannot pause an external process, but a cut looks the same to the
-                // servers.
+                // The simulator cannot pause an external process, so it cuts the client off. The
+                // servers cannot tell the difference.
                 return simulator.disrupt_client(context.injection, client, Disruption::Cut);
             }
             simulator.pause_client(client);
@@ -50,6 +51,8 @@ impl Simulator {
         })
     }
 
+    /// Makes the target clients reconnect to `to`, or to their next server if `to` is `None`. An
+    /// external client chooses its own server, so its connection is only reset.
     pub(super) fn move_clients(
         &mut self,
         context: FaultContext,
@@ -110,8 +113,8 @@ impl Simulator {
         })
     }
 
-    /// Applies a network fault to one client, once per injection even if the client's slot is
-    /// reused.
+    /// Applies a network fault to one client. A client's index can be reused for a later session,
+    /// so repeated calls for the same injection and index have no effect.
     fn disrupt_client(&mut self, injection: usize, client: usize, how: Disruption) {
         let disrupted = &mut self.active_faults[injection].disrupted;
         if disrupted.contains(&client) {
@@ -152,8 +155,8 @@ impl Simulator {
         }
     }
 
-    /// Whether a network fault is active on a client's slot and would affect a client that reused
-    /// it.
+    /// Whether a network fault is active on this client index. Such a fault would affect a new
+    /// client that reused the index.
     pub(in crate::simulator) fn is_disrupted(&self, client: usize) -> bool {
         let mut injections = self
             .active_faults
@@ -169,17 +172,20 @@ impl Simulator {
         }
     }
 
+    /// Stops applying an injection to external clients that connect later.
     pub(super) fn stop_disrupting_new_clients(&mut self, injection: usize) {
         let new_clients = &mut self.external_mut().new_client_faults;
         new_clients.retain(|(by, _)| *by != injection);
     }
 
-    /// Ends one stall of an external client, and forwards its held frames if no other remains.
+    /// Ends one stall fault on an external client. If it was the last one, forwards the client's
+    /// held frames.
     pub(super) fn unstall_client(&mut self, client: usize) {
         if let Some(external) = &mut self.clients[client].external {
             external.stalls -= 1;
         }
-        // The client's `Connect` may be held on a connection that is not assigned to it yet.
+        // Check every connection, because the client's `Connect` may be held on a connection that
+        // is not assigned to the client yet.
         let open: Vec<ConnectionId> = self.external_mut().connections.keys().copied().collect();
         open.into_iter().for_each(|id| self.pass_held_frames(id));
     }
@@ -213,6 +219,7 @@ impl Simulator {
         })
     }
 
+    /// Opens a second connection for the session of each target client.
     pub(super) fn duplicate_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
         self.apply_to_clients(
@@ -224,7 +231,7 @@ impl Simulator {
         )
     }
 
-    /// Opens a duplicate connection for a client's session to another server.
+    /// Opens a second connection for a client's session to another server, and schedules its close.
     fn open_duplicate(&mut self, context: FaultContext, client: usize) {
         let attached = self.clients[client].session.attached_to();
         let others: Vec<ServerId> = self
@@ -249,8 +256,8 @@ impl Simulator {
         self.undo_later(context, Undo::Duplicate(link));
     }
 
-    /// Takes over the session on the duplicate connection, like a client that assumes that its
-    /// first connection is dead.
+    /// Resumes the client's session on the second connection `link`, as a client would if it
+    /// assumed that its first connection had failed.
     pub(in crate::simulator) fn attach_duplicate(&mut self, client: usize, link: u32) {
         let session = &self.clients[client].session;
         let request = ConnectRequest {

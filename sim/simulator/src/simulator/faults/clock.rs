@@ -1,5 +1,5 @@
-//! Clock faults. A jump is permanent, and a drift ends with its fault. Each handler returns a
-//! description of its effect, or `None` if it had no target.
+//! Clock faults of servers. A jump is permanent, and a drift ends with its fault. Each handler
+//! returns a description of its effect, or `None` if it had no target.
 
 use super::super::Simulator;
 use super::{FaultContext, Undo};
@@ -9,6 +9,7 @@ use crate::plan::Target;
 use crate::record::client_timeline::span;
 
 impl Simulator {
+    /// Moves the clocks of the target servers forward by `by_us`.
     pub(super) fn clock_jump(
         &mut self,
         context: FaultContext,
@@ -24,6 +25,8 @@ impl Simulator {
         Some(format!("{set} ahead by {}", span(by_us)))
     }
 
+    /// Makes the clocks of the target servers drift by `ppm` parts per million. A negative value
+    /// slows them.
     pub(super) fn clock_drift(
         &mut self,
         context: FaultContext,

@@ -1,5 +1,6 @@
-//! Disk faults. Those that destroy durable data are subject to the damage budget. Each handler
-//! returns a description of its effect, or `None` if it had no target.
+//! Disk faults of servers. *Damage* is a fault that destroys durable data. It is injected only if
+//! the *damage budget* finds that the ensemble can survive the loss. Each handler returns a
+//! description of its effect, or `None` if it had no target.
 
 use super::super::Simulator;
 use super::{FaultContext, FaultOutcome, Undo};
@@ -10,6 +11,7 @@ use crate::plan::{Action, Target, Unsynced};
 use zabsim_types::ServerId;
 
 impl Simulator {
+    /// Adds latency from the range `extra_us` to each fsync of the target servers.
     pub(super) fn slow_disk(
         &mut self,
         context: FaultContext,
@@ -49,6 +51,7 @@ impl Simulator {
         })
     }
 
+    /// Makes the disks of the target servers full, so that writes fail.
     pub(super) fn fill_disk(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve(context, target);
         self.apply_to_servers(&servers, "fills the disk of", |simulator, server| {
@@ -65,6 +68,7 @@ impl Simulator {
         })
     }
 
+    /// Requests `damage` for each target server, and combines the outcomes.
     pub(super) fn damage_disks(
         &mut self,
         context: FaultContext,
@@ -79,7 +83,7 @@ impl Simulator {
     }
 
     /// Applies, defers or refuses damage to one server, as the backend and the damage budget
-    /// decide.
+    /// decide. `fault` is the fault's index in the plan.
     fn request_damage(&mut self, fault: usize, server: usize, damage: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
         if damage == Damage::Wipe

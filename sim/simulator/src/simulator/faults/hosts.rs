@@ -1,4 +1,5 @@
-//! Applies process, disk, clock and network faults to the hosts of programs.
+//! Applies process, disk, clock and network faults to the hosts (simulated machines) of unmodified
+//! programs. Host indexes number the servers first, then the programs.
 //!
 //! Targets and descriptions depend only on recorded inputs, never on the hosts themselves, so a
 //! fault has the same outcome in a replay without the programs.
@@ -16,9 +17,11 @@ use zabsim_types::ProgramId;
 use zabsim_types::text::duration;
 
 impl Simulator {
-    /// Returns the indexes of the programs that `target` selects. `all` and `rest` include programs
-    /// only if the fault names a program or there are no servers. They skip the programs in
-    /// `taken`.
+    /// Returns the indexes of the programs that `target` selects.
+    ///
+    /// The targets `all` and `rest` include programs only if the fault also names a program, or if
+    /// there are no servers. These two targets, and the choice of a random copy, skip the programs
+    /// in `taken`.
     pub(super) fn resolve_programs(
         &mut self,
         context: FaultContext,
@@ -61,7 +64,7 @@ impl Simulator {
     }
 
     /// Applies a process, disk or clock fault to the programs that it selects. Returns a
-    /// description, or `None` if there are none.
+    /// description, or `None` if it selects no program.
     pub(super) fn inject_into_hosts(
         &mut self,
         context: FaultContext,
@@ -115,6 +118,7 @@ impl Simulator {
         })
     }
 
+    /// Applies a process, disk or clock fault to one program, and registers how to undo it.
     fn inject_into_host(&mut self, context: FaultContext, program: usize, action: &Action) {
         let injection = context.injection as u32;
         let order = match *action {
@@ -173,8 +177,9 @@ impl Simulator {
         }
     }
 
-    /// Applies a network fault to paths between hosts until the injection ends. Returns the paths
-    /// between two servers. The caller must apply the fault to those in the built-in network.
+    /// Applies a network fault to `paths` until the fault ends. Returns those paths that connect
+    /// two servers. The caller must also apply the fault to the returned paths in `self.net`, the
+    /// network of the built-in servers.
     pub(super) fn impair(
         &mut self,
         context: FaultContext,
@@ -188,6 +193,7 @@ impl Simulator {
         self.server_to_server_paths(paths)
     }
 
+    /// Returns those `paths` whose ends are both servers.
     pub(super) fn server_to_server_paths(&self, paths: &[(Node, Node)]) -> Vec<(Node, Node)> {
         let servers = self.servers.len() as Node;
         paths
@@ -198,7 +204,8 @@ impl Simulator {
     }
 
     /// Applies a network fault to `paths` in the hosts' network. For a path between a program and a
-    /// server, also applies it to the program's clients.
+    /// server, also applies the fault to the program's ZooKeeper clients, whose frames travel
+    /// through `self.net`.
     pub(super) fn impair_hosts(&mut self, injection: u32, paths: &[(Node, Node)], how: Impairment) {
         let servers = self.servers.len() as Node;
         for &(from, to) in paths {
@@ -230,6 +237,7 @@ impl Simulator {
         }
     }
 
+    /// Applies a fault on a program's path to one of the program's clients.
     fn impair_client(&mut self, client: usize, fault: PathFault) {
         let (from, to) = fault.path(self.client_node(client));
         match fault.how {
@@ -241,7 +249,8 @@ impl Simulator {
         }
     }
 
-    /// Ends the effects of `impair_hosts`. The caller clears the built-in network's delays.
+    /// Ends the effects of `impair_hosts`. The caller must clear the delays and bandwidth limits in
+    /// `self.net`.
     pub(super) fn restore_hosts(&mut self, injection: u32) {
         self.restore_host_paths(injection);
         for program in 0..self.programs().len() {
@@ -259,8 +268,8 @@ impl Simulator {
         }
     }
 
-    /// Resets the connections between two hosts and returns their number. Always returns 1 if
-    /// either host runs a program, because a replay does not know a program's connections.
+    /// Resets the connections between two hosts and returns how many were reset. Always returns 1
+    /// if either host runs a program, because a replay does not know a program's connections.
     pub(super) fn reset_pair(&mut self, host: usize, peer: usize, half_open: bool) -> usize {
         let (servers, of_hosts) = (
             self.servers.len(),

@@ -1,8 +1,9 @@
 //! Injects, reports and undoes faults. The submodules implement the actions.
 //!
-//! Each injection of a fault has its own number. Lasting effects are tagged with that number or
-//! counted, so overlapping faults can end in any order and each undoes only its own part. No effect
-//! may remain after the heal ([`Simulator::assert_healed`]).
+//! An *injection* is one firing of a fault, and has its own number. Lasting effects are tagged with
+//! that number or counted, so overlapping faults can end in any order and each undoes only its own
+//! part. No effect may remain after the *heal*, which ends all faults
+//! ([`Simulator::assert_healed`]).
 
 mod clients;
 mod clock;
@@ -34,24 +35,29 @@ use zabsim_types::timeline::TimelineEvent;
 pub(crate) struct ActiveFault {
     /// The fault's index in the plan.
     fault: usize,
+    /// The steps that revert the injection's lasting effects.
     undo: Vec<Undo>,
     /// The state of the flapping links, or `None` if this injection has none.
     flap: Option<Flap>,
     /// The clients whose paths this injection affects.
     disrupted: Vec<usize>,
     is_undone: bool,
-    /// What the fault did, for the timeline entry of its end.
+    /// A description of what the fault did, for the timeline entry of its end.
     action: String,
 }
 
 /// An action that undoes one effect of an injection.
 #[derive(Debug)]
 enum Undo {
+    /// Removes one block from the path between these nodes.
     Unblock(Node, Node),
+    /// Removes one stall from the path between these nodes.
     Unstall(Node, Node),
     /// Removes the delays, bandwidth limits and message loss tagged with the injection.
     ClearDelays,
+    /// Ends one pause of the server at this index.
     Resume(usize),
+    /// Ends one pause of the client at this index.
     ResumeClient(usize),
     /// Resumes responses to this external client.
     UnstallClient(usize),
@@ -73,12 +79,14 @@ enum Undo {
     Stage(usize),
 }
 
-/// The context of an injection: the fault's index in the plan, the injection number, and the ends
-/// of the triggering event.
+/// Identifies the injection that a fault handler is performing.
 #[derive(Clone, Copy, Debug)]
 struct FaultContext {
+    /// The fault's index in the plan.
     fault: usize,
+    /// The injection's number, which is its index in `Simulator::active_faults`.
     injection: usize,
+    /// The sender and receiver of the event that triggered the fault.
     ends: Ends,
 }
 
@@ -87,7 +95,7 @@ struct FaultContext {
 struct FaultOutcome {
     /// The effects that were applied.
     applied: Vec<String>,
-    /// Damage that is deferred until a server crashes.
+    /// The disk damage that is deferred until a server crashes.
     deferred: Vec<String>,
     /// The reasons why effects were refused.
     refused: Vec<String>,
@@ -108,7 +116,7 @@ impl FaultOutcome {
         self
     }
 
-    /// Returns the counts that enter the trace.
+    /// Returns the numbers of applied, deferred and refused effects, for the trace.
     fn stage(&self) -> FaultStage {
         FaultStage::Applied {
             now: self.applied.len() as u32,
@@ -117,7 +125,8 @@ impl FaultOutcome {
         }
     }
 
-    /// Describes the outcome for the requester. It is an error if every effect was refused.
+    /// Describes the outcome for the test or control command that requested the fault. The result
+    /// is an error if every effect was refused.
     fn to_result(&self) -> Result<String, String> {
         match self.applied.is_empty() && self.deferred.is_empty() && !self.refused.is_empty() {
             true => Err(self.describe()),
@@ -136,7 +145,8 @@ impl FaultOutcome {
 }
 
 impl Simulator {
-    /// Fires a fault, or schedules a retry if it has no target.
+    /// Fires the fault at this index in the plan, or schedules a retry if it has no target. `ends`
+    /// has the sender and receiver of the triggering event.
     pub(crate) fn fire_fault(&mut self, fault: usize, ends: Ends) {
         if !self.healed && self.apply_fault(fault, ends).is_none() {
             self.waits_since.entry(fault).or_insert(self.now);
@@ -201,7 +211,7 @@ impl Simulator {
         Some(outcome.to_result())
     }
 
-    /// Marks an injection in the recording if it has lasting effects.
+    /// If an injection has lasting effects, marks it as active in the run's diagram.
     fn record_lasting(&mut self, injection: usize) {
         let ActiveFault {
             fault, undo, flap, ..
@@ -213,8 +223,8 @@ impl Simulator {
         }
     }
 
-    /// Records the outcome of a fault. Its timeline entries are inserted at `line`, so that they
-    /// precede the effects that occurred at the same time.
+    /// Records the outcome of a fault. Its timeline entries are inserted at the index `line`, so
+    /// that they precede the entries for the fault's own consequences.
     fn report_outcome(&mut self, fault: usize, outcome: &FaultOutcome, line: usize) {
         let kind = self.plan.faults[fault].kind();
         let label = self.plan.faults[fault].label.clone();
@@ -286,7 +296,8 @@ impl Simulator {
         self.log_text(Topic::Refused, "", reported);
     }
 
-    /// Performs a fault's action. Returns `None` if it had no target.
+    /// Performs a fault's action on programs, servers and clients. Returns `None` if it had no
+    /// target.
     fn apply_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
         let of_hosts = self
             .inject_into_hosts(context, action)
@@ -407,6 +418,7 @@ impl Simulator {
 
     // Ending faults.
 
+    /// Registers a step to perform when the injection ends.
     fn undo_later(&mut self, context: FaultContext, undo: Undo) {
         self.active_faults[context.injection].undo.push(undo);
     }
@@ -449,6 +461,7 @@ impl Simulator {
         }
     }
 
+    /// Reverts one effect of an injection.
     fn undo_part(&mut self, injection: u32, undo: Undo) {
         match undo {
             Undo::Unblock(from, to) => self.net.unblock(&mut self.queue, self.now, from, to),
@@ -528,8 +541,8 @@ impl Simulator {
         left
     }
 
-    /// Asserts that no fault survived the heal. A remaining fault would break the liveness phase
-    /// and look like a bug in the ensemble.
+    /// Asserts that no fault survived the heal. A remaining fault could keep the ensemble from
+    /// recovering, which would look like a bug in the ensemble.
     pub(crate) fn assert_healed(&self) {
         let left = self.remaining_fault_effects();
         assert!(left.is_empty(), "all faults ended, but {}", left.join(", "));

@@ -1,6 +1,6 @@
 //! Network faults: partitions, resets, delays, bandwidth limits and message loss. Their effects are
-//! cumulative, and each injection undoes only its own part. Each handler returns a description of
-//! its effect, or `None` if it had no target.
+//! cumulative, and each injection (one firing of a fault) undoes only its own part. Each handler
+//! returns a description of its effect, or `None` if it had no target.
 
 use super::super::{Simulator, ensemble_view};
 use super::targets::{format_range, paths_between, to_indexes};
@@ -11,17 +11,20 @@ use crate::environment::network::Node;
 use crate::plan::Target;
 use std::collections::BTreeSet;
 
-/// The state of flapping links.
+/// The state of *flapping* links, which go down and up repeatedly.
 #[derive(Debug)]
 pub(super) struct Flap {
     paths: Vec<(Node, Node)>,
+    /// How long the links are down in each cycle.
     down_us: u64,
+    /// How long the links are up in each cycle.
     up_us: u64,
+    /// Whether the links are down now.
     down: bool,
 }
 
 impl Simulator {
-    /// Blocks the paths between all hosts that have no group in common.
+    /// Blocks the paths between all servers and programs that have no group in common.
     pub(super) fn partition(
         &mut self,
         context: FaultContext,
@@ -66,6 +69,7 @@ impl Simulator {
         (!paths.is_empty()).then(|| format!("cuts {}", description.join(" | ")))
     }
 
+    /// Blocks the paths from `from` to `to`, and leaves the opposite direction open.
     pub(super) fn cut_one_way(
         &mut self,
         context: FaultContext,
@@ -79,6 +83,7 @@ impl Simulator {
         (!paths.is_empty()).then_some(description)
     }
 
+    /// Blocks `paths` until the injection ends.
     pub(super) fn block_all(&mut self, context: FaultContext, paths: &[(Node, Node)]) {
         for (from, to) in self.impair(context, paths, Impairment::Block) {
             self.net.block(from, to);
@@ -86,7 +91,7 @@ impl Simulator {
         }
     }
 
-    /// Starts to take links down for `down_us` and up for `up_us`, alternately.
+    /// Starts to alternate links between down for `down_us` and up for `up_us`.
     pub(super) fn flap(
         &mut self,
         context: FaultContext,
@@ -139,6 +144,8 @@ impl Simulator {
         }
     }
 
+    /// Resets the connections between two targets. If `half_open` is set, only the `between` side
+    /// is notified.
     pub(super) fn reset(
         &mut self,
         context: FaultContext,
@@ -159,6 +166,7 @@ impl Simulator {
         (broken > 0).then(|| format!("{how} {broken} {links} {from} – {to}"))
     }
 
+    /// Adds latency from the range `extra_us` in both directions between two targets.
     pub(super) fn delay(
         &mut self,
         context: FaultContext,
@@ -177,6 +185,7 @@ impl Simulator {
         ))
     }
 
+    /// Holds all traffic between two targets until the injection ends.
     pub(super) fn stall(
         &mut self,
         context: FaultContext,
@@ -207,6 +216,7 @@ impl Simulator {
         Some(format!("limits {description} to {bytes_per_s} bytes/s"))
     }
 
+    /// Drops and duplicates election messages, and also the programs' UDP datagrams.
     pub(super) fn drop_election_messages(
         &mut self,
         context: FaultContext,

@@ -9,6 +9,8 @@ use crate::environment::server_process::{PendingCrash, STAGES};
 use crate::plan::{Action, Target, Unsynced, streams};
 
 impl Simulator {
+    /// Crashes the target servers, each after it has performed `after_effects` more effects, such
+    /// as sends and disk writes. `unsynced` selects which unsynced writes survive.
     pub(super) fn crash(
         &mut self,
         context: FaultContext,
@@ -31,6 +33,7 @@ impl Simulator {
         })
     }
 
+    /// Kills the running target servers, so that they restart at new IP addresses.
     pub(super) fn give_new_address(
         &mut self,
         context: FaultContext,
@@ -54,8 +57,9 @@ impl Simulator {
     ) {
         let lasts_us = self.plan.faults[context.fault].lasts_us;
         let restart = self.downtime_us(server, lasts_us);
-        // If the server is between steps, `after_effects` counts the effects of its next step, such
-        // as its handling of NEWLEADER.
+        // If the server is in the middle of handling an input, the crash must wait for an effect
+        // boundary. Otherwise `after_effects` counts the effects of its next input, such as
+        // NEWLEADER.
         if self.stepping == Some(server) || after_effects > 0 {
             let crash = PendingCrash {
                 after_effects,
@@ -74,6 +78,7 @@ impl Simulator {
         lasts_us.unwrap_or_else(|| self.servers[server].restart_stream.range(range))
     }
 
+    /// Starts the target servers that are down.
     pub(super) fn restart(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let mut servers = self.resolve(context, target);
         servers.retain(|&server| !self.servers[server].is_up());
@@ -90,7 +95,8 @@ impl Simulator {
         })
     }
 
-    /// Restarts one server of a rolling restart and schedules the next.
+    /// Restarts the server at index `step` as part of a rolling restart, and schedules the next
+    /// step.
     pub(super) fn restart_next(&mut self, injection: usize, step: u32) {
         let Action::RollingRestart { gap_us } =
             self.plan.faults[self.active_faults[injection].fault].action
@@ -109,6 +115,7 @@ impl Simulator {
         }
     }
 
+    /// Adds delays from the range `extra_us` to one stage of the target servers' request pipeline.
     pub(super) fn slow_stage(
         &mut self,
         context: FaultContext,

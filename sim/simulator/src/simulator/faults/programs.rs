@@ -1,5 +1,7 @@
-//! Injects faults into unmodified programs. The simulator handles their connections and claims, and
-//! sends the driver an instruction ([`HostOrder`]) for anything that affects their processes.
+//! Injects faults into unmodified programs. The simulator itself applies a fault to a program's
+//! ZooKeeper connections and to its claims to hold resources. For anything that affects the
+//! program's processes, it queues an instruction ([`HostOrder`]) for the driver that runs them.
+//! `index` is a program's zero-based index.
 
 use super::super::Simulator;
 use super::super::claims::Claimant;
@@ -15,10 +17,13 @@ use zabsim_types::{ClientFrame, ProgramId, SessionId};
 /// Ends one effect of a fault on a program.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ProgramUndo {
+    /// Restarts the program, unless another fault keeps it down.
     Start,
+    /// Ends one pause of the program.
     Resume,
     /// Releases the requests that a stall held back.
     Respond,
+    /// Sends this instruction to the program's host.
     Order(HostOrder),
 }
 
@@ -102,7 +107,8 @@ impl Simulator {
                 return !open.is_empty();
             }
             ProgramFault::Expire => {
-                // Opaque servers have no committed log that shows which sessions are open.
+                // Servers that do not use ZAB have no committed log that shows which sessions are
+                // open.
                 let sessions = match self.plan.ensemble.is_opaque() {
                     true => self.all_sessions_of(index),
                     false => self.sessions_of(index),
@@ -111,8 +117,9 @@ impl Simulator {
                     .into_iter()
                     .filter(|id| self.expire_external(*id).is_some());
                 let has_ended = ended.count() > 0;
-                // The program finds out when its connection closes. Without a connection, it cannot
-                // rely on its session anyway.
+                // The program is unaware of the expiry until its connection closes. A program
+                // without a connection needs no such allowance, because it cannot rely on its
+                // session anyway.
                 if has_ended && !self.connections_of(index).is_empty() {
                     let faults = &mut self.external_mut().programs[index].faults;
                     if !std::mem::replace(&mut faults.expired, true) {
@@ -144,6 +151,7 @@ impl Simulator {
         self.undo_later(context, Undo::Program(index, ProgramUndo::Start));
     }
 
+    /// Pauses a program until the injection ends.
     pub(super) fn pause_program(&mut self, context: FaultContext, index: usize) {
         let program = &mut self.external_mut().programs[index];
         program.faults.paused += 1;
@@ -221,6 +229,7 @@ impl Simulator {
             .collect()
     }
 
+    /// Returns the program's open connections to the servers.
     fn connections_of(&self, index: usize) -> Vec<ConnectionId> {
         let external = self.external.iter();
         let open = external.flat_map(|external| &external.connections);

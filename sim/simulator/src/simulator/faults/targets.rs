@@ -19,8 +19,8 @@ impl Simulator {
         )
     }
 
-    /// Resolves both ends of a link fault to host indexes. Servers are numbered first, then
-    /// programs.
+    /// Resolves both ends of a link fault to host indexes, which number the servers first and then
+    /// the programs.
     pub(super) fn resolve_ends(
         &mut self,
         context: FaultContext,
@@ -66,6 +66,7 @@ impl Simulator {
         (!both.is_empty()).then_some((both, description))
     }
 
+    /// Joins the names of the servers and programs with these host indexes.
     pub(super) fn host_names(&self, hosts: &[usize]) -> String {
         let names: Vec<String> = hosts
             .iter()
@@ -110,8 +111,8 @@ impl Simulator {
         join_names(names.collect(), self.clients.len(), "clients")
     }
 
-    /// Returns the target clients of a network fault. An external client counts while its session
-    /// is open, even between connections.
+    /// Returns the indexes of the target clients of a network fault. An external client counts
+    /// while its session is open, even between connections.
     pub(super) fn pick_clients_for_network_fault(&mut self, context: FaultContext) -> Vec<usize> {
         let named = self.nemesis.clients(context.fault);
         let mut clients: Vec<usize> = named.into_iter().map(|n| n as usize - 1).collect();
@@ -125,7 +126,7 @@ impl Simulator {
         clients
     }
 
-    /// Returns the target clients that a fault can affect.
+    /// Returns the indexes of the target clients that are alive and, if external, connected.
     pub(super) fn pick_clients(&mut self, context: FaultContext) -> Vec<usize> {
         let named = self.nemesis.clients(context.fault);
         let indexes = named.into_iter().map(|client| client as usize - 1);
@@ -139,8 +140,8 @@ impl Simulator {
     }
 }
 
-/// Joins names for a description. `all` is the number of processes of this kind. A long list that
-/// names every one is shortened, as in `all 8 clients`.
+/// Joins names for a description. `all` is the number of processes of this kind, and `what` is
+/// their plural noun. A long list that includes every process is shortened, as in `all 8 clients`.
 pub(super) fn join_names(names: Vec<String>, all: usize, what: &str) -> String {
     match names.len() {
         many if many > LISTED_MAX && many == all => format!("all {many} {what}"),
@@ -162,7 +163,7 @@ pub(super) fn format_range((min, max): (u64, u64)) -> String {
     format!("{min} to {max}")
 }
 
-/// Returns the paths from each server in `from` to each other server in `to`.
+/// Returns the paths from each host in `from` to each other host in `to`.
 pub(super) fn paths_between(from: &[usize], to: &[usize]) -> Vec<(Node, Node)> {
     let mut paths = Vec::new();
     for &a in from {

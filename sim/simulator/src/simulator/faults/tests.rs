@@ -6,9 +6,10 @@ use crate::plan::{Target, Trigger};
 use crate::simulator::tests::{EchoSoftware, plan};
 use zabsim_types::{ServerId, Time};
 
+/// One second, in microseconds.
 const SEC: u64 = 1_000_000;
 
-/// Returns lasting actions that target s1 and c1.
+/// Returns one action of each type that has a duration. They target s1 or c1.
 fn lasting_actions() -> Vec<Action> {
     let one = || Target::Server(ServerId(1));
     let other = || Target::Server(ServerId(2));
@@ -89,7 +90,7 @@ fn inject_twice(action: &Action, times: [(u64, u64); 2]) -> Simulator {
 
 #[test]
 fn overlapping_faults_are_undone_independently() {
-    // Staggered, nested, and ending at the same time.
+    // The two injections are staggered, nested, or end at the same time.
     let times = [
         [(10, 30), (20, 40)],
         [(10, 40), (20, 30)],
@@ -111,7 +112,8 @@ fn overlapping_faults_are_undone_independently() {
     }
 }
 
-/// `heal` asserts this too. A fault that has already ended must not be undone again.
+/// Also verifies that a fault that has already ended is not undone again. `heal` itself asserts
+/// that no effects remain.
 #[test]
 fn healing_undoes_every_fault() {
     for action in lasting_actions() {
@@ -171,7 +173,8 @@ fn a_fault_that_survives_the_heal_is_a_simulator_bug() {
     simulator.heal();
 }
 
-/// A fault's entry precedes the effects that occur at the same time.
+/// A fault's timeline entry precedes the entries for its consequences, although they have the same
+/// time.
 #[test]
 fn the_timeline_lists_the_cause_before_the_effect() {
     let crash = Action::Crash {

@@ -1,5 +1,5 @@
-//! The backend for real servers. They run as processes on hosts, and the simulator sees only their
-//! traffic and files.
+//! The server backend for real servers. They run as processes on hosts (simulated machines), and
+//! the simulator sees only their traffic and files.
 
 use super::{SIGTERM, STOP_TIMEOUT_US};
 use crate::environment::host_event::HostEvent;
@@ -65,7 +65,7 @@ impl ServerBackend for HostBackend {
         simulator.schedule_host(server);
     }
 
-    /// Resets the supervisor's backoff.
+    /// Resets the server's restart backoff.
     fn repair(&self, simulator: &mut Simulator, server: usize) {
         simulator.servers[server].failed_starts = 0;
     }
@@ -76,7 +76,7 @@ impl ServerBackend for HostBackend {
 
     fn adapt_request(&self, op: &mut Op) {
         match op {
-            // ZooKeeper has no quorum sync.
+            // ZooKeeper has no sync that waits for a quorum, so use its ordinary sync.
             Op::Sync { mode, .. } => *mode = SyncMode::Leader,
             Op::Reconfig { from_config, .. } if *from_config == 0 => {
                 *from_config = FIRST_REAL_VERSION;
@@ -111,8 +111,9 @@ impl ServerBackend for HostBackend {
             .then_some("this fault does not apply to real servers")
     }
 
-    /// Requires the other serving, up-to-date servers to be a quorum. This is conservative, because
-    /// the simulator does not know which transactions real servers have on disk.
+    /// Refuses a wipe unless the other serving, up-to-date servers are a quorum. This rule is
+    /// conservative, because the simulator does not know which transactions real servers have on
+    /// disk.
     fn refuse_wipe(&self, simulator: &Simulator, server: usize) -> Option<&'static str> {
         let newest = simulator.servers.iter().map(|one| one.applied).max();
         let others = simulator.servers.iter().enumerate();
@@ -192,6 +193,7 @@ impl ServerBackend for HostBackend {
     }
 }
 
+/// Adds a timeline entry for an event of a server's host.
 fn log_host_event(simulator: &mut Simulator, server: usize, event: HostEvent) {
     let text = describe_program_event(&event.into());
     simulator.log_text(Topic::Process, simulator.servers[server].id, text);

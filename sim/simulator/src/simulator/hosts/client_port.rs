@@ -1,5 +1,6 @@
-//! Routes the connections from programs to ZooKeeper's client port. To the servers, built-in or
-//! real, a program is an external client.
+//! Routes the connections from unmodified programs to ZooKeeper's client port. The servers, whether
+//! built-in or real, treat a program as an external client. `host` identifies the program's
+//! simulated machine, and `number` is the program's own ID for a socket.
 
 use crate::environment::external::{ExternalInput, ExternalOutput};
 use crate::hosts::launch::CLIENT_PORT;
@@ -13,7 +14,8 @@ use zabsim_wire::Limits;
 use zabsim_wire::sasl::Sasl;
 
 impl Simulator {
-    /// Handles `output` if it concerns a connection to the client port, and returns whether it did.
+    /// Handles a program's socket operation `output` if it concerns a connection to the client
+    /// port. Returns whether it did.
     pub(super) fn intercept_client_port(&mut self, host: HostId, output: &Output) -> bool {
         let number = match *output {
             Output::Connect { connection, to, .. } if to.port() == CLIENT_PORT => {
@@ -47,7 +49,7 @@ impl Simulator {
         true
     }
 
-    /// Opens an external connection to `server`. `number` is the host's own ID for the connection.
+    /// Opens an external connection to `server` for the program's socket `number`.
     fn connect_to_ensemble(&mut self, host: HostId, number: u32, server: ServerId) {
         self.submit_input(ExternalInput::Connect(self.program_id(host), server));
         let (id, frame_bytes) = (
@@ -157,7 +159,8 @@ impl Simulator {
         }
     }
 
-    /// Forwards data in both directions, and answers a four-letter word if the server can.
+    /// Forwards data in both directions. Also responds to a four-letter word (an admin command),
+    /// unless a fault pauses or stalls the server.
     fn pump(&mut self, host: HostId, number: u32) {
         let Some(connection) = self.unit(host).connections.get_mut(&number) else {
             return;

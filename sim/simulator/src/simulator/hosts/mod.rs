@@ -1,12 +1,17 @@
-//! The driver of all hosts. Each host has one event in the simulator's queue. When it is due, the
-//! driver delivers the host's packets, performs its buffered effects, and starts its next step.
+//! Drives the *hosts*, the simulated machines on which programs and real servers run. A host runs
+//! its processes in *steps*, and buffers their *effects* (such as sends and file writes) until
+//! virtual time reaches them.
 //!
-//! The driver itself handles the network and the disk. Observers see each effect first:
+//! Each host has one event in the simulator's queue. When that event is due, the driver delivers
+//! the host's packets, performs its buffered effects, and starts its next step.
+//!
+//! This file applies effects to the network and the disk. Other files see each effect first:
 //! `servers.rs` and `quorum_port.rs` for real servers, and `programs.rs`, `supervisor.rs` and
 //! `client_port.rs` for programs.
 //!
-//! A saved run must replay without its programs. The programs' events therefore come last in each
-//! instant, and affect the rest of the simulator only through recorded inputs.
+//! A saved run must replay without its programs. The programs' events therefore come after all
+//! other events with the same virtual time, and affect the rest of the simulator only through
+//! recorded inputs.
 
 mod backend;
 mod client_port;
@@ -35,7 +40,7 @@ use std::io;
 use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
 use zabsim_types::Time;
 
-/// A service that fails this often after all faults have ended is in a crash loop.
+/// A service that fails this many times after all faults have ended is in a crash loop.
 const CRASH_LOOP_FAILURES: u32 = 3;
 
 const SIGTERM: i32 = 15;
@@ -68,7 +73,8 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Schedules the hosts whose network state has changed, and any pending exchange with programs.
+    /// Schedules the hosts whose network state has changed, and the delivery of any pending frames
+    /// and orders to programs.
     #[inline]
     pub(super) fn schedule_hosts(&mut self) {
         if let Some(hosts) = &mut self.hosts {
@@ -110,7 +116,8 @@ impl Simulator {
         }
     }
 
-    /// Handles a host's event. Returns whether the event also occurs in a replay.
+    /// Handles a host's event. Returns whether the event also occurs in a replay, which is true
+    /// only for a real server.
     pub(super) fn host_due(&mut self, host: HostId) -> bool {
         let now = self.now;
         let is_real_server = self.is_server(host) && self.has_machine(host);
@@ -129,6 +136,7 @@ impl Simulator {
         is_real_server
     }
 
+    /// Delivers the packets and socket events that are due to the host's processes.
     fn receive_packets(&mut self, host: HostId) {
         let now = self.now;
         while let Some(delivery) = self.hosts().network.receive(now, host) {
@@ -158,9 +166,11 @@ impl Simulator {
         }
     }
 
-    /// Returns the earliest time at which anything could reach the host.
+    /// Returns the earliest time at which any input could reach the host. The host can safely run
+    /// ahead until then.
     fn horizon(&mut self, host: HostId) -> Time {
-        // Nothing is sent before the next event, except by external clients and programs.
+        // No packet is sent before the next event, unless the run has external clients or programs.
+        // Those can send at any time.
         let next_event = self.queue.next_at().filter(|_| self.external.is_none());
         let unsent = next_event
             .unwrap_or(self.now)
@@ -183,6 +193,7 @@ impl Simulator {
         }
     }
 
+    /// Applies a TCP operation to the network, or a file change to the host's disk.
     fn perform_output(&mut self, host: HostId, output: Output) {
         let now = self.now;
         let Hosts {
@@ -215,6 +226,8 @@ impl Simulator {
         }
     }
 
+    /// Applies a datagram, a socket option or a disk event. Other events are only diagnostics and
+    /// are ignored.
     fn perform_event(&mut self, host: HostId, event: GuestEvent) {
         let now = self.now;
         let Hosts {
@@ -277,8 +290,8 @@ impl Simulator {
         Ok(())
     }
 
-    /// Ends the host's processes, and crashes its machine unless unsynced writes are kept. Returns
-    /// the data that was lost, or `None` after an I/O error.
+    /// Ends the host's processes. Its machine crashes too, unless `unsynced` is `Kept`. Returns the
+    /// data that was lost, or `None` after an I/O error.
     fn stop_host(&mut self, host: HostId, unsynced: Unsynced) -> Option<Loss> {
         let now = self.now;
         let hosts = self.hosts();
@@ -306,7 +319,7 @@ impl Simulator {
         result.ok()
     }
 
-    // Faults. Each does nothing for a host that has no real processes.
+    // Faults. Each of these methods does nothing for a host that has no real processes.
 
     /// Applies a pause, a clock fault or a disk fault.
     pub(super) fn order_host(&mut self, host: HostId, order: HostOrder) {
@@ -317,7 +330,7 @@ impl Simulator {
         }
     }
 
-    /// Gives a host a new address, which the others see at their next DNS lookup.
+    /// Gives a host a new address, which the other hosts see at their next DNS lookup.
     pub(super) fn move_host(&mut self, moved: HostId) {
         let first = if self.is_server(moved) {
             0
@@ -345,6 +358,7 @@ impl Simulator {
         result.unwrap_or_default()
     }
 
+    /// Applies a network fault to the path from one host to another.
     pub(super) fn impair_host_path(
         &mut self,
         injection: u32,
@@ -359,11 +373,12 @@ impl Simulator {
         self.change_network(|network, _| network.disturb_datagrams(injection, lost, duplicated));
     }
 
+    /// Ends the effects of the fault injection `injection` on the hosts' network.
     pub(super) fn restore_host_paths(&mut self, injection: u32) {
         self.change_network(|network, now| network.restore(now, injection));
     }
 
-    /// Resets the TCP connections between two hosts and returns their number.
+    /// Resets the TCP connections between two hosts and returns how many were reset.
     pub(super) fn reset_host_connections(
         &mut self,
         host: HostId,
@@ -376,7 +391,8 @@ impl Simulator {
         }
     }
 
-    /// Ends the effects of faults that have no duration of their own.
+    /// Makes half-open connections respond with resets. Call it when all faults end, because the
+    /// fault that causes them has no duration of its own.
     pub(super) fn heal_hosts(&mut self) {
         self.change_network(Network::clear_blackholes);
     }

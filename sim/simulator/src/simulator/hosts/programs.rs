@@ -1,4 +1,5 @@
-//! Observes the programs on hosts, and turns what they do into recorded inputs.
+//! Observes the unmodified programs on their hosts (simulated machines), and turns their behavior
+//! into recorded inputs. A replay can therefore use those inputs instead of running the programs.
 
 use super::CRASH_LOOP_FAILURES;
 use crate::environment::client_process::program_address;
@@ -57,7 +58,8 @@ impl Simulator {
         programs.is_some_and(|all| !all.has_failed_to_start && all.exited < all.units.len())
     }
 
-    /// Records the final state of the programs and kills them.
+    /// Records the final state of the programs, warns about likely configuration errors, and kills
+    /// the programs.
     pub(crate) fn finish_programs(&mut self) {
         let (now, has_begun) = (self.now, !self.hosts().programs.has_failed_to_start);
         self.abandon_rolling_restarts();
@@ -100,6 +102,7 @@ impl Simulator {
         self.hosts().programs = Programs::default();
     }
 
+    /// Warns about programs that share a file outside their volumes, because their accesses race.
     fn warn_of_file_races(&mut self) {
         let programs = self.program_hosts();
         let Hosts {
@@ -113,6 +116,7 @@ impl Simulator {
         }
     }
 
+    /// Returns the IDs of the hosts that run programs.
     pub(super) fn program_hosts(&mut self) -> std::ops::Range<HostId> {
         self.servers.len()..self.servers.len() + self.hosts().programs.units.len()
     }
@@ -127,7 +131,8 @@ impl Simulator {
         ProgramId((host - self.servers.len()) as u32 + 1)
     }
 
-    /// Records and applies an input exactly as a replay does: after all events of this instant.
+    /// Records and applies an input. The other events that are due at the current time are handled
+    /// first, because a replay uses that order too.
     pub(super) fn submit_input(&mut self, input: ExternalInput) {
         while !self.is_over() && self.queue.has_ordinary_due(self.now) {
             self.handle_next(self.now);
@@ -151,7 +156,8 @@ impl Simulator {
         }
     }
 
-    /// Schedules an exchange if the simulator has frames or orders for the programs.
+    /// Schedules an *exchange*, the event that passes pending frames and fault orders to the
+    /// programs, if there are any.
     pub(super) fn schedule_exchange(&mut self) {
         let (Some(hosts), Some(external)) = (&mut self.hosts, &self.external) else {
             return;
@@ -186,6 +192,7 @@ impl Simulator {
         }
     }
 
+    /// Performs the program's effects that are due, and then handles its supervisor's timers.
     pub(super) fn perform_program_effects(&mut self, host: HostId) {
         let now = self.now;
         while let Some(effect) = self.host(host).next_effect(now) {
@@ -280,8 +287,8 @@ impl Simulator {
         }
     }
 
-    /// Handles a line of output: records it, and matches it against the claim and readiness
-    /// patterns.
+    /// Handles a line of output: records it, and matches it against the patterns that claim a
+    /// resource or signal readiness.
     pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
         let unit = self.unit(host);
         if let Some(tap) = Tap::of(stream, &unit.options) {

@@ -1,4 +1,6 @@
-//! Records what application properties need from the hosts, and starts check commands.
+//! Records the programs' output for the properties that are checked after the run: printed lines,
+//! SDK assertions, operation histories and poll results. Also starts the *check commands*, which
+//! are programs that verify the final state.
 
 use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::HostEvent;
@@ -11,18 +13,22 @@ use zabsim_properties::LINE_IDLE_US;
 use zabsim_properties::assertions::is_setup_complete;
 use zabsim_types::Time;
 
-/// Maximum number of lines of assertions, operations and poll results of one copy.
+/// Maximum total number of lines of assertions, operations and poll results from one copy of a
+/// program.
 const TAPPED_LINES_MAX: u32 = 500_000;
 
+/// Whether the program is a check command.
 fn is_check(unit: &Unit) -> bool {
     unit.options.kind == Some(ProgramKind::Check)
 }
 
+/// Whether `bytes` does not end in the middle of a UTF-8 sequence.
 fn ends_with_whole_character(bytes: &[u8]) -> bool {
     !str::from_utf8(bytes).is_err_and(|error| error.error_len().is_none())
 }
 
-/// Decodes UTF-8, and reads invalid bytes as Latin-1 so that different values stay different.
+/// Decodes UTF-8. Invalid bytes are decoded as Latin-1 instead of being replaced, so that different
+/// values stay different.
 fn decode_history(bytes: &[u8]) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
@@ -33,11 +39,11 @@ fn decode_history(bytes: &[u8]) -> String {
 }
 
 impl Simulator {
-    /// Handles a write to an output stream. Only the last of the `bytes` can be a newline.
+    /// Handles a write to an output stream. `bytes` has no newline, except possibly at its end.
     pub(super) fn buffer_output(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
         let (now, unit) = (self.now, self.unit(host));
         let is_complete = match Tap::of(stream, &unit.options) {
-            // An entry needs the time of its own write, even if its newline comes later.
+            // Do not wait for a newline, because a history entry needs the time of its own write.
             Some(Tap::History) => ends_with_whole_character,
             _ => |bytes: &[u8]| bytes.ends_with(b"\n"),
         };
@@ -46,13 +52,14 @@ impl Simulator {
         }
     }
 
-    /// Handles a program's exit, which completes its last lines unless a fault caused the exit.
+    /// Handles a program's exit. Its unfinished lines count as complete, unless a fault caused the
+    /// exit.
     pub(super) fn flush_output_and_exit(&mut self, host: HostId, end: ProgramEnd) {
         if !matches!(self.unit(host).phase, Phase::Stopping(_)) {
             for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {
                 self.warn_of_unfinished_claim(host, written_at, &String::from_utf8_lossy(&bytes));
                 self.program_prints(host, stream, &bytes);
-                // A line over the output limit has already ended the program.
+                // Stop if that line exceeded the output limit and so has already ended the program.
                 if !self.unit(host).has_process() {
                     return;
                 }
@@ -61,7 +68,7 @@ impl Simulator {
         self.program_exited(host, end);
     }
 
-    /// Records the unfinished lines at the end of the run, and warns of missing output.
+    /// Records the unfinished lines at the end of the run, and warns if expected output is missing.
     pub(super) fn finish_output(&mut self, host: HostId) {
         let now = self.now;
         self.record_unfinished_lines(host, |written_at| now.since(written_at) < LINE_IDLE_US);
@@ -106,7 +113,8 @@ impl Simulator {
         }
     }
 
-    /// Warns if a claim went unchecked, because a claim starts only when its line is complete.
+    /// Warns if an unfinished line would have claimed a resource. Such a claim was not checked,
+    /// because a claim starts only when its line is complete.
     fn warn_of_unfinished_claim(&mut self, host: HostId, written_at: Time, line: &str) {
         if self.now.since(written_at) >= LINE_IDLE_US && self.unit(host).claims.starts_claim(line) {
             self.warn(

@@ -1,4 +1,6 @@
-//! Infers roles, commits and data loss from the packets between real servers.
+//! Infers roles, commits and data loss from the packets between real servers. A built-in server
+//! reports these facts in *notes* (named events), and this module produces the equivalent for real
+//! servers. `server` is a zero-based index.
 
 use crate::environment::server_process::NO_ROLE;
 use crate::faults::{CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind};
@@ -32,8 +34,8 @@ impl Simulator {
         self.role_changed(server, role);
     }
 
-    /// Marks an opaque server as serving once it listens for clients, which is all that can be
-    /// observed.
+    /// Marks a server that does not use ZAB as serving. Call it when the server listens for
+    /// clients, which is all that the simulator can observe.
     pub(super) fn assume_serving(&mut self, server: usize) {
         self.servers[server].role = Role {
             state: PeerState::Following,
@@ -113,8 +115,8 @@ impl Simulator {
         self.observe_applied(server, history);
     }
 
-    /// Reports holes in a restarting server's log. No packet reveals them, and clients may notice
-    /// much later or never.
+    /// Reports holes (missing committed transactions) in a restarting server's log. No packet
+    /// reveals a hole, and clients may notice it much later or never.
     pub(super) fn report_log_holes(&mut self, server: usize) {
         let files = LogFiles::new(&self.host(server).launch.folder);
         let committed = self.log.committed_so_far().txns.iter().map(|txn| txn.zxid);
@@ -132,7 +134,7 @@ impl Simulator {
         self.log_text(Topic::Process, self.servers[server].id, what);
     }
 
-    /// Returns the result of the durability check and its violation.
+    /// Returns the result of the durability check, and its violation if there is one.
     pub(super) fn observed_durability(&self) -> (CheckReport, Option<Violation>) {
         let lost = self.observer().lost.clone();
         let report = CheckReport {
@@ -196,8 +198,8 @@ impl Simulator {
     }
 
     /// Marks a leader as established when it starts to broadcast. Counting acknowledgments is not
-    /// enough: a leader that is unaware of a pending configuration needs fewer than the simulator
-    /// expects.
+    /// enough, because a leader that is unaware of a pending configuration needs fewer
+    /// acknowledgments than the simulator expects.
     fn observe_broadcast(&mut self, server: usize, packet: &QuorumPacket) {
         let epoch = self.servers[server].role.epoch;
         let serves = match packet.kind {
@@ -226,6 +228,8 @@ impl Simulator {
         }
     }
 
+    /// Adds a serialized proposal to the observed log, and tracks it if it is a reconfiguration. An
+    /// unreadable proposal halts the run.
     fn observe_proposal(&mut self, server: usize, data: &[u8]) {
         let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
         match Txn::read(data).map(|txn| observer.log.propose(txn).and_then(configuration_of)) {
@@ -277,6 +281,8 @@ impl Simulator {
         }
     }
 
+    /// Appends a transaction to the committed log, and activates its configuration if it is a
+    /// reconfiguration.
     fn append_committed(&mut self, server: usize, txn: CommittedTxn) {
         if let Some(configuration) = configuration_of(&txn) {
             self.observe_membership(server, &Note::ConfigurationActive(configuration.into()));
@@ -284,7 +290,8 @@ impl Simulator {
         self.log.add(txn);
     }
 
-    /// Processes the membership note that a built-in server would emit here.
+    /// Updates the membership from a note that a built-in server would emit at this point, and
+    /// fires the faults that wait for that note.
     fn observe_membership(&mut self, server: usize, note: &Note) {
         if self.memberships.observe(note) {
             self.voters_changed(self.servers[server].id, note);

@@ -1,5 +1,6 @@
-//! Taps the traffic between real servers. All of it enters the trace, and packets on the quorum
-//! port are parsed to trigger faults and to infer the ensemble's state (`quorum.rs`).
+//! Observes the traffic between real servers. All of the traffic is added to the trace. Packets on
+//! the quorum port are also parsed, to trigger faults and to infer the ensemble's state
+//! (`quorum.rs`).
 
 use super::quorum::packet_name;
 use crate::faults::EventKind;
@@ -12,11 +13,12 @@ use zab::{Epoch, PeerId};
 use zabsim_programs::{Input, Output};
 use zabsim_wire::QuorumPacket;
 
-/// A bit in the trace's link numbers. It distinguishes connections between hosts from the built-in
-/// network's links.
+/// A flag in the trace's link numbers. It distinguishes the TCP connections between real servers
+/// from the links of the network that carries the clients' frames.
 const HOST_LINK: u32 = 1 << 31;
 
 impl Simulator {
+    /// Whether leaders exchange ZAB packets with their learners on this port.
     fn is_quorum_port(&self, port: u16) -> bool {
         port == QUORUM_PORT && !self.plan.ensemble.is_opaque()
     }
@@ -116,8 +118,8 @@ impl Simulator {
         }
     }
 
-    /// Adds bytes to the trace, and returns the quorum packets that they complete. Parsing stops at
-    /// malformed data.
+    /// Adds the bytes that a server sent or received to the trace, and returns the quorum packets
+    /// that the bytes complete. Parsing stops at malformed data.
     fn tap(
         &mut self,
         server: usize,
@@ -144,6 +146,7 @@ impl Simulator {
         std::iter::from_fn(|| stream.poll_packet().ok().flatten()).collect()
     }
 
+    /// Adds a parsed packet to the trace.
     fn record_packet(
         &mut self,
         server: usize,

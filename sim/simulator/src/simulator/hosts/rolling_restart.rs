@@ -1,5 +1,6 @@
-//! Rolling restarts of programs. Each `restart` fault has its own queue of hosts. It sends SIGTERM
-//! to the next host when the previous one is ready again.
+//! Rolling restarts of programs. Each injection of a `restart` fault has its own queue of hosts,
+//! and each host runs one copy of a program. The next host gets SIGTERM when the previous one is
+//! ready again.
 
 use super::{SIGTERM, STOP_TIMEOUT_US};
 use crate::environment::host_event::HostEvent;
@@ -9,18 +10,21 @@ use crate::simulator::Simulator;
 use zabsim_programs::Control;
 
 impl Simulator {
+    /// Adds `host` to the queue of the fault injection with the ID `injection`.
     pub(super) fn queue_restart(&mut self, injection: u32, host: HostId) {
         let restarts = &mut self.hosts().programs.rolling_restarts;
         restarts.entry(injection).or_default().queue.push_back(host);
     }
 
+    /// Advances every rolling restart, and removes those that have finished.
     pub(super) fn continue_rolling_restarts(&mut self) {
         let mut restarts = std::mem::take(&mut self.hosts().programs.rolling_restarts);
         restarts.retain(|_, restart| self.continue_rolling_restart(restart));
         self.hosts().programs.rolling_restarts = restarts;
     }
 
-    /// Stops the next host if the current one has restarted. Returns whether any host remains.
+    /// Stops the next host if the current one has restarted. Returns `false` once the rolling
+    /// restart has finished.
     fn continue_rolling_restart(&mut self, restart: &mut RollingRestart) -> bool {
         while !self.healed && restart.current.is_none_or(|host| self.has_restarted(host)) {
             restart.current = restart.queue.pop_front();
@@ -32,7 +36,8 @@ impl Simulator {
         true
     }
 
-    /// Whether the rolling restart can move on, because the host is ready or has exited for good.
+    /// Whether the rolling restart can continue past `host`, because its program is ready or has
+    /// exited permanently.
     fn has_restarted(&mut self, host: HostId) -> bool {
         let unit = self.unit(host);
         unit.is_ready || unit.phase == Phase::Exited

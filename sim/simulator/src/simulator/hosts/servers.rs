@@ -1,5 +1,6 @@
-//! Runs real servers on hosts in place of the built-in ones: their life cycle, their client port,
-//! and the file operations that trigger faults.
+//! Runs real servers on hosts (simulated machines) in place of the built-in ones. This file handles
+//! their life cycle, their client port, and the file operations that trigger faults. `server` is a
+//! zero-based index, which is also the server's host ID.
 
 use super::backend::HostBackend;
 use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US};
@@ -27,6 +28,7 @@ use zabsim_wire::ClientConnection;
 
 impl Simulator {
     /// Creates the hosts of the plan's real servers, if it has any. Call it before the run starts.
+    /// `run` executes a training run if the JVM's class archive must be built.
     pub(crate) fn add_real_servers(&mut self, run: RunOnce) {
         let Some(spec) = &self.plan.ensemble.foreign else {
             return;
@@ -77,7 +79,8 @@ impl Simulator {
 
     pub(super) fn start_real_server(&mut self, server: usize) {
         if self.servers[server].incarnation > 0 {
-            // A real server reports no role, so it would otherwise keep its last one.
+            // Reset the role explicitly, because a real server does not report it and would
+            // otherwise keep its role from before the crash.
             self.observe_role(server, NO_ROLE);
             self.report_log_holes(server);
         }
@@ -103,8 +106,8 @@ impl Simulator {
     }
 
     /// Records that a server is serving clients. The first time, all of its files become durable,
-    /// as they would be in a long-running ensemble. This is needed because ZooKeeper never syncs
-    /// its first snapshot and cannot restart without it.
+    /// as they would be in a long-running ensemble. ZooKeeper never syncs its first snapshot and
+    /// cannot restart without it, so an early crash would otherwise disable the server.
     pub(super) fn observe_serving(&mut self, server: usize) {
         if !std::mem::replace(&mut self.observed_server(server).has_served, true) {
             self.host(server).disk.flush();
@@ -126,7 +129,8 @@ impl Simulator {
         self.host(server).set_wall_clock(now, wall_us);
     }
 
-    /// Performs the effects that are due. A fault can crash the server between any two.
+    /// Performs the server's buffered effects (such as sends and file writes) that are due. A fault
+    /// can crash the server between any two.
     pub(super) fn perform_server_effects(&mut self, server: usize) {
         let (now, stepping) = (self.now, self.stepping.replace(server));
         self.update_wall_clock(server);
@@ -150,7 +154,7 @@ impl Simulator {
                     continue;
                 }
             }
-            // A crash that this effect triggered starts counting at the next effect.
+            // Count this effect toward a pending crash, unless this effect triggered the crash.
             if let Some(crash) = self.servers[server]
                 .crash
                 .as_mut()
@@ -162,7 +166,8 @@ impl Simulator {
         self.stepping = stepping;
     }
 
-    /// Handles the exit of a server's process. It is a fatal error unless a shutdown was requested.
+    /// Handles the exit of a server's process. The exit counts as a fatal error unless a shutdown
+    /// was requested.
     fn server_exited(&mut self, server: usize, end: ProgramEnd) {
         let was_orderly = matches!(end, ProgramEnd::Exited(_) | ProgramEnd::Killed(_));
         let mut reason = describe_program_event(&ProgramEvent::Ends(end));
@@ -219,7 +224,8 @@ impl Simulator {
                     bytes: bytes.len() as u32,
                 });
                 if self.plan.ensemble.is_opaque() {
-                    // A response to a client is the only sign that opaque servers are serving.
+                    // If the servers do not use ZAB, a response to a client is the only sign that
+                    // they are serving.
                     (0..self.servers.len()).for_each(|one| self.observe_serving(one));
                 }
                 return self.forward_responses(server, connection, link);
@@ -251,7 +257,8 @@ impl Simulator {
                 }
             };
             let client = self.net.other_end(link, node) as usize - self.servers.len();
-            // External clients receive the response unsorted.
+            // Sort unordered lists for simulated clients only. External clients receive the
+            // response as the server sent it.
             if let (ServerFrame::Reply { result, .. }, None) =
                 (&mut frame, &self.clients[client].external)
             {
@@ -391,7 +398,8 @@ fn file_name(name: &str) -> Option<FileName> {
     }
 }
 
-/// Whether a real server has this client link or listens for clients. True for built-in servers.
+/// Whether a real server has the client connection `link` or listens for new clients. Always true
+/// for built-in servers.
 pub(in crate::simulator) fn accepts_client(hosts: Option<&Hosts>, server: Node, link: u32) -> bool {
     hosts.is_none_or(|hosts| {
         hosts

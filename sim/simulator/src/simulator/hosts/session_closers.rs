@@ -1,5 +1,5 @@
-//! Expires a session on real servers, which have no command for that. A second connection takes
-//! over the session and closes it.
+//! Expires a session on real servers, which have no command for that. Instead, the simulator opens
+//! a second connection (a *session closer*) that takes over the session and closes it.
 
 use crate::environment::network::{Arrival, Item, LinkKind, Node};
 use crate::simulator::Simulator;
@@ -27,8 +27,8 @@ impl Simulator {
         self.session_closers.insert(link, request);
     }
 
-    /// Advances the second connection by one step: it sends `Connect`, then `closeSession`, and
-    /// then disconnects.
+    /// Handles an arrival on a session closer's connection. The closer sends `Connect` once
+    /// accepted, then `closeSession` once connected, and disconnects at any other arrival.
     pub(in crate::simulator) fn arrive_at_session_closer(&mut self, arrival: Arrival) {
         let link = arrival.link;
         let frame = match arrival.item {

@@ -1,4 +1,6 @@
-//! The supervisor of programs: start order, setup, readiness, restarts and graceful stops.
+//! The supervisor of unmodified programs: start order, setup, readiness, restarts and graceful
+//! stops. Each copy of a program runs on its own *host*, and its supervision state is a *unit*. A
+//! *service* is a program that must be running at the end of the run.
 
 use super::CRASH_LOOP_FAILURES;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
@@ -13,13 +15,14 @@ use zabsim_types::Time;
 
 const SIGKILL: i32 = 9;
 
-/// Bounds for the probation period. After a failure, a service must run for twice its previous
-/// uptime to count as recovered.
+/// Minimum length of the probation period. After a failure, a service is on probation: it must run
+/// for twice its previous uptime to count as recovered.
 const PROBATION_US_MIN: u64 = 1_000_000;
+/// Maximum length of the probation period.
 const PROBATION_US_MAX: u64 = 120_000_000;
 
 impl Simulator {
-    /// Starts the programs that no longer wait for another program.
+    /// Starts the programs whose dependencies have all become ready.
     pub(crate) fn start_unblocked_programs(&mut self) {
         let now = self.now;
         for (number, host) in self.program_hosts().enumerate() {
@@ -38,8 +41,8 @@ impl Simulator {
         }
     }
 
-    /// Returns the time until which the run must continue to detect a crash loop, or `None` if every
-    /// service has either recovered or failed for good.
+    /// Returns the time until which the run must continue to detect a crash loop, or `None` if
+    /// every service has either recovered or failed permanently.
     pub(crate) fn probation_end(&self) -> Option<Time> {
         let units = self.hosts.iter().flat_map(|hosts| &hosts.programs.units);
         let undecided = units.filter(|unit| {
@@ -72,7 +75,8 @@ impl Simulator {
         self.has_live_programs() && units.any(|unit| unit.is_overdue && unit.phase != Phase::Exited)
     }
 
-    /// Handles the timers of a host's supervisor.
+    /// Handles the host's deadlines that are due: the kill after SIGTERM, the restart and the start
+    /// timeout.
     pub(super) fn supervise(&mut self, host: HostId) {
         let now = self.now;
         match self.unit(host).phase {
@@ -88,7 +92,8 @@ impl Simulator {
         self.continue_rolling_restarts();
     }
 
-    /// Ends a run whose faults would otherwise wait forever for this program.
+    /// Reports that the program never became ready, if faults are still waiting for it. This ends
+    /// the run, because the faults would otherwise wait forever.
     fn fail_startup(&mut self, host: HostId) {
         if self.faults_begin().is_none() {
             self.hosts().programs.has_failed_to_start = true;
@@ -129,8 +134,8 @@ impl Simulator {
         }
     }
 
-    /// Configures the host to launch its next command. Places the host's files first if it is not
-    /// set up yet.
+    /// Configures the host to launch its next command. If the host is not set up yet, first places
+    /// its files.
     fn prepare_command(&mut self, host: HostId) -> std::io::Result<()> {
         let capture = self.trace.capture.clone();
         let servers = self.servers.len();
@@ -167,8 +172,8 @@ impl Simulator {
         Ok(())
     }
 
-    /// Marks a copy of a program as ready. Once all its copies have been ready, starts the programs
-    /// that wait for it. Once all programs have been ready, faults begin.
+    /// Marks a copy of a program as ready. Once all copies of that program have been ready, starts
+    /// the programs that wait for it. Once all programs have been ready, faults begin.
     pub(super) fn on_program_ready(&mut self, host: HostId) {
         let unit = self.unit(host);
         if std::mem::replace(&mut unit.is_ready, true) {
@@ -254,7 +259,7 @@ impl Simulator {
         }
     }
 
-    /// Applies the start or the end of a fault.
+    /// Executes an order that starts or ends a fault on the host.
     pub(super) fn execute_order(&mut self, host: HostId, order: HostOrder) {
         let unit = self.unit(host);
         match order {

@@ -1,12 +1,12 @@
 //! Total data loss: when faults have wiped every disk, the servers form a new ensemble.
 //!
 //! A built-in server with a blank disk does not vote, so blank servers alone would never elect a
-//! leader. Real servers start again with an empty tree and epoch 1. The simulator does the same by
-//! formatting all disks. This requires `[expect] data_loss = true`, because otherwise the damage
-//! budget refuses the wipes.
+//! leader. Real servers in that situation start again with an empty tree and epoch 1. The simulator
+//! does the same by formatting all disks. This requires `[expect] data_loss = true`, because
+//! otherwise the simulator refuses wipes that the ensemble cannot survive.
 //!
-//! The new ensemble reuses zxids and has no obligations to the old one, so each ensemble is checked
-//! separately, with all checks. While any server still has its data, nothing here applies.
+//! The new ensemble reuses zxids and has no obligations to the old one, so all checks are applied
+//! to each ensemble separately. None of this applies while any server still has its data.
 
 use crate::environment::membership::MembershipHistory;
 use crate::faults::damage_budget::DamageBudget;
@@ -32,8 +32,8 @@ impl Simulator {
     pub(super) fn form_new_ensemble(&mut self) {
         let what = "all data is lost: the servers form a new, empty ensemble";
         self.log_text(Topic::Recovery, "", what.to_string());
-        // Restart the running servers too. They started with a blank disk while others still had
-        // data, and are waiting for a leader.
+        // Restart the running servers too. They started with a blank disk while other servers still
+        // had data, so they are waiting for a leader.
         for server in 0..self.servers.len() {
             self.crash_server(server, Unsynced::Lost, Some(0));
         }

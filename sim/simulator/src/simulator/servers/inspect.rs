@@ -1,4 +1,4 @@
-//! Read-only queries for the drivers of external clients: server status and client addresses.
+//! Read-only queries for the code that serves external clients: server status and client addresses.
 
 use super::Simulator;
 use crate::environment::client_process::{ClientProcess, program_address};

@@ -1,7 +1,8 @@
-//! Keeps the executor's clock in step with virtual time, so that madsim's timers fire.
+//! Keeps the clock of the async executor equal to virtual time, so that timers fire in tasks that
+//! use the madsim runtime.
 //!
-//! These timers are not in the event queue. A run in which none fires is therefore identical to
-//! the same run on the plain executor.
+//! These timers are not in the simulator's event queue. A run in which no such timer fires is
+//! therefore identical to the same run on the `Bare` executor.
 
 use crate::environment::client_process::ClientProcess;
 use crate::environment::executor::{Host, StepCounter};
@@ -13,7 +14,9 @@ use zabsim_types::Time;
 /// The parts of the simulator that tasks interact with.
 struct TaskHost<'a> {
     clients: &'a [ClientProcess],
+    /// The clients whose programs have issued commands.
     calling: &'a Calling,
+    /// The channel of the test that drives the run, if there is one.
     test: Option<&'a TestChannel>,
     step_counter: &'a StepCounter,
 }
