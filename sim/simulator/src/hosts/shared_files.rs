@@ -2,7 +2,7 @@
 //! machine.
 //!
 //! Hosts that declare no shared volume run in parallel, so their accesses to such a file race in
-//! real time and can make a run nondeterministic.
+//! real time. The run may then not reproduce.
 
 use super::network::HostId;
 use std::collections::BTreeSet;
