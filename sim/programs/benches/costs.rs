@@ -1,4 +1,5 @@
-//! Compares the cost of basic operations on the shim and natively.
+//! Measures the overhead of the shim, the library that intercepts a simulated program's system
+//! calls. Each operation is timed both under the shim and natively.
 //!
 //! Run it with `cargo bench -p zabsim-programs`.
 #![allow(
@@ -18,6 +19,7 @@ use zabsim_programs::{Launch, Program};
 
 /// The number of repetitions of each operation.
 const REPETITIONS: u32 = 100_000;
+/// The number of program starts over which the startup time is averaged.
 const STARTS: u32 = 50;
 
 fn main() {
@@ -30,7 +32,8 @@ fn main() {
     }
 }
 
-/// The benchmark also serves as the measured program.
+/// Repeats the operation that `mode` names. `measure` runs this executable as a child process with
+/// each mode. An unknown mode does nothing, which measures the startup time.
 fn run_workload(mode: &str) {
     match mode {
         "calls" => {
@@ -61,6 +64,7 @@ fn run_workload(mode: &str) {
     }
 }
 
+/// Times each workload under the shim and natively, and prints a table of the results.
 fn measure() {
     let this = std::env::current_exe().expect("this program has a path");
     let this = this.to_str().expect("the path is UTF-8");
@@ -76,7 +80,7 @@ fn measure() {
             Program::start(&Launch::new([this, mode], "/")).expect("the program starts");
         let (mut now, mut steps) = (0, 0);
         loop {
-            // A short horizon forces a step for every sleep.
+            // Limit each step to 1 ns of virtual time, so that every sleep ends a step.
             let step = program.step(now, now + 1, &[]).expect("the step succeeds");
             steps += 1;
             match step.wake {

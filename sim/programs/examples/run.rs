@@ -9,6 +9,7 @@
 use std::time::Duration;
 use zabsim_programs::{Input, Launch, Options, Output, Program};
 
+/// The virtual time that passes before a connection attempt is refused.
 const ROUND_TRIP_NS: u64 = 1_000_000;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -29,7 +30,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let print = |time: u64, text: &str| println!("{:12.6} {text}", time as f64 / 1e9);
     let (mut now, mut inputs) = (0, Vec::new());
     for steps in 1u64.. {
-        // Short steps print the output while the program runs.
+        // Limit each step to one second, so that output appears while the program runs.
         let step = program.step(
             now,
             now + 1000 * ROUND_TRIP_NS,

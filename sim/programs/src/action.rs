@@ -1,10 +1,12 @@
-//! Describes what a program did in a form that two runs can compare.
+//! Describes a program's outputs as text that is the same in identical runs, so that the caller can
+//! find where two runs diverge.
 
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_shim::protocol::{Event, Output, Report};
 
-/// Longer output is shown as a prefix and a digest.
+/// The maximum number of printed bytes in a description. Longer text is shown as a prefix and a
+/// digest.
 const TEXT_BYTES_MAX: usize = 200;
 
 /// An effect of a program on its console, the network or its disk.
@@ -13,13 +15,15 @@ const TEXT_BYTES_MAX: usize = 200;
 pub struct Action {
     /// The time, in nanoseconds.
     pub time: u64,
-    /// The system call that caused it. `None` for the effect of an input, a timer or a signal.
+    /// The system call that caused the effect, or `None` if an input, a timer or a signal caused
+    /// it.
     pub call: Option<&'static str>,
     /// A description. It omits native paths and inode numbers, which vary between equal runs.
     pub description: String,
 }
 
-/// Returns the actions in `report`, in order of time. `global` converts the program's times.
+/// Returns the actions in `report`, in order of time. `global` converts a time on the program's
+/// clock to the simulator's time.
 pub fn actions(report: &Report, global: impl Fn(u64) -> u64) -> Vec<Action> {
     let outputs = (report.outputs.iter()).map(|(time, output)| (*time, describe_output(output)));
     let events = (report.events.iter()).map(|(time, event)| (*time, describe_event(event)));
@@ -37,6 +41,7 @@ pub fn actions(report: &Report, global: impl Fn(u64) -> u64) -> Vec<Action> {
     actions
 }
 
+/// Describes an output, or returns `None` if the output does not count as an action.
 fn describe_output(output: &Output) -> Option<String> {
     Some(match output {
         Output::Connect { connection, to, .. } => format!("opens connection {connection} to {to}"),
@@ -71,6 +76,7 @@ fn describe_output(output: &Output) -> Option<String> {
     })
 }
 
+/// Describes an event, or returns `None` if the event does not count as an action.
 fn describe_event(event: &Event) -> Option<String> {
     Some(match event {
         Event::Datagram { to, bytes, .. } => format!("sends {} to {to}", payload(bytes)),
@@ -81,10 +87,12 @@ fn describe_event(event: &Event) -> Option<String> {
     })
 }
 
+/// Describes binary data by its length and digest.
 fn payload(bytes: &[u8]) -> String {
     format!("{} bytes (digest {:016x})", bytes.len(), xxh3_64(bytes))
 }
 
+/// Quotes text. Also gives its length and digest if it is too long or is not valid UTF-8.
 fn text(bytes: &[u8]) -> String {
     let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(TEXT_BYTES_MAX)]);
     match shown.as_bytes() == bytes {

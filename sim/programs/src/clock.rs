@@ -2,13 +2,15 @@
 
 const MILLION: i128 = 1_000_000;
 
-/// A linear mapping between the two times. `u64::MAX` means "never" in both.
+/// A linear mapping between the simulator's *global* time and the program's *local* time. Both are
+/// in nanoseconds, and `u64::MAX` means "never".
 #[derive(Debug, Default)]
 pub struct Clock {
     /// The simulator's time at the last change of rate, in nanoseconds.
     global_origin: u64,
     /// The program's time at the last change of rate, in nanoseconds.
     local_origin: u64,
+    /// The parts per million that the program's clock gains. Negative for a slow clock.
     drift_ppm: i32,
 }
 
@@ -27,6 +29,7 @@ impl Clock {
         (MILLION + i128::from(self.drift_ppm)).max(1)
     }
 
+    /// Converts a duration on the simulator's clock to the program's.
     pub fn local_duration(&self, duration: u64) -> u64 {
         saturate(i128::from(duration) * self.rate() / MILLION)
     }

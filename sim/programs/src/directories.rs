@@ -1,4 +1,5 @@
-//! Builds a program's view of the file system, and cleans up after it.
+//! Builds the mount table that gives a program its view of the file system, and removes a program's
+//! directories afterward.
 
 use crate::launch::Launch;
 use crate::options::Options;
@@ -16,6 +17,8 @@ const TEMPORARY: [(&str, &str); 3] = [
     ("/dev/shm", "shm"),
 ];
 
+/// Returns a mount of the real directory `native` at the path `visible`. `private` means that the
+/// files belong to the simulated host.
 fn mount(visible: &Path, native: &Path, private: bool) -> Mount {
     let bytes = |path: &Path| {
         let path: PathBuf = path.components().collect();
@@ -86,7 +89,8 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
     Ok(mounts)
 }
 
-/// Finds the existing entries of `directory` whose paths appear in `text`.
+/// Finds the existing entries of `directory` whose paths appear in `text`. Such entries stay
+/// visible when a private temporary directory hides the real one.
 fn named_entries(text: &str, directory: &str) -> Vec<PathBuf> {
     let prefix = format!("{directory}/");
     let mut entries = Vec::new();

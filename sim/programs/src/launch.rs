@@ -35,8 +35,9 @@ pub struct Launch {
 }
 
 impl Launch {
-    /// Returns settings with seed 0 and a minimal environment: `PATH`, `HOME`, `LANG`, and
-    /// variables that make Python's output unbuffered, and its hashes and OpenSSL deterministic.
+    /// Returns settings with seed 0 and a minimal environment. The environment sets `PATH`, `HOME`
+    /// and `LANG`, makes Python's output unbuffered, and makes Python's hashes and OpenSSL
+    /// deterministic.
     pub fn new<S: Into<String>>(
         command: impl IntoIterator<Item = S>,
         folder: impl Into<PathBuf>,
@@ -84,7 +85,8 @@ pub struct Limits {
     pub output_bytes: u64,
     /// Maximum CPU time of a thread between two system calls. Exceeding it ends the program.
     pub silence: Duration,
-    /// Maximum virtual time without all threads being blocked. Exceeding it ends the program.
+    /// Maximum virtual time for which the program may stay busy, with at least one thread runnable.
+    /// Exceeding it ends the program.
     pub busy: Duration,
 }
 

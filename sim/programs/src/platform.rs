@@ -61,7 +61,7 @@ mod linux {
     }
 
     /// Waits until `socket` is readable, or fails with `TimedOut`. A blocking read would cost more,
-    /// because Linux also wakes it when the peer reads.
+    /// because Linux also wakes a blocked reader whenever the peer reads.
     pub fn wait_for_data(socket: &impl AsRawFd, timeout: Duration) -> io::Result<()> {
         const POLLIN: i16 = 1;
         let mut entry = PollFd {
@@ -79,8 +79,9 @@ mod linux {
 
     /// Disables ASLR for the processes that `start` spawns.
     ///
-    /// If a container blocks `personality(2)`, they still start, but their addresses vary.
+    /// If a container blocks `personality(2)`, the processes still start, but their addresses vary.
     pub fn without_random_addresses<T>(start: impl FnOnce() -> T) -> T {
+        /// The argument with which `personality` returns the current value without changing it.
         const QUERY: u64 = 0xffff_ffff;
         const ADDR_NO_RANDOMIZE: i32 = 0x4_0000;
         // SAFETY: the personality belongs to this thread, affects only `execve`, and is restored.
@@ -98,7 +99,7 @@ mod linux {
     }
 }
 
-/// `Program::start` returns before it reaches these functions.
+/// Stand-ins that are never called, because `Program::start` fails earlier on these systems.
 #[cfg(not(target_os = "linux"))]
 mod other {
     use std::io::{self, ErrorKind};

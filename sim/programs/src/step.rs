@@ -9,20 +9,21 @@ pub enum End {
     Exited(i32),
     /// The first process was killed by this signal.
     Killed(i32),
-    /// The shim could not continue, for this reason. This is not a failure of the program.
+    /// The shim, which intercepts the program's system calls, could not continue. The text gives
+    /// the reason. This is not a failure of the program.
     Unknown(String),
     /// A thread exceeded the CPU time limit without making a system call.
     Hung {
         /// The thread's name.
         thread: String,
-        /// Its functions, innermost first. Empty if the stack cannot be read.
+        /// The thread's call stack, innermost function first. Empty if the stack cannot be read.
         stack: String,
     },
     /// The program exceeded the virtual time limit without blocking.
     Busy {
         /// The name of the running thread.
         thread: String,
-        /// Its functions, innermost first. Empty if the stack cannot be read.
+        /// The thread's call stack, innermost function first. Empty if the stack cannot be read.
         stack: String,
     },
     /// The program blocked in a system call that the shim passed to Linux.
@@ -36,7 +37,8 @@ pub enum End {
 pub struct Step {
     /// The program's outputs, with their times in nanoseconds.
     pub outputs: Vec<(u64, Output)>,
-    /// The time that the program has reached. It can be slightly past the requested end.
+    /// The time that the program has reached, in nanoseconds. It can be slightly after the step's
+    /// `until`.
     pub now: u64,
     /// The program's next deadline, or `None` if it only waits for input.
     pub wake: Option<u64>,

@@ -1,6 +1,8 @@
 //! Detects a program that has stopped making system calls.
 //!
-//! The watchdog measures CPU time rather than elapsed time, so load on the machine cannot trip it.
+//! The watchdog reads a call counter from memory that it shares with the shim inside the program.
+//! It measures a stall in CPU time rather than elapsed time, so load on the machine cannot trigger
+//! it.
 
 use crate::step::End;
 use rustix::process::{Pid, Signal, kill_process};
@@ -14,29 +16,34 @@ use zabsim_shim::protocol::watch::{
 
 /// The time between checks while the program sends nothing.
 pub const INTERVAL: Duration = Duration::from_millis(20);
-/// The number of consecutive checks that may find a thread blocked in a native call.
+/// The number of consecutive checks for which a thread may be blocked in Linux before the program
+/// is ended. This is about 30 seconds.
 const MAX_BLOCKED_CHECKS: u32 = 1500;
 
+/// Monitors the progress of one program.
 #[derive(Debug)]
 pub struct Watchdog {
     /// The native ID of the program's first process.
     first: i32,
-    /// The shim's shared memory.
+    /// The shim's shared memory, or `None` if it is not open.
     memory: Option<File>,
-    /// The call counter at the previous check of this step.
+    /// The call counter at the previous check, or `None` if there has been no check since `reset`.
     calls: Option<i32>,
+    /// The current stall, or `None` if none has been detected.
     stall: Option<Stall>,
 }
 
 /// A period without progress.
 #[derive(Debug)]
 struct Stall {
-    /// The call counter and the running thread.
+    /// The call counter and the native ID of the running thread. The stall ends when either
+    /// changes.
     position: [i32; 2],
     /// The thread's CPU time at the start of the period.
     start: Duration,
-    /// The length of the stall at which to interrupt the thread next.
+    /// The CPU time since `start` at which to interrupt the thread next.
     next_request: Duration,
+    /// The number of consecutive checks that found the thread blocked in Linux.
     blocked_checks: u32,
 }
 
@@ -60,6 +67,7 @@ impl Watchdog {
         self.memory = File::options().read(true).write(true).open(path).ok();
     }
 
+    /// Forgets earlier checks. Call this before waiting for each message.
     pub fn reset(&mut self) {
         (self.calls, self.stall) = (None, None);
     }
@@ -106,7 +114,9 @@ impl Watchdog {
         }
     }
 
-    /// Checks the running thread. Returns how the program ends if the shim cannot report it.
+    /// Checks whether the running thread makes progress. `limit` is the CPU time that the thread
+    /// may use between two system calls. Returns how the program ends if the thread is stuck and
+    /// the shim cannot report that itself.
     pub fn check(&mut self, limit: Duration) -> Option<End> {
         // Most checks find progress, and then need not read `/proc`.
         let calls = self.read(CALLS)?;

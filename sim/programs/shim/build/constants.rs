@@ -14,8 +14,10 @@ macro_rules! constants {
     };
 }
 
+/// A list of constants as `(name, Rust type, value)`.
 type Constants = &'static [(&'static str, &'static str, i128)];
 
+/// The constants that go directly into the module `abi`.
 const GENERAL: Constants = constants! {
     auxvec as usize {
         AT_BASE AT_EGID AT_ENTRY AT_EUID AT_EXECFN AT_GID AT_IGNORE AT_NULL AT_PHDR AT_PHNUM
@@ -122,6 +124,7 @@ const GENERAL: Constants = constants! {
     }
 };
 
+/// The error numbers, which go into `abi::errno`.
 const ERRORS: Constants = constants! {
     errno as i32 {
         E2BIG EACCES EADDRINUSE EADDRNOTAVAIL EAFNOSUPPORT EAGAIN EALREADY EBADF EBUSY ECANCELED
@@ -133,6 +136,7 @@ const ERRORS: Constants = constants! {
     }
 };
 
+/// The system call numbers, which go into `abi::nr` without the `__NR_` prefix.
 const SYSTEM_CALLS: Constants = constants! {
     general as usize {
         __NR_read __NR_write __NR_open __NR_close __NR_stat __NR_fstat __NR_lstat __NR_poll

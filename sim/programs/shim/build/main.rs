@@ -10,8 +10,8 @@
     reason = "Cargo configures build scripts through the environment"
 )]
 
-// `linux-raw-sys` provides the constants of the architecture that it is compiled for, which for a
-// build script is the host's.
+// `linux-raw-sys` provides the constants of the architecture that it is compiled for. A build
+// script is compiled for the host, so the host must also be x86-64.
 #[cfg(target_arch = "x86_64")]
 mod constants;
 
@@ -34,6 +34,7 @@ fn build() {
     );
 }
 
+/// Writes the Linux constants to `abi.rs` and compiles `shim.so`, both in `OUT_DIR`.
 #[cfg(target_arch = "x86_64")]
 fn build() {
     use std::path::PathBuf;
@@ -43,8 +44,8 @@ fn build() {
     std::fs::write(out.join("abi.rs"), constants::source()).expect("OUT_DIR is writable");
     println!("cargo::rustc-cfg=supported");
 
-    // Any optimization makes this step five times slower and saves a Java program about 15% of
-    // its run time, so debug builds do without.
+    // Any optimization makes this compilation five times slower and saves a Java program only about
+    // 15% of its run time, so debug builds are not optimized.
     let opt_level = match env::var("OPT_LEVEL").as_deref() {
         Ok("0" | "1") => "-Copt-level=0",
         _ => "-Copt-level=3",

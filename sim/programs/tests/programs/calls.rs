@@ -17,13 +17,14 @@ fn recording_path(name: &str) -> String {
     format!("{}/tests/calls/{name}.txt", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Pairs of a suffix for [`compiled`] and a number of seeds.
+/// The ways to link a test program, each as a suffix for [`compiled`] and a number of seeds to run.
 type Linkages = [(&'static str, usize)];
 
 const GLIBC: &Linkages = &[("", 8), (".static", 2), (".static-pie", 2)];
 const MUSL: &Linkages = &[(".musl", 2), (".musl-static", 2)];
 
-/// Compares the recording with runs of several seeds.
+/// Runs the program `name` under the shim with each linkage and seed, and compares its output with
+/// the results recorded on Linux.
 fn assert_matches_linux(name: &str, linkages: &Linkages) {
     let expected = std::fs::read_to_string(recording_path(name)).expect("the recording exists");
     let linkages = linkages
@@ -69,7 +70,8 @@ fn record_native(name: &str) {
     std::fs::write(recording_path(name), lines).expect("the file is writable");
 }
 
-/// The other programs depend on glibc's signal numbers, structures or `makecontext`.
+/// Runs the programs that work with musl. The others depend on glibc's signal numbers, structures
+/// or `makecontext`.
 #[test]
 #[ignore = "needs musl-gcc"]
 fn musl() {

@@ -1,5 +1,5 @@
-//! Unmodified ZooKeeper clients in three languages. `tests/clients/run` installs them and passes
-//! their commands to these tests.
+//! Tests unmodified ZooKeeper clients in three languages. `tests/clients/run` installs the clients
+//! and passes their commands to these tests.
 #![allow(
     clippy::disallowed_methods,
     reason = "the script passes commands and the seed count in the environment"
@@ -11,7 +11,8 @@ use std::net::Ipv4Addr;
 use std::time::Instant;
 use zabsim_programs::{End, Launch};
 
-/// Three copies each become leader three times. Every seed must reproduce.
+/// Runs three copies of the `language`'s election client. Checks that each copy becomes leader
+/// three times, and that every seed reproduces its run.
 fn assert_election_reproduces(language: &str) {
     let command =
         std::env::var(format!("{language}_CLIENT")).expect("tests/clients/run sets the command");

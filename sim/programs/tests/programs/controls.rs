@@ -1,4 +1,5 @@
-//! Controls, events and clock faults.
+//! Tests the controls that the simulator sends to a program, the events that the program reports,
+//! and clock jumps and drift.
 
 use crate::harness::{compiled, run_until_idle, text};
 use std::net::Ipv4Addr;
@@ -10,6 +11,7 @@ fn start(command: &[&str]) -> Program {
     Program::start(&Launch::new(command.iter().copied(), "/")).expect("the program starts")
 }
 
+/// Starts `tests/calls/host.c` with `mode` as its argument.
 fn start_host_program(mode: &str) -> Program {
     start(&[&compiled("host"), mode])
 }

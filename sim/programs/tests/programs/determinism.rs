@@ -1,9 +1,10 @@
-//! The same seed reproduces a run, and different seeds give different runs.
+//! Tests that the same seed reproduces a run, and that different seeds give different runs.
 
 use crate::harness::compiled;
 use std::collections::BTreeSet;
 use zabsim_programs::{End, Launch, Program, Step};
 
+/// Runs `program` for one unbounded step, with `switches` preemptions per 1,000 system calls.
 fn run(program: &str, seed: u64, switches: u32) -> Step {
     let launch = Launch {
         seed,

@@ -1,11 +1,11 @@
-//! File changes are reported with enough information to undo them.
+//! Tests that file changes are reported with enough information to undo them after a crash.
 
 use zabsim_programs::{DiskSetup, Launch, Output, Program};
 
 /// The duration of `fsync`.
 const SYNC_NS: u64 = 3_000_000;
 
-/// Returns the file changes of a shell script.
+/// Runs a shell script in `directory` with a simulated disk, and returns the reported file changes.
 fn changes(directory: &std::path::Path, script: &str) -> Vec<Output> {
     let kept = directory.join("kept");
     std::fs::create_dir_all(&kept).expect("the directory is writable");

@@ -88,9 +88,9 @@ pub fn text(outputs: &[(u64, Output)], stream: u32) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// A program's index and a connection ID.
+/// Identifies a connection by its program's index and its connection ID.
 pub type Client = (usize, u32);
-/// Data to send, with the connection for each part.
+/// The data that a server sends, each part with the connection that receives it.
 pub type Responses = Vec<(Client, Vec<u8>)>;
 
 /// A server on another host.
@@ -156,7 +156,8 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
             continue;
         }
         let inputs: Vec<Input> = input.map(|input| input.0).into_iter().collect();
-        // An event of another program needs a round trip to affect this one.
+        // This program can run until its own next queued entry. Another program's entry needs a
+        // round trip to affect this one.
         let until = queue.iter().map(|Reverse((time, _, to, _))| {
             time + if *to == program { 0 } else { 2 * LATENCY_NS }
         });

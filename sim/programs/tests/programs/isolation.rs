@@ -1,4 +1,4 @@
-//! A run does not depend on the machine, its directory or earlier runs.
+//! Tests that a run does not depend on the real machine, the working directory or earlier runs.
 
 use crate::harness::{compiled, text};
 use std::fs;
@@ -6,9 +6,12 @@ use std::process::Command;
 use tempfile::TempDir;
 use zabsim_programs::{End, Event, Launch, Options, Program, remove_directory};
 
+/// An isolated host whose files persist between the scripts that it runs.
 struct Host {
+    /// The directory that contains the host's working and scratch directories.
     root: TempDir,
     options: Options,
+    /// The events of the last script.
     events: Vec<Event>,
 }
 

@@ -1,11 +1,11 @@
-//! A faulty program ends in bounded time and memory and leaves no process behind.
+//! Tests that a faulty program ends in bounded time and memory, and leaves no process behind.
 
 use crate::harness::{compiled, text};
 use std::process::Command;
 use std::time::Duration;
 use zabsim_programs::{End, Error, Event, Launch, Limits, Output, Program, Step};
 
-/// Runs one step of at most 20 ms of virtual time.
+/// Runs `faulty.c` in `mode` for one step of at most 20 ms of virtual time.
 fn run(mode: &str) -> (Step, Program) {
     run_until(mode, 20_000_000)
 }
@@ -217,7 +217,7 @@ fn dropping_a_program_kills_its_daemons() {
     assert_eq!(count_live_processes(group), 0);
 }
 
-/// The simulator that the next test kills.
+/// Acts as the simulator process that `killing_the_simulator_kills_the_program` kills.
 #[test]
 #[ignore = "runs as a child process of the next test"]
 fn simulator() {

@@ -1,4 +1,4 @@
-//! Connections between programs and other hosts.
+//! Tests TCP connections between a program and other hosts, and the program's view of virtual time.
 
 use crate::harness::{Client, Responses, Server, compiled, run, run_until_idle, text};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -16,6 +16,7 @@ impl Server for Echo {
     }
 }
 
+/// Returns settings for `program` in which the host name `server` resolves.
 fn launch(program: &str, arguments: &[&str]) -> Launch {
     let command = std::iter::once(program).chain(arguments.iter().copied());
     let names = vec![("server".to_owned(), Ipv4Addr::new(10, 0, 0, 1))];

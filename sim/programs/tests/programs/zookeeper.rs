@@ -1,4 +1,5 @@
-//! A minimal ZooKeeper for locks and elections: nodes, watches, and sessions that never expire.
+//! A minimal ZooKeeper server for the tests of unmodified clients. It supports what locks and
+//! elections need: nodes, watches, and sessions that never expire.
 
 use crate::harness::{Client, Responses, Server};
 use std::collections::BTreeMap;
@@ -13,8 +14,9 @@ struct Node {
     data: Vec<u8>,
     /// The zxid of the node's creation.
     created: i64,
-    /// The number of children ever created, and the owning session.
+    /// The number of children ever created, which is the next sequence number.
     children: i32,
+    /// The session that owns an ephemeral node, or 0 for a persistent node.
     owner: i64,
 }
 
@@ -24,9 +26,9 @@ pub struct ZooKeeper {
     nodes: BTreeMap<String, Node>,
     last_zxid: i64,
     sessions: BTreeMap<Client, i64>,
-    /// Incomplete requests.
+    /// The bytes received so far of each client's incomplete request.
     parts: BTreeMap<Client, Vec<u8>>,
-    /// Each watch has a path, a flag for child watches, and a client.
+    /// The watches that have not fired, as (path, whether it is a child watch, client).
     watches: Vec<(String, bool, Client)>,
 }
 
@@ -48,11 +50,13 @@ impl Writer {
         writer.0.extend(value);
         writer
     }
+    /// Returns the encoded values with a length prefix.
     fn frame(self) -> Vec<u8> {
         Self::default().bytes(&self.0).0
     }
 }
 
+/// Reads a 32-bit integer and advances `from`.
 fn int(from: &mut &[u8]) -> i32 {
     let (value, rest) = from
         .split_first_chunk()
@@ -61,6 +65,7 @@ fn int(from: &mut &[u8]) -> i32 {
     i32::from_be_bytes(*value)
 }
 
+/// Reads a length-prefixed buffer and advances `from`.
 fn bytes(from: &mut &[u8]) -> Vec<u8> {
     let length = int(from).max(0) as usize;
     let (value, rest) = from.split_at(length);
@@ -68,12 +73,13 @@ fn bytes(from: &mut &[u8]) -> Vec<u8> {
     value.to_vec()
 }
 
-/// The root is represented by an empty path.
+/// Reads a path and advances `from`. The root is represented by an empty string.
 fn path(from: &mut &[u8]) -> String {
     let path = String::from_utf8(bytes(from)).expect("the path is UTF-8");
     if path == "/" { String::new() } else { path }
 }
 
+/// Returns the parent's path. For the root, returns a string that is not a valid path.
 fn parent(path: &str) -> &str {
     path.rfind('/').map_or("none", |at| &path[..at])
 }
@@ -110,6 +116,7 @@ impl ZooKeeper {
         own.map(|child| &child[path.len() + 1..]).collect()
     }
 
+    /// Encodes the `Stat` of the node at `path`.
     fn stat(&self, path: &str) -> Vec<u8> {
         let node = &self.nodes[path];
         let stat = Writer::default()
@@ -127,7 +134,8 @@ impl ZooKeeper {
         stat.long(node.created).0
     }
 
-    /// Fires watches. The event types are 1 (created), 2 (deleted) and 4 (children changed).
+    /// Fires the watches on `path`: the child watches if `children` is true, or else the data
+    /// watches. `kind` is the event type: 1 (created), 2 (deleted) or 4 (children changed).
     fn notify(&mut self, kind: i32, path: &str, children: bool, responses: &mut Responses) {
         for watch in std::mem::take(&mut self.watches) {
             if watch.0 == path && watch.1 == children {
@@ -255,6 +263,7 @@ impl ZooKeeper {
         Ok(status.0)
     }
 
+    /// Handles `exists` (3), `getData` (4), `getChildren` (8) and `getChildren2` (12).
     fn read_node(
         &mut self,
         client: Client,

@@ -15,7 +15,9 @@
 //!   Kernel state must not contain function pointers, trait objects or references to constants.
 //! - Thread-local storage is unavailable, because a static program owns the thread pointer.
 //!
-//! *Native* refers to the real Linux kernel, as opposed to what the program sees.
+//! *Native* refers to the real Linux kernel, and *visible* to what the program sees. A *host* is
+//! the simulated computer that runs one program and its child processes. The *machine* is the real
+//! computer.
 
 mod calls;
 mod entry;

@@ -1,4 +1,6 @@
-//! The binary encoding. It is written by hand because the shim cannot have dependencies.
+//! The binary encoding of the messages between the simulator and the shim. Integers are
+//! little-endian, and lists have a 32-bit length prefix. The encoding is written by hand because
+//! the shim cannot have dependencies.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 

@@ -1,4 +1,5 @@
-//! The top-level messages. All times are in nanoseconds on the program's own clock.
+//! The top-level messages between the simulator and the shim. All times are in nanoseconds on the
+//! program's own clock, which may drift from the simulator's.
 
 use super::codec::{Field, encode_struct};
 use super::messages::{Control, Event, Input, Output};
@@ -41,7 +42,8 @@ pub struct Setup {
     pub mounts: Vec<Mount>,
     /// Whether to report [`Event::Read`].
     pub report_reads: bool,
-    /// The visible paths of the files whose writes are also reported as text, from stream 3 on.
+    /// The files whose writes are also reported as text, like writes to stdout. The paths are as
+    /// the program sees them. The file at index `i` has the stream number `3 + i`.
     pub tapped_files: Vec<String>,
 }
 encode_struct!(Setup {
@@ -56,7 +58,8 @@ pub struct Mount {
     pub visible: Vec<u8>,
     /// The path on the machine.
     pub native: Vec<u8>,
-    /// Whether the files belong to the run, so that their native timestamps are meaningless.
+    /// Whether the files belong to the simulated host. The program then sees virtual timestamps
+    /// instead of the native ones.
     pub private: bool,
     /// Whether changes bypass the simulated disk, as on a `tmpfs`.
     pub volatile: bool,
@@ -75,18 +78,19 @@ pub struct DiskSetup {
 }
 encode_struct!(DiskSetup { kept sync });
 
-/// Starts a step.
+/// Starts a step, during which the program runs until it needs the simulator.
 #[derive(Clone, Debug)]
 pub struct Resume {
     /// The current time.
     pub now: u64,
-    /// The earliest time at which an unsolicited input can arrive.
+    /// The earliest time at which an input can arrive, other than a response to this step's
+    /// outputs.
     pub until: u64,
     /// Minimum delay between sending something and receiving a response.
     pub round_trip: u64,
-    /// The wall clock at time 0, since 1970.
+    /// The wall clock at time 0, in nanoseconds since 1970.
     pub epoch: u64,
-    /// Applied before the inputs.
+    /// The controls to apply before the inputs.
     pub controls: Vec<Control>,
     /// The inputs that have arrived since the last step.
     pub inputs: Vec<Input>,

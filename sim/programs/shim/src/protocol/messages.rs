@@ -128,11 +128,12 @@ pub enum Output {
         /// The connection ID.
         connection: u32,
     },
-    /// The program printed a line. Only the last line can lack a newline.
+    /// The program printed text. By default, the caller receives one line at a time, and only the
+    /// last line can lack a newline.
     Text {
-        /// 1 for stdout, 2 for stderr.
+        /// 1 for stdout, 2 for stderr, and 3 or more for a file whose writes are reported as text.
         stream: u32,
-        /// The line.
+        /// The text.
         bytes: Vec<u8>,
     },
     /// The first process exited, which ends the program.
@@ -160,7 +161,8 @@ pub enum Output {
         /// The name of the running thread.
         thread: String,
     },
-    /// Follows `Hung` or `Busy` in a separate report, because unwinding a stack can crash.
+    /// The stack of a stalled thread. It follows `Hung` or `Busy` in a separate report, because
+    /// unwinding a stack can crash.
     Stack {
         /// The thread's functions, innermost first.
         stack: String,
@@ -189,14 +191,16 @@ pub enum Output {
         from: Vec<u8>,
         /// The new path.
         to: Vec<u8>,
-        /// The number under which the replaced file is preserved, or 0 if there was none.
+        /// The name of the replaced file's copy in the `kept` directory of `DiskSetup`, or 0 if no
+        /// file was preserved.
         kept: u32,
     },
     /// The program removed a file.
     Removed {
         /// The file's path.
         path: Vec<u8>,
-        /// The number under which the file is preserved.
+        /// The name of the file's copy in the `kept` directory of `DiskSetup`, or 0 if the file was
+        /// not preserved.
         kept: u32,
     },
     /// A file or directory became durable.
@@ -316,7 +320,7 @@ pub enum Event {
         /// The number of unanswered probes after which the connection fails.
         keepalive_probes: u32,
     },
-    /// A system call failed because the shim does not implement it. Reported once per call.
+    /// A system call failed because the shim does not implement it. Reported once per name.
     Unsupported {
         /// The name of the call.
         call: String,
@@ -344,9 +348,10 @@ pub enum Event {
         /// A digest of the names in it.
         digest: u64,
     },
-    /// The machine restricts the shim in a way that weakens reproducibility.
+    /// The run may not reproduce, or may differ from a run on a real host. For example, the machine
+    /// restricts the shim, or the program reached a limit.
     Warning {
-        /// The restriction and its effect.
+        /// The cause and its effect.
         message: String,
     },
     /// A system call failed because of a limit that the scenario cannot raise.

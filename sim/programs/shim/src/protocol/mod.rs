@@ -28,7 +28,8 @@ pub const EPOCH_NS: u64 = 1_767_225_600_000_000_000;
 /// glibc's dynamic linker, which can run the shim as an executable.
 pub const LINKER: &str = "/lib64/ld-linux-x86-64.so.2";
 
-/// Offsets of the 32-bit words in a program's shared memory that the watchdog uses.
+/// Byte offsets of the 32-bit words that the shim shares with the simulator's watchdog, which
+/// detects a program that has stopped making system calls.
 pub mod watch {
     /// A counter that changes with every system call.
     pub const CALLS: usize = 0;
@@ -44,7 +45,7 @@ pub mod watch {
     pub const HUNG: usize = 20;
     /// Set by the watchdog to the CPU time of the stall, in milliseconds.
     pub const STALLED_MS: usize = 24;
-    /// Set by the shim to 1 if its heap is full. It then cannot allocate a report.
+    /// Set by the shim to 1 if its heap is full, because it then cannot allocate a report.
     pub const HEAP_FULL: usize = 28;
     /// Set by the shim to 1 if a process cannot map the heap.
     pub const HEAP_UNMAPPED: usize = 32;

@@ -1,4 +1,5 @@
-//! An ordinary tokio program with no dependency on zabsim.
+//! A leader election in an ordinary tokio program, with no dependency on zabsim. The client tests
+//! run it under the shim. It acquires and releases `/leader` three times.
 
 use std::time::Duration;
 use zookeeper_client::{Acls, Client, CreateMode, Error};

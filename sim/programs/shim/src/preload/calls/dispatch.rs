@@ -1,4 +1,5 @@
-//! The system call table. A call that is not listed fails and is reported as unsupported.
+//! Routes each intercepted system call to its handler, and accounts for the virtual time that the
+//! call takes. A call that is not listed here fails and is reported as unsupported.
 #![allow(non_upper_case_globals, reason = "system calls keep their Linux names")]
 
 use super::fs::metadata::{self, TimeFormat};
@@ -11,12 +12,14 @@ use crate::preload::sys::arch;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::user::Buffers;
 
-/// Starting a process counts as this many calls and takes this many nanoseconds.
+/// The number of ordinary system calls that one `fork` or `execve` counts as.
 const PROCESS_CALLS: u32 = 250;
+/// The modeled CPU time of one `fork` or `execve`, in nanoseconds.
 const PROCESS_COST: u64 = 2 * MILLISECOND;
 const NOFOLLOW: usize = AT_SYMLINK_NOFOLLOW;
 
-/// Returns whether a call polled without success. Time must pass, or polling would never end.
+/// Returns whether a call polled and found nothing ready. Such a call must advance virtual time, or
+/// a polling loop would never end.
 fn is_unsuccessful_poll(call: usize, result: SysResult) -> bool {
     match result {
         Err(EAGAIN) => call != futex,
@@ -35,7 +38,7 @@ fn is_unsuccessful_poll(call: usize, result: SysResult) -> bool {
 }
 
 impl Task {
-    /// Handles an intercepted system call.
+    /// Handles the intercepted system call whose number and arguments are in `context`.
     pub fn syscall(mut self, context: &mut Context) -> SysResult {
         let (call, a) = context.call();
         self.link.call = Some(call as u32);
@@ -57,7 +60,8 @@ impl Task {
         if matches!(call, tgkill) && context.interrupted_shim() {
             self.fail("the shim panicked");
         }
-        // The dynamic linker compares inodes with those that it saw before the shim started.
+        // The dynamic linker compares inode numbers with the native ones that it saw before the
+        // shim started, so it must get native metadata.
         let is_fstat = call == fstat || (call == newfstatat && a[3] & AT_EMPTY_PATH != 0);
         if is_fstat && self.process().image.linker.contains(&context.registers.rip) {
             return arch::syscall(call, a);
@@ -79,8 +83,10 @@ impl Task {
         result
     }
 
-    // Each of the following functions handles some families and passes other calls to the next.
+    // The following functions form a chain. Each handles some families of system calls and passes
+    // the rest to the next function. `call` is the call's number, and `a` holds its arguments.
 
+    /// Handles futexes, descriptors, reads and writes, polling and sockets.
     fn io_call(self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
         let fd = a[0] as i32;
         let file = move || self.file_id(fd);
@@ -167,9 +173,12 @@ impl Task {
         }
     }
 
+    /// Handles calls on paths, directories and file metadata.
     fn file_system_call(self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
         let fd = a[0] as i32;
-        // The path in argument `i`, the directory and path in `i` and `i + 1`, and an open file.
+        // `path(i)` resolves the path in argument `i`. `at(i, flags)` resolves the directory
+        // descriptor in argument `i` and the path in argument `i + 1`. `opened()` returns the path
+        // of the descriptor in argument 0.
         let path = move |i: usize| self.path_at(AT_FDCWD, a[i], 0);
         let at = move |i: usize, flags| self.path_at(a[i] as i32, a[i + 1], flags);
         let opened = move || self.descriptor_path(fd);
@@ -250,6 +259,7 @@ impl Task {
         }
     }
 
+    /// Handles signals, clocks and timers.
     fn signal_or_time_call(self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
         let i = [a[0] as i32, a[1] as i32, a[2] as i32];
         match call {
@@ -293,7 +303,9 @@ impl Task {
         }
     }
 
+    /// Handles processes, threads, scheduling and credentials.
     fn process_call(mut self, call: usize, a: [usize; 6], context: &mut Context) -> SysResult {
+        /// The `clone` flags that are equivalent to `fork`.
         const FORK: usize = SIGCHLD as usize;
         let (id, ids) = (a[0] as Pid, [a[0] as u32, a[1] as u32, a[2] as u32]);
         match call {
@@ -365,6 +377,7 @@ impl Task {
         }
     }
 
+    /// Handles memory, System V IPC and system information, and rejects every other call.
     fn other_call(self, call: usize, a: [usize; 6]) -> SysResult {
         let id = a[0] as i32;
         let name = || call_name(call).map_or_else(|| format!("number {call}"), Into::into);

@@ -1,9 +1,11 @@
-//! Futexes, including shared, robust and priority-inheritance ones. Waiters wake in FIFO order.
+//! Emulates futexes, including shared, robust and priority-inheritance (PI) futexes. Waiters wake
+//! in FIFO order.
 
 use super::memory::Location;
 use super::time::Format::Timespec;
 use crate::preload::prelude::*;
 
+/// The bit set that matches every waiter.
 const ANY: u32 = FUTEX_BITSET_MATCH_ANY;
 
 impl Task {
@@ -98,7 +100,7 @@ impl Task {
         waiters
     }
 
-    /// Wakes at most `limit` waiters and returns their number.
+    /// Wakes at most `limit` threads that wait for any of `bits`. Returns the number woken.
     fn wake_futex(mut self, futex: Location, limit: u32, bits: u32) -> usize {
         let mut waiters = self.futex_waiters(futex, bits);
         waiters.truncate(limit as usize);
@@ -110,6 +112,8 @@ impl Task {
         waiters.len()
     }
 
+    /// Acquires the PI futex at address `at` if it is free. If another thread owns it, sets
+    /// `FUTEX_WAITERS` and fails with `EAGAIN`.
     fn try_lock_pi(self, at: usize, futex: Location) -> SysResult {
         let word: u32 = user::read(at)?;
         match (word & FUTEX_TID_MASK) as Pid {
@@ -127,6 +131,7 @@ impl Task {
         }
     }
 
+    /// Acquires the PI futex at address `at`, waiting until `deadline` if necessary.
     fn lock_pi(mut self, at: usize, futex: Location, deadline: Option<Deadline>) -> SysResult {
         match self.try_lock_pi(at, futex) {
             Err(EAGAIN) => {}
@@ -147,7 +152,8 @@ impl Task {
         }
     }
 
-    /// Makes the first waiter the owner.
+    /// Transfers the PI futex at address `at` to its longest-waiting thread, or frees the futex if
+    /// no thread waits. `flags` are added to the futex word.
     fn hand_over_pi(mut self, at: usize, futex: Location, flags: u32) -> SysResult {
         let waiters = self.futex_waiters(futex, ANY);
         let next = waiters.first().copied();
@@ -161,7 +167,8 @@ impl Task {
         user::write(at, next.map_or(0, |tid| tid as u32 | FUTEX_WAITERS) | flags)
     }
 
-    /// Releases the robust mutexes of an exiting thread of this process, and wakes its joiner.
+    /// Releases the robust mutexes of the exiting thread `tid`, which must belong to the running
+    /// process. Also wakes the thread that is waiting to join `tid`.
     pub fn release_futexes(mut self, tid: Pid) {
         let (list, clear_tid) = (self.threads[&tid].robust_list, self.threads[&tid].clear_tid);
         if let Ok(Some([first, offset, pending])) = user::read_optional::<[usize; 3]>(list) {
@@ -174,8 +181,8 @@ impl Task {
                 let _ = self.abandon_mutex((entry & !1).wrapping_add(offset), tid, entry & 1 != 0);
             }
         }
-        // Linux passes on a contended priority-inheritance futex even if no robust list has it.
-        // musl relies on that.
+        // Linux transfers a contended PI futex to a waiter even if the futex is on no robust list.
+        // musl relies on this behavior.
         for thread in self.threads.values_mut() {
             if thread.pi_owner == Some(tid) {
                 thread.wake(Woken::Event);

@@ -1,10 +1,12 @@
-//! Memory mappings. Linux implements them, and the shim tracks which ones are shared.
+//! Handles memory mappings. Linux implements them. The shim tracks which ranges are shared, so that
+//! it can identify a futex that processes map at different addresses.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Stack;
 use crate::preload::sys::fs::InodeKey;
 use crate::preload::sys::{PAGE, arch};
 
+/// The size of the stack on which the shim handles one thread's system calls, in bytes.
 const SHIM_STACK_SIZE: usize = 256 << 10;
 
 /// What backs a range of memory.
@@ -19,7 +21,8 @@ pub enum Backing {
     Segment(i32),
 }
 
-/// A backing object and an offset. It is the same in all processes that map the memory.
+/// Identifies a byte of memory by its backing object and its offset in that object. Unlike an
+/// address, a location is the same in all processes that map the memory.
 pub type Location = (Backing, usize);
 
 /// A range of addresses that maps `backing`, starting at `offset`.
@@ -32,7 +35,8 @@ pub struct SharedMapping {
 }
 
 impl Task {
-    /// Returns the backing and offset of address `at`. Treats it as private unless `may_be_shared`.
+    /// Returns the location of address `at` in the running process. If `may_be_shared` is false,
+    /// treats the address as private even if it is in a shared mapping.
     pub fn locate_memory(mut self, at: usize, may_be_shared: bool) -> Location {
         let process = self.process();
         let mut mappings = process.image.shared_mappings.iter();
@@ -45,7 +49,8 @@ impl Task {
         (Backing::Private(process.address_space), at)
     }
 
-    /// Records that a range now maps `shared`, or is private or unmapped if that is `None`.
+    /// Records that a range of addresses now maps the location `shared`. `None` means that the
+    /// range is private or unmapped.
     pub fn record_mapping(mut self, start: usize, length: usize, shared: Option<Location>) {
         let end = start + length.next_multiple_of(PAGE);
         let mappings = &mut self.process().image.shared_mappings;
@@ -129,7 +134,7 @@ impl Task {
         Ok(start)
     }
 
-    /// Reports every mapped page as resident, because the truth depends on the page cache.
+    /// Reports every mapped page as resident, because real residency depends on the page cache.
     pub fn mincore(self, at: usize, length: usize, to: usize) -> SysResult {
         native!(mincore, at, length, to)?;
         user::write_slice(to, &vec![1u8; length.div_ceil(PAGE)]).and(Ok(0))

@@ -1,10 +1,11 @@
-//! Information about the simulated machine, and random bytes.
+//! Implements `uname`, `sysinfo` and `getrandom`. The results depend only on the host's
+//! configuration, its seed and the simulated state, not on the real machine.
 
 use crate::preload::prelude::*;
 
 pub const KERNEL_RELEASE: &str = "5.15.0-zabsim";
 pub const KERNEL_VERSION: &str = "#1 SMP";
-/// Linux also limits the size of one request.
+/// The maximum number of random bytes that one call returns. Linux has a similar limit.
 pub const MAX_RANDOM_BYTES: usize = 32 << 20;
 
 /// `struct sysinfo`.

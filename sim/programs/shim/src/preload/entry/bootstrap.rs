@@ -1,8 +1,8 @@
-//! Creates a host.
+//! Starts the first process of a simulated host.
 //!
-//! The simulator runs the shim itself as the first executable. The shim discards whatever it
-//! inherited from the machine, creates the kernel, and starts the command through the regular
-//! `execve` handler.
+//! The simulator runs the shim itself as the first executable. The shim discards the limits and
+//! descriptors that it inherited, creates the host's emulated kernel, and starts the command
+//! through the regular `execve` handler.
 
 use crate::preload::calls::process::credentials::Credentials;
 use crate::preload::kernel::link;
@@ -14,7 +14,8 @@ use crate::preload::sys::{fs, heap};
 /// Boots the kernel, reports whether the command can start, and executes it.
 pub fn run() -> ! {
     if let Err(error) = reserve_descriptors() {
-        // The heap may not exist, so this frame is built by hand.
+        // The heap may not exist, so build the message without allocating: a length of 4, followed
+        // by the error number.
         let frame = [4, error.0];
         let _ = native!(write, 1, frame.as_ptr(), size_of_val(&frame));
         exit();
@@ -84,7 +85,8 @@ fn reserve_descriptors() -> SysResult {
     let placeholder = fs::open(&fs::descriptor_path(empty.0), O_PATH)?;
     native!(dup2, placeholder.0, reserved::PLACEHOLDER)?;
 
-    // If the simulator has already exited, the first use of the link notices it.
+    // Make Linux kill this process group when the simulator closes the lifeline pipe. If the
+    // simulator has already exited, the first message to or from it detects that.
     native!(
         fcntl,
         reserved::LIFELINE,
@@ -95,6 +97,8 @@ fn reserve_descriptors() -> SysResult {
     native!(fcntl, reserved::LIFELINE, F_SETFL, FASYNC)
 }
 
+/// Creates the state of process 1, with stdin at `/dev/null`, and with stdout and stderr going to
+/// the simulator. Also disables ASLR.
 fn create_first_process(mut task: Task) -> SysResult<()> {
     let native_owner = [native!(geteuid)? as u32, native!(getegid)? as u32];
     task.fs.native_owner = native_owner;

@@ -1,7 +1,7 @@
 //! Loads executables into which the shim cannot be preloaded, such as static ones.
 //!
-//! The roles are reversed: the dynamic linker starts the shim, which maps the program next to
-//! itself and builds the initial stack that Linux would have provided.
+//! The dynamic linker starts the shim as the executable. The shim then maps the program into the
+//! same process, and builds the initial stack that Linux would have provided.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::elf::Executable;
@@ -9,8 +9,9 @@ use crate::preload::sys::fs::{self, OwnedFd};
 
 /// Maps the program and returns its entry point and stack pointer.
 ///
-/// The arguments on `stack` are the shim, the executable's descriptor, its path, its
-/// `argument_count` arguments, and its environment.
+/// `stack` is the address of the shim's own initial stack. The command line there consists of the
+/// shim's path, the executable's descriptor, the executable's path, the program's `argument_count`
+/// arguments, and the program's environment.
 pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(usize, usize)> {
     let words = user::pointers(stack + 8)?;
     let [_, fd, path, strings @ ..] = &words[..] else {

@@ -1,4 +1,5 @@
-//! The ways in which control passes from a program to the shim.
+//! The entry points through which control passes to the shim: process startup, native signal
+//! handlers and the vDSO.
 
 mod bootstrap;
 mod loader;

@@ -1,9 +1,11 @@
 //! Handles threads that run without making system calls.
 //!
-//! Preempting a computation at a moment chosen by the watchdog would not be deterministic. A spin
-//! loop is different, because every iteration has the same state. The shim single-steps a stalled
-//! thread, and if its registers recur, suspends it in the state that sorts first. That state does
-//! not depend on where the watchdog interrupted the loop.
+//! The simulator's watchdog interrupts a thread that has *stalled*, which means that it has made no
+//! system call for a while. Preempting the thread at that moment would not be deterministic. A spin
+//! loop can be preempted safely, because every iteration has the same state. The shim therefore
+//! *probes* a stalled thread by single-stepping it. If the registers repeat, the shim suspends the
+//! thread at the instruction where the registers compare lowest. That instruction does not depend
+//! on where the watchdog interrupted the loop.
 
 use crate::preload::kernel::scheduler::TIME_SLICE;
 use crate::preload::prelude::*;
@@ -17,32 +19,39 @@ use std::sync::atomic::Ordering::SeqCst;
 const MAX_LOOP_LENGTH: u32 = 4000;
 /// The number of iterations with identical registers that identify a spin loop.
 const ITERATIONS: u32 = 4;
-/// How often exceeding the CPU time limit may preempt a thread before it counts as a hang.
+/// The number of times that a thread over the CPU time limit is preempted instead of being reported
+/// as hung. The count covers all threads of the host.
 const MAX_FORCED_PREEMPTIONS: u32 = 8;
 /// The number of instructions to single-step for each millisecond of a stall.
 const STEPS_PER_MS: u32 = 4;
+/// The maximum number of frames in a stack trace that is read from frame pointers.
 const MAX_FRAMES: usize = 64;
 
-/// The state of single-stepping.
+/// The state of a search for a spin loop by single-stepping.
 pub struct Probe {
-    /// The registers after the first step.
+    /// The general and vector registers after the first step, or `None` before that step.
     start: Option<(Registers, [u64; 48])>,
-    /// The call counter at the start. It changes if the thread enters the vDSO.
+    /// The system call counter when the probe started. If the counter changes, the thread has read
+    /// a clock through the vDSO, so the probe is canceled.
     calls: i32,
     /// The number of instructions in the current iteration.
     steps: u32,
+    /// The number of times that the registers have equaled `start`.
     iterations: u32,
+    /// The probe is canceled if an iteration has more instructions than this.
     max_steps: u32,
-    /// The register state that sorts first so far. A spinning thread is suspended in this state.
+    /// The lowest register state so far. A spinning thread is suspended in this state.
     least: Option<Registers>,
     /// The virtual time that the thread has already spent in this loop, in nanoseconds.
     waited: u64,
 }
 
 impl Task {
-    /// Responds to the watchdog, which has seen no system call for a while.
+    /// Handles the watchdog's signal that the running thread has stalled. Starts a probe, preempts
+    /// the thread, or reports a hang.
     pub fn investigate_stall(mut self, context: &mut Context) {
-        // The request is stale if the thread has made a call since. It may then be in the vDSO.
+        // Ignore the signal if the thread has made a call since the watchdog checked. The thread
+        // may then be inside the shim's vDSO functions.
         let calls = watch_word(watch::CALLS).load(SeqCst);
         if watch_word(watch::STALLED_AT).load(SeqCst) != calls || self.probe.is_some() {
             return;
@@ -70,8 +79,9 @@ impl Task {
             && self.setup.switches > 0
             && self.scheduler.forced_preemptions < MAX_FORCED_PREEMPTIONS
         {
-            // A loop that counts its iterations may be waiting for a thread that was preempted at
-            // random. That must not be reported as the program's failure.
+            // A loop that counts its iterations is not recognized as a spin loop, but may be
+            // waiting for a thread that the shim preempted at random. Such a wait must not be
+            // reported as the program's failure.
             self.scheduler.forced_preemptions += 1;
             let message =
                 "the CPU watchdog preempted a computing thread, so the run may not reproduce"
@@ -83,6 +93,8 @@ impl Task {
         }
     }
 
+    /// Starts single-stepping the thread. The arguments initialize the `Probe` fields of the same
+    /// names.
     fn start_probe(mut self, context: &mut Context, waited: u64, max_steps: u32) {
         self.probe = Some(Box::new(Probe {
             start: None,
@@ -103,7 +115,7 @@ impl Task {
         }
     }
 
-    /// Examines the thread after one instruction.
+    /// Examines the thread after one instruction, and suspends it if it is in a spin loop.
     pub fn continue_probe(mut self, context: &mut Context) {
         let Some(probe) = &mut self.probe else { return };
         let state = (context.registers, context.vector_registers());
@@ -126,6 +138,7 @@ impl Task {
         }
     }
 
+    /// Blocks the running thread for `duration` nanoseconds, which count as its CPU time.
     fn suspend_spinner(mut self, context: &mut Context, duration: u64) {
         self.publish_progress();
         self.scheduler.slice_cpu += duration;
@@ -139,7 +152,8 @@ impl Task {
         self.report_stall(context, |thread| Output::Hung { thread })
     }
 
-    /// Ends the program, and reports the name and stack of the running thread.
+    /// Ends the program, and reports the name and stack of the running thread. `reason` builds the
+    /// output from the thread's name.
     pub fn report_stall(mut self, context: &Context, reason: fn(String) -> Output) -> ! {
         self.queue_output(reason(
             String::from_utf8_lossy(&self.thread().name).into_owned(),
@@ -160,7 +174,8 @@ impl Task {
         self.finish(Output::Stack { stack })
     }
 
-    /// Reads the stack of a program that the regular unwinder knows nothing about.
+    /// Returns a stack trace by following frame pointers. The regular unwinder cannot handle an
+    /// executable that the shim mapped itself. `bias` is that executable's load bias.
     fn walk_frame_pointers(mut self, registers: &Registers, bias: usize) -> SysResult<String> {
         let path = self.process().image.executable.clone();
         let file = fs::open(&self.native_path(&path), O_RDONLY)?;

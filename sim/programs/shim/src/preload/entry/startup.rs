@@ -9,6 +9,7 @@ use super::{bootstrap, loader, traps, vdso};
 use crate::preload::prelude::*;
 use crate::preload::sys::{arch, cpuid, fs, heap};
 
+/// Makes the dynamic linker call `constructor` when it preloads the shim.
 #[cfg(preloaded)]
 #[used]
 #[unsafe(link_section = ".init_array")]
@@ -49,7 +50,9 @@ unsafe extern "C" {
     safe fn getauxval(kind: usize) -> usize;
 }
 
-/// Runs when the shim is the executable: without arguments to create a host, or to load a program.
+/// Runs when the shim itself is the executable. Without arguments, creates a simulated host. With
+/// arguments, loads a program into which the shim cannot be preloaded. `stack` is the initial stack
+/// pointer.
 extern "C" fn start_as_executable(stack: usize) -> ! {
     if user::read::<usize>(stack) == Ok(1) {
         bootstrap::run();
@@ -77,7 +80,8 @@ extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize)
     }
 }
 
-/// Connects the process to the kernel and starts interception. Returns the number of arguments.
+/// Connects the process to the host's emulated kernel, and starts intercepting its system calls.
+/// Returns the kernel handle and the number of the program's arguments.
 fn attach(stack: usize) -> (Task, usize) {
     if heap::map().is_err() {
         heap::abort_with_flag(crate::protocol::watch::HEAP_UNMAPPED);
@@ -103,7 +107,8 @@ fn attach(stack: usize) -> (Task, usize) {
     let _ = cpuid::trap(true);
     let _ = user::write_slice(getauxval(AT_RANDOM), &task.entropy.bytes(16));
 
-    // Take over what the dynamic linker registered for the main thread.
+    // Move the main thread's robust list, which the dynamic linker registered natively, into the
+    // emulated kernel. Also clear the native `set_tid_address`.
     let (mut list, mut size) = (0usize, 0usize);
     let _ = native!(get_robust_list, 0, &raw mut list, &raw mut size);
     task.thread().robust_list = list;
@@ -112,7 +117,9 @@ fn attach(stack: usize) -> (Task, usize) {
     (task, argument_count)
 }
 
-/// Corrects what the dynamic linker did before interception started.
+/// Replaces the native values that glibc's dynamic linker stored before interception started: the
+/// thread ID, the stack canary and the pointer guard. Also hides the shim's environment variables,
+/// and reports the loaded libraries.
 fn adopt_glibc(mut task: Task, environment: usize) -> SysResult<()> {
     let cached_id = arch::glibc_thread_id_address();
     if user::read(cached_id) == Ok(task.thread().native_id) {
@@ -120,7 +127,9 @@ fn adopt_glibc(mut task: Task, environment: usize) -> SysResult<()> {
         task.thread().clear_tid = cached_id;
     }
 
-    // The guards came from native random bytes, and copies of them end up all over the stack.
+    // The canary and the pointer guard came from native random bytes, and the program copies them
+    // to many places on its stack, so they must be made deterministic.
+    //
     // SAFETY: `environ` is null until libc's constructor has run, and the callers of this function
     // are the dynamic linker and the shim, which have no canaries.
     unsafe {
@@ -129,8 +138,8 @@ fn adopt_glibc(mut task: Task, environment: usize) -> SysResult<()> {
         }
     }
 
-    // Hide the two variables that `execve` appended. The auxiliary vector must directly follow the
-    // environment, so the freed words become an entry of it.
+    // Hide the two variables that the shim's `execve` appended. The auxiliary vector must directly
+    // follow the environment, so the two freed words become an `AT_IGNORE` entry.
     let count = user::pointers(environment)?
         .len()
         .checked_sub(2)

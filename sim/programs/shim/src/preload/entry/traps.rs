@@ -1,8 +1,9 @@
-//! The native signal handlers.
+//! The native signal handlers, through which intercepted system calls, CPU faults and the
+//! watchdog's requests enter the shim.
 //!
-//! They run on a separate stack for each thread, because a goroutine's stack is too small and musl
-//! unmaps a thread's stack before its last call. The program's own signal actions, masks and
-//! alternate stacks are emulated and never reach Linux.
+//! The handlers run on a separate stack for each thread, because a goroutine's stack is too small
+//! and musl unmaps a thread's stack before its last call. The program's own signal actions, masks
+//! and alternate stacks are emulated and never reach Linux.
 
 use crate::preload::calls::signal::{SignalInfo, bit};
 use crate::preload::prelude::*;
@@ -31,7 +32,8 @@ pub fn install(task: Task) -> SysResult {
             handler: handler as usize,
             flags: SA_SIGINFO | SA_NODEFER | SA_ONSTACK | SA_RESTORER | SA_RESTART,
             restorer: arch::restorer(),
-            // Parked threads are inside a handler, so only the running thread receives this one.
+            // Block the watchdog's `SIGURG` during every handler. Threads that are not scheduled
+            // wait inside a handler, so only the running thread receives the signal.
             mask: bit(SIGURG),
         };
         for signal in signals {
@@ -43,6 +45,7 @@ pub fn install(task: Task) -> SysResult {
     arch::enable_dispatch()
 }
 
+/// Handles the `SIGSYS` that Linux raises for each intercepted system call.
 extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
     if info.code != SYS_USER_DISPATCH {
         // A seccomp filter has trapped one of the shim's native calls.
@@ -50,7 +53,7 @@ extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
     }
     let (call, arguments) = context.call();
     let result = match call {
-        // These two arrive while another thread may be running.
+        // The two traps that complete a `clone` can arrive while another thread is running.
         CLONE_CHILD_TRAP => Task.finish_clone_in_child(context, arguments[5]),
         CLONE_PARENT_TRAP => {
             Task.finish_clone_in_parent(context, arch::decode(arguments[0]), arguments[5])
@@ -61,7 +64,7 @@ extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
         }
     };
     match (call, result) {
-        // The thread continues in the gate and traps again.
+        // The thread now makes the native `clone` in the gate (see `sys/arch.rs`) and traps again.
         (nr::clone | nr::fork | nr::vfork, Ok(_)) => {}
         (nr::rt_sigreturn, _) => resume(context, None),
         _ => resume(context, Some(result)),
@@ -76,6 +79,8 @@ fn resume(context: &mut Context, result: Option<SysResult>) {
     Task.return_to_program(context, result);
 }
 
+/// Handles a CPU fault. Single-stepping, the shim's accesses to invalid program memory, `cpuid` and
+/// `rdtsc` are handled here. Other faults are delivered to the program.
 extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
     if signal == SIGTRAP && info.code == TRAP_TRACE && Task.probe.is_some() {
         return Task.continue_probe(context);
@@ -84,7 +89,8 @@ extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
         context.registers.rip = recovery;
         return;
     }
-    // This takes no virtual time, so that timing is the same on CPUs that cannot trap it.
+    // Emulating `cpuid` takes no virtual time, so that timing is the same on CPUs that cannot trap
+    // the instruction.
     if signal == SIGSEGV && info.code == SI_KERNEL && context.emulate_cpuid() {
         return;
     }
@@ -98,6 +104,7 @@ extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
     Task.deliver_fault(context, *info);
 }
 
+/// Handles the watchdog's signal that the running thread has made no system call for a while.
 extern "C" fn on_stall(_: i32, _: &SignalInfo, context: &mut Context) {
     let is_running = native!(gettid) == Ok(watch_word(watch::THREAD).load(SeqCst) as usize);
     if is_running && !arch::is_in_gate(context.registers.rip) {
@@ -105,8 +112,9 @@ extern "C" fn on_stall(_: i32, _: &SignalInfo, context: &mut Context) {
     }
 }
 
-/// The running process ended outside the shim, for example because its dynamic linker failed. No
-/// thread is running, so a parked thread of the first process cleans up.
+/// Handles the watchdog's signal that the running process ended outside the shim, for example
+/// because its dynamic linker failed. No thread is running, so a waiting thread of the first
+/// process cleans up and schedules the next thread.
 extern "C" fn on_lost_process(_: i32, _: &SignalInfo, _: &mut Context) {
     if let word @ 1.. = watch_word(watch::LOST).swap(0, SeqCst) {
         Task.retire_process(word - 1);
@@ -114,5 +122,6 @@ extern "C" fn on_lost_process(_: i32, _: &SignalInfo, _: &mut Context) {
     }
 }
 
-/// The native call also fails with `EFBIG`, which makes the dispatcher raise the emulated signal.
+/// Ignores the native `SIGXFSZ`. The native call also fails with `EFBIG`, which makes the
+/// dispatcher raise the emulated signal.
 extern "C" fn on_file_too_large(_: i32, _: &SignalInfo, _: &mut Context) {}

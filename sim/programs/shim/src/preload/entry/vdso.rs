@@ -34,7 +34,9 @@ pub fn patch(start: usize) -> SysResult {
     native!(mprotect, start, size, PROT_READ | PROT_EXEC)
 }
 
-/// Reads a clock on the program's stack, which may be small. Anything more takes a regular trap.
+/// Replaces the vDSO function for the clock system call `CALL`. It runs on the program's stack,
+/// which may be small, so it handles only simple reads and makes an intercepted system call for the
+/// rest.
 extern "C" fn read<const CALL: usize>(first: usize, second: usize) -> usize {
     // Reading a CPU clock would leave addresses of the shim's heap on the stack.
     let is_cpu_clock = CALL == nr::clock_gettime
@@ -50,8 +52,9 @@ extern "C" fn read<const CALL: usize>(first: usize, second: usize) -> usize {
     })
 }
 
-/// Rejects the query for the vDSO generator's parameters, so that callers use the system call.
-/// glibc queries before the shim starts, so its requests still arrive here.
+/// Replaces the vDSO's `getrandom` with the intercepted system call. Rejects the query for the
+/// generator's parameters, so that callers use the system call directly. glibc makes that query
+/// before the shim starts, so glibc's requests still arrive here.
 extern "C" fn getrandom(
     to: usize,
     length: usize,

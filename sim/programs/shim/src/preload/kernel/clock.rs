@@ -1,4 +1,5 @@
-//! Clocks and deadlines. All values are in nanoseconds.
+//! Derives the clocks that a program sees from virtual time, and converts timeouts to deadlines.
+//! All values are in nanoseconds.
 
 use super::Kernel;
 use super::process::Pid;
@@ -10,16 +11,20 @@ pub const TICK: u64 = 10 * MILLISECOND;
 /// The monotonic clock at virtual time 0.
 const INITIAL_UPTIME: u64 = 1000 * SECOND;
 
+/// A clock that the program can read or wait on.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Clock {
     Monotonic,
     Wall,
-    /// CPU time is the modeled cost of system calls, which is the same in every run.
+    /// The CPU time of a process. CPU time is the modeled cost of system calls, so it is the same
+    /// in every run.
     ProcessCpu(Pid),
+    /// The CPU time of a thread.
     ThreadCpu(Pid),
 }
 
-/// A reading of a clock. A deadline on the wall clock moves when that clock jumps.
+/// A point in time on a specific clock. A deadline on the wall clock comes sooner or later if that
+/// clock jumps.
 #[derive(Clone, Copy)]
 pub struct Deadline {
     pub clock: Clock,
@@ -75,7 +80,8 @@ impl Kernel {
         matches!(deadline, Some(deadline) if deadline.at <= self.read_clock(deadline.clock))
     }
 
-    /// Returns the virtual time of a deadline, or `u64::MAX` if idling never reaches it.
+    /// Returns the virtual time of a deadline. Returns `u64::MAX` if there is no deadline, or if it
+    /// is on a CPU clock, which does not advance while threads are blocked.
     pub fn virtual_time_of(&self, deadline: Option<Deadline>) -> u64 {
         match deadline {
             Some(Deadline { at: u64::MAX, .. }) => u64::MAX,

@@ -1,4 +1,5 @@
-//! Open file descriptions: their lifetime and readiness.
+//! Open file descriptions, which descriptors refer to. This module counts their references, closes
+//! them, and computes their poll events.
 
 use super::Kernel;
 use crate::preload::calls::fs::inotify::Inotify;
@@ -14,10 +15,12 @@ use crate::preload::prelude::*;
 /// Identifies an open file description. IDs are never reused.
 pub type FileId = u64;
 
+/// The poll events that mean that a read will not block.
 pub const READABLE: u32 = EPOLLIN | EPOLLRDNORM;
+/// The poll events that mean that a write will not block.
 pub const WRITABLE: u32 = EPOLLOUT | EPOLLWRNORM;
 
-/// Returns `events` if `condition` holds.
+/// Returns `events` if `condition` holds, or else 0.
 pub fn events_if(condition: bool, events: u32) -> u32 {
     if condition { events } else { 0 }
 }
@@ -36,6 +39,7 @@ impl Edges {
     }
 }
 
+/// An open file description. Duplicated and inherited descriptors share it.
 pub struct File {
     pub kind: Kind,
     /// The access mode and status flags.
@@ -46,11 +50,13 @@ pub struct File {
     pub watchers: Vec<FileId>,
 }
 
+/// The type of an open file, with the state that is specific to that type.
 pub enum Kind {
     /// A file that Linux implements. All other kinds are emulated.
     Native(NativeFile),
     /// The program's stdout (1) or stderr (2).
     Console(u32),
+    /// `/dev/random` or `/dev/urandom`.
     Random,
     Pipe(PipeEnd),
     Terminal(TerminalEnd),

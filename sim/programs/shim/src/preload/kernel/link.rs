@@ -1,4 +1,9 @@
-//! The connection to the simulator.
+//! The shim's side of the connection to the simulator.
+//!
+//! The program runs in *steps*. The simulator starts a step by sending the current time and the
+//! inputs that have arrived. The shim collects the program's outputs and events in a *report*, and
+//! sends it when the step ends or the report is full. A step ends when virtual time cannot advance
+//! without reaching the *horizon*, the earliest time at which an input can arrive.
 
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
@@ -10,6 +15,7 @@ use std::mem::take;
 /// The approximate size at which a report is sent before the end of the step.
 const REPORT_BYTES: usize = 1 << 20;
 
+/// The state of the current step and its unsent report.
 #[derive(Default)]
 pub struct Link {
     /// The earliest virtual time at which an input can arrive.
@@ -22,12 +28,14 @@ pub struct Link {
     round_trip: u64,
     /// The outputs and events that have not been sent yet.
     report: Report,
+    /// The approximate size of `report`, in bytes.
     report_bytes: usize,
-    /// The encoded events that are reported only once.
+    /// The encoded events that `queue_event_once` has already reported.
     reported: BTreeSet<Vec<u8>>,
 }
 
-/// Sends or receives exactly `length` bytes. Kills the program if the simulator has exited.
+/// Sends or receives exactly `length` bytes at address `at`. `call` is `sendto` or `recvfrom`.
+/// Kills the program if the simulator has exited.
 fn transfer(call: usize, at: usize, length: usize) {
     let mut done = 0;
     while done < length {
@@ -47,11 +55,13 @@ fn transfer(call: usize, at: usize, length: usize) {
     }
 }
 
+/// Sends one message to the simulator.
 pub fn send(message: &impl Field) {
     let bytes = frame(message);
     transfer(nr::sendto, bytes.as_ptr() as usize, bytes.len());
 }
 
+/// Waits for one message from the simulator. Kills the program if the message is invalid.
 pub fn receive<T: Field>() -> T {
     // Linux also wakes a thread in `recvfrom` when the peer reads, which costs two context
     // switches. `poll` wakes it only for data. The two words are a `struct pollfd`.
@@ -65,8 +75,8 @@ pub fn receive<T: Field>() -> T {
 }
 
 impl Task {
-    /// Adds an output to the report. Network outputs also shorten the step, because they can cause
-    /// a response.
+    /// Adds an output to the report. A network output also moves the horizon closer, because it can
+    /// cause a response.
     pub fn queue_output(mut self, output: Output) {
         use Output::*;
         if let Connect { .. }
@@ -88,7 +98,7 @@ impl Task {
         self.link.report.outputs.push((now, output));
     }
 
-    /// Adds an event to the report. Network events also shorten the step.
+    /// Adds an event to the report. A network event also moves the horizon closer.
     pub fn queue_event(mut self, event: Event) {
         if let Event::Datagram { .. } | Event::PortUnreachable { .. } | Event::TcpTimeouts { .. } =
             event
@@ -103,6 +113,7 @@ impl Task {
         self.link.report.events.push((now, event));
     }
 
+    /// Notes in the report that the program has created a process, which the simulator must reap.
     pub fn report_fork(mut self) {
         self.link.report.forked = true;
     }
@@ -114,7 +125,8 @@ impl Task {
         }
     }
 
-    /// Reports a missing feature, and fails with the error of a kernel that lacks it.
+    /// Reports that the shim does not implement `call`, and fails with `error`. Pass the error that
+    /// Linux returns when the feature is unavailable.
     pub fn unsupported<T>(self, call: &str, error: Errno) -> SysResult<T> {
         self.queue_event_once(Event::Unsupported { call: call.into() });
         Err(error)
@@ -141,6 +153,7 @@ impl Task {
         self.send_report(false, u64::MAX);
     }
 
+    /// Sends the report. `wake_ns` is the program's next deadline, or `u64::MAX` if it has none.
     fn send_report(mut self, ends_step: bool, wake_ns: u64) {
         self.link.report_bytes = 0;
         send(&Report {
@@ -172,8 +185,9 @@ impl Task {
         self.queue_event_once(Event::Warning { message });
     }
 
-    /// Warns of a limit that the scenario cannot raise, and reports it so that the program is not
-    /// blamed if it fails afterward.
+    /// Warns that a call fails because of a limit that the scenario cannot raise. Also reports the
+    /// limit as an event, so that the simulator does not treat a later failure as the program's
+    /// bug.
     pub fn report_fixed_limit(self, limit: &str) {
         self.warn_of_limit(limit);
         self.queue_event_once(Event::LimitReached {

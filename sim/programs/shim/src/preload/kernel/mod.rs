@@ -1,4 +1,5 @@
-//! The state of a simulated host, shared by all its processes.
+//! The emulated kernel of a simulated host. Its state is in memory that all the host's processes
+//! share, and only the scheduled thread may access it.
 
 pub mod clock;
 pub mod file;
@@ -21,22 +22,27 @@ use random::Random;
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 
+/// The complete state of a simulated host.
 pub struct Kernel {
+    /// The host's configuration, which the simulator sends at startup.
     pub setup: Setup,
     /// Virtual time in nanoseconds.
     pub now: u64,
     /// The wall clock at virtual time 0, in nanoseconds since 1970.
     pub epoch: u64,
-    /// The running thread and its process.
+    /// The running thread.
     pub tid: Pid,
+    /// The process of the running thread.
     pub pid: Pid,
+    /// The most recently assigned process or thread ID.
     pub last_pid: Pid,
     pub threads: BTreeMap<Pid, Thread>,
     pub processes: BTreeMap<Pid, Process>,
     pub files: BTreeMap<FileId, File>,
     /// Timers that send signals, by process and timer ID.
     pub timers: BTreeMap<(Pid, i32), SignalTimer>,
-    /// The number of signals queued so far. It serves as the edge counter of every `signalfd`.
+    /// The number of signals queued so far. Edge-triggered `epoll` uses it to detect new signals on
+    /// a `signalfd`.
     pub signals_sent: u64,
     pub scheduler: scheduler::Scheduler,
     pub link: link::Link,
@@ -49,7 +55,9 @@ pub struct Kernel {
     pub probe: Option<Box<Probe>>,
     /// The source of the random bytes that the program requests.
     pub entropy: Random,
+    /// The random stream from which disk delays are sampled.
     pub disk_latency: Random,
+    /// The last result of `next_serial`.
     last_serial: u64,
 }
 
@@ -79,8 +87,8 @@ impl Kernel {
 
 /// The running thread's handle to the kernel.
 ///
-/// Other threads change the kernel while this one is blocked, so a reference into it must not be
-/// held across a method that takes the handle by value.
+/// Other threads change the kernel while this thread is blocked. A method that takes the handle by
+/// value may block, so do not hold a reference into the kernel across such a call.
 #[derive(Clone, Copy)]
 pub struct Task;
 

@@ -1,7 +1,7 @@
-//! The state of threads and processes.
+//! The emulated state of a host's threads and processes.
 //!
-//! Each is backed by a native thread or process. All native processes are children of the
-//! simulator and share one process group, so the program's own hierarchy exists only here.
+//! Each simulated thread or process is backed by a native one. All native processes are children of
+//! the simulator and share one process group, so the program's own hierarchy exists only here.
 
 use super::clock::Deadline;
 use super::file::FileId;
@@ -23,7 +23,7 @@ pub const INIT: Pid = 1;
 pub enum Wait {
     #[default]
     Runnable,
-    /// A futex and a bit set.
+    /// A futex, and the bit set that a wake call must match.
     Futex(Location, u32),
     /// Any of these files, each with a mask of poll events.
     Files(Vec<(FileId, u32)>),
@@ -44,28 +44,35 @@ pub enum Wait {
 /// Why a blocked thread resumed.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum Woken {
+    /// The condition that the thread was waiting for may have changed.
     #[default]
     Event,
     Timeout,
     Signal,
 }
 
+/// The emulated state of a thread.
 #[derive(Default)]
 pub struct Thread {
+    /// The process that the thread belongs to.
     pub pid: Pid,
+    /// The thread's ID in Linux.
     pub native_id: i32,
     pub name: Vec<u8>,
     pub wait: Wait,
     /// When the current wait times out, or `None` if it has no timeout.
     pub deadline: Option<Deadline>,
+    /// Why the last wait ended.
     pub woken: Woken,
     /// Orders futex waiters by arrival.
     pub wait_serial: u64,
-    /// The native futex on which the thread is parked. It is boxed to keep its address stable.
+    /// The native futex on which the thread waits while it is not scheduled. It is boxed to keep
+    /// its address stable.
     pub parking: Box<AtomicU32>,
     /// Files that the current call keeps open, even if another thread closes their descriptors.
     pub held_files: Vec<FileId>,
-    /// The virtual time of the last preemption point, and its index among those at that time.
+    /// The last point at which the scheduler could have preempted the thread, as a virtual time and
+    /// an index among the points at that time.
     pub preemption_point: (u64, u64),
     /// The modeled CPU time, in nanoseconds.
     pub cpu: u64,
@@ -73,6 +80,7 @@ pub struct Thread {
     pub mask: u64,
     /// The mask to restore after a call such as `ppoll`, once signals have been delivered.
     pub saved_mask: Option<u64>,
+    /// The undelivered signals that were sent to this thread.
     pub pending: Vec<SignalInfo>,
     /// The stack set by `sigaltstack`.
     pub alternate_stack: Stack,
@@ -87,17 +95,20 @@ pub struct Thread {
 /// The executable and address space of a process. `fork` copies it and `execve` replaces it.
 #[derive(Clone, Default)]
 pub struct Image {
+    /// The path of the executable, as the program sees it.
     pub executable: Vec<u8>,
-    /// The arguments and environment, as consecutive C strings.
+    /// The arguments, as consecutive C strings.
     pub arguments: Vec<u8>,
+    /// The environment, as consecutive C strings.
     pub environment: Vec<u8>,
     /// The load bias if the shim mapped the executable, or `None` if the shim was preloaded.
     pub load_bias: Option<usize>,
-    /// The addresses of the dynamic linker that preloaded the shim.
+    /// The address range of the dynamic linker that preloaded the shim.
     pub linker: std::ops::Range<usize>,
+    /// The initial stack pointer.
     pub stack_start: usize,
     pub shared_mappings: Vec<SharedMapping>,
-    /// Shim stacks of threads that have exited.
+    /// The shim's stacks of threads that have exited. New threads reuse them.
     pub free_stacks: Vec<Stack>,
 }
 
@@ -117,8 +128,10 @@ pub struct Attributes {
     pub affinity: u64,
 }
 
+/// The emulated state of a process.
 #[derive(Default)]
 pub struct Process {
+    /// The process's ID in Linux.
     pub native_id: i32,
     /// The parent's process ID. It is 0 for the first process and for orphans, which are reaped
     /// automatically.
@@ -131,6 +144,7 @@ pub struct Process {
     pub descriptors: BTreeMap<i32, FileId>,
     /// Signal actions, indexed by signal number.
     pub actions: Vec<Action>,
+    /// The undelivered signals that were sent to the whole process.
     pub pending: Vec<SignalInfo>,
     /// The thread that is suspended in `vfork` for this process.
     pub vfork_parent: Option<Pid>,
@@ -142,9 +156,11 @@ pub struct Process {
     pub status: Option<i32>,
     /// The signal that the parent receives when this process exits.
     pub exit_signal: i32,
+    /// The signal that this process receives when its parent exits, or 0 for none.
     pub parent_death_signal: i32,
+    /// Whether the process adopts its orphaned descendants (`PR_SET_CHILD_SUBREAPER`).
     pub is_subreaper: bool,
-    /// The monotonic clock at `fork`.
+    /// The monotonic clock when the process was created, in nanoseconds.
     pub started: u64,
     /// The modeled CPU time, in nanoseconds.
     pub cpu: u64,

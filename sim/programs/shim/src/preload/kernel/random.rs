@@ -1,12 +1,14 @@
 //! A seeded random number generator (SplitMix64).
 
-/// A stream of random numbers. Each purpose has its own, so that using one does not change the
-/// others.
+/// A stream of random numbers. Each purpose has its own stream, so that using one stream does not
+/// change the others.
 pub struct Random(u64);
 
+/// The increment of SplitMix64, which is 2^64 divided by the golden ratio.
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl Random {
+    /// Creates a stream. `purpose` distinguishes the streams that share a seed.
     pub fn new(seed: u64, purpose: u64) -> Self {
         Self((seed ^ purpose.wrapping_mul(GOLDEN_RATIO)).wrapping_add(GOLDEN_RATIO))
     }

@@ -1,8 +1,8 @@
 //! Thread scheduler. Runs one thread until it blocks. When all threads are blocked, advances
 //! virtual time or returns control to the simulator.
 //!
-//! Every decision is a hash of the seed, the thread and the virtual time. Unlike a random stream,
-//! this keeps an extra log line from changing the rest of the schedule.
+//! Every decision is a hash of the seed, the thread and the virtual time. With a random stream
+//! instead, one extra log line would change the rest of the schedule.
 
 use super::process::{Process, Thread};
 use super::random::Random;
@@ -12,21 +12,26 @@ use crate::protocol::watch;
 use std::mem::take;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
-/// The modeled durations of a system call and of a clock read, in nanoseconds.
+/// The modeled duration of a system call, in nanoseconds.
 pub const CALL_COST: u64 = 5_000;
+/// The modeled duration of a clock read, in nanoseconds.
 pub const CLOCK_COST: u64 = 100;
-/// The number of calls after an idle period that take no virtual time. See [`Task::charge`].
+/// After all threads were blocked, this many system calls take no virtual time. See
+/// [`Task::charge`].
 const FREE_CALLS: u32 = 100_000;
-/// The virtual time after which a thread that does not block is preempted.
+/// The virtual time after which a thread that does not block is preempted, in nanoseconds.
 pub const TIME_SLICE: u64 = 100_000;
-/// Timeouts expire late by Linux's default timer slack plus a random jitter.
+/// Every timeout expires late by this many nanoseconds, which is Linux's default timer slack.
 const TIMER_SLACK: u64 = 50_000;
+/// The upper bound of the random delay that is added to `TIMER_SLACK`, in nanoseconds.
 const TIMER_JITTER: u64 = 10_000;
 
-/// The kinds of scheduling decision. A thread's preemption points at one virtual time use
-/// `PREEMPTION`, `PREEMPTION + 1` and so on.
+/// The `decision_hash` kind for the jitter of a timeout.
 const JITTER: u64 = 1;
+/// The `decision_hash` kind for the choice among runnable threads.
 const PRIORITY: u64 = 2;
+/// The `decision_hash` kind for a thread's first preemption point at a virtual time. Further points
+/// at that time use `PREEMPTION + 1` and so on.
 const PREEMPTION: u64 = 3;
 
 #[derive(Default)]
@@ -35,14 +40,16 @@ pub struct Scheduler {
     pub next_tick: u64,
     /// CPU time that has not been added to the running thread and process yet.
     pub slice_cpu: u64,
-    /// The running thread's [`Thread::preemption_point`]. The vDSO must not access the heap.
+    /// A copy of the running thread's [`Thread::preemption_point`]. The vDSO functions need this
+    /// value and must not access the heap, where the thread table is stored.
     preemption_point: (u64, u64),
+    /// Whether a timer on a CPU clock is armed. If so, timers are checked after every call.
     pub has_cpu_timers: bool,
     /// The `timerfd` files, possibly including closed ones.
     pub timer_files: Vec<FileId>,
     /// Stops time and scheduling while the shim unwinds a stack for its final report.
     pub frozen: bool,
-    /// How often the CPU time limit has forced a preemption.
+    /// The number of times that the CPU time limit has forced a preemption.
     pub forced_preemptions: u32,
     /// The number of system calls since all threads were last blocked.
     busy_calls: u32,
@@ -60,6 +67,7 @@ impl Parking {
         Self(&raw const *thread.parking)
     }
 
+    /// Blocks the calling native thread until another thread calls `unpark`.
     pub fn park(self) {
         // SAFETY: the word is not freed while its native thread can still wait on it.
         while unsafe { &*self.0 }.swap(0, SeqCst) == 0 {
@@ -67,6 +75,7 @@ impl Parking {
         }
     }
 
+    /// Lets the thread continue from its current or next `park`.
     pub fn unpark(self) {
         // SAFETY: as in `park`.
         unsafe { &*self.0 }.store(1, SeqCst);
@@ -81,6 +90,7 @@ impl Thread {
 }
 
 impl Task {
+    /// Returns the pseudorandom value for one scheduling decision about `thread` at virtual `time`.
     fn decision_hash(self, kind: u64, thread: Pid, time: u64) -> u64 {
         Random::mix(
             Random::mix(Random::mix(self.setup.seed, kind), thread as u64),
@@ -110,6 +120,7 @@ impl Task {
         self.thread().woken
     }
 
+    /// Releases the files that the running thread's blocking call kept open.
     pub fn release_held_files(mut self) {
         while let Some(file) = self.thread().held_files.pop() {
             self.release(file);
@@ -132,7 +143,8 @@ impl Task {
         self.switch(Some(self.tid));
     }
 
-    /// Runs the next thread, and returns when this one is scheduled again.
+    /// Runs the next thread, and returns when the calling thread is scheduled again. The thread
+    /// `yielding` runs only if no other thread can.
     fn switch(mut self, yielding: Option<Pid>) {
         let (tid, parking) = (self.tid, Parking::of(self.thread()));
         let call = self.link.call;
@@ -145,12 +157,13 @@ impl Task {
         self.link.call = call;
     }
 
-    /// Runs the next thread and ends this one natively with `exit` or `exit_group`.
+    /// Runs the next thread, and ends the calling native thread. `call` is `exit` or `exit_group`.
     pub fn switch_and_exit(self, call: usize) -> ! {
         arch::wake_and_exit(self.schedule(None).0 as usize, call)
     }
 
-    /// Selects the next thread, waiting until one is runnable. The caller must unpark it.
+    /// Selects the next thread, advancing virtual time until one is runnable. The caller must
+    /// unpark the selected thread.
     pub fn schedule(mut self, yielding: Option<Pid>) -> Parking {
         self.link.call = None;
         loop {
@@ -174,7 +187,7 @@ impl Task {
     }
 
     /// Returns the runnable thread with the highest priority, and the earliest deadline of the
-    /// blocked threads. `yielding` has the lowest priority.
+    /// blocked threads. Priorities are pseudorandom, except that `yielding` has the lowest.
     pub fn scan_threads(self, yielding: Option<Pid>) -> (Option<(Pid, Woken)>, u64) {
         let (mut next, mut best_rank, mut deadline) = (None, u64::MAX, u64::MAX);
         let (mut pid, mut process) = (INIT, &self.processes[&INIT]);
@@ -279,11 +292,13 @@ impl Task {
         }
     }
 
+    /// Whether the program has exceeded its limit on virtual time without all threads blocking.
     pub fn exceeds_busy_limit(self) -> bool {
         self.scheduler.busy_time > self.setup.busy && !self.scheduler.frozen
     }
 
-    /// Returns the index of the thread's next preemption point, and whether it preempts.
+    /// Returns the index of the running thread's next preemption point, and whether the thread will
+    /// be preempted there.
     fn next_preemption_point(self) -> (u64, bool) {
         let (time, index) = self.scheduler.preemption_point;
         let index = if time == self.now {
@@ -309,7 +324,8 @@ impl Task {
         }
     }
 
-    /// Accounts for a clock read and returns `true`, unless that would involve the scheduler.
+    /// Accounts for a clock read in the vDSO, and returns `true`. If the read could switch threads
+    /// or fire timers, does nothing and returns `false`. The caller must then make a system call.
     pub fn try_charge_clock_read(self) -> bool {
         let (scheduler, after) = (&self.scheduler, self.now + CLOCK_COST);
         let is_due = after >= self.link.horizon_ns || after >= scheduler.next_tick;

@@ -1,4 +1,5 @@
-//! The x86-64 assembly code of the shim.
+//! The x86-64 assembly code of the shim: native system calls, `clone`, thread exit, and memory
+//! access that recovers from faults.
 #![allow(unsafe_code, reason = "inline assembly")]
 
 use super::{Errno, PAGE, SysResult};
@@ -7,9 +8,11 @@ use std::arch::{asm, global_asm};
 
 /// The pseudo system call with which a new thread first enters the shim.
 pub const CLONE_CHILD_TRAP: usize = 0x7a01;
-/// The pseudo system call of its parent. The first argument is the result of `clone`.
+/// The pseudo system call with which the parent enters the shim after a native `clone`. The first
+/// argument is the result of `clone`.
 pub const CLONE_PARENT_TRAP: usize = 0x7a02;
 
+/// The size of the area below the stack pointer that `zabsim_scrub` zeroes.
 const SCRUBBED_STACK_BYTES: usize = 128 << 10;
 
 // The gate is the only page from which system calls reach Linux. A new thread starts without
@@ -115,9 +118,13 @@ zabsim_label zabsim_scrub
 );
 
 unsafe extern "C" {
+    /// Makes a native system call. It is also the start of the gate.
     fn zabsim_gate();
+    /// Returns from a native signal handler.
     fn zabsim_sigreturn();
+    /// Makes the native `clone`, and then traps in both the parent and the child.
     fn zabsim_clone();
+    /// Returns -1 from `zabsim_copy` or `zabsim_strlen` after a fault.
     fn zabsim_fault();
     /// Zeroes the unused stack and the scratch registers. Startup leaves native IDs and times
     /// there, which a program that writes uninitialized padding would copy to its files.
@@ -129,7 +136,8 @@ unsafe extern "C" {
     pub fn zabsim_strlen(at: usize) -> isize;
 }
 
-/// Returns the address at which to resume if `instruction` faulted on the program's memory.
+/// If `instruction` is in `zabsim_copy` or `zabsim_strlen`, returns the address at which to resume
+/// after a fault. Otherwise returns `None`.
 pub fn fault_recovery(instruction: usize) -> Option<usize> {
     let recovery = zabsim_fault as *const () as usize;
     (zabsim_copy as *const () as usize..recovery)
@@ -147,6 +155,7 @@ pub fn restorer() -> usize {
     zabsim_sigreturn as *const () as usize
 }
 
+/// Returns the address of the code that makes a native `clone`.
 pub fn clone_entry() -> usize {
     zabsim_clone as *const () as usize
 }
@@ -209,8 +218,9 @@ pub fn encode(result: SysResult) -> usize {
     result.unwrap_or_else(|error| -error.0 as usize)
 }
 
-/// Wakes the thread that is parked on `word`, then calls `exit` or `exit_group`. It does not touch
-/// the stack, which the woken thread may reuse immediately.
+/// Wakes the thread that waits on the futex at address `word`, then makes the system call `call`,
+/// which is `exit` or `exit_group`. Does not touch the stack, which the woken thread may reuse
+/// immediately.
 pub fn wake_and_exit(word: usize, call: usize) -> ! {
     // SAFETY: nothing that belongs to this thread is used afterward.
     unsafe { zabsim_wake_and_exit(word, call) }
@@ -218,6 +228,7 @@ pub fn wake_and_exit(word: usize, call: usize) -> ! {
 
 /// Returns the address at which glibc caches the ID of this thread.
 pub fn glibc_thread_id_address() -> usize {
+    /// The offset of `tid` in glibc's `struct pthread`.
     const OFFSET: usize = 0x2d0;
     let thread: usize;
     // SAFETY: the ABI stores the thread pointer at its own address.

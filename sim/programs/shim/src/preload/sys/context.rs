@@ -1,4 +1,5 @@
-//! The saved state of an interrupted thread, and the x86-64 signal frame.
+//! Reads and changes the registers of a thread that a signal interrupted, and builds the x86-64
+//! signal frames for the program's own handlers.
 
 use super::{SysResult, arch, cpuid, user};
 use crate::abi::*;
@@ -28,6 +29,7 @@ pub struct Action {
     pub mask: u64,
 }
 
+/// The general registers, in the order of `struct sigcontext`.
 #[repr(C)]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Registers {
@@ -57,6 +59,7 @@ pub struct Context {
     pub stack: Stack,
     pub registers: Registers,
     fault_details: [usize; 5],
+    /// The address of the saved floating-point state.
     fpu: usize,
     reserved: [u64; 8],
     mask: u64,
@@ -70,8 +73,11 @@ struct Frame {
     info: [u64; 16],
 }
 
+/// The bit of `rflags` that enables single-stepping.
 const TRAP_FLAG: usize = 1 << 8;
+/// The bit of `rflags` that reverses string instructions. A handler starts with this bit clear.
 const DIRECTION_FLAG: usize = 1 << 10;
+/// The number of bytes below the stack pointer that the ABI reserves for the interrupted function.
 const RED_ZONE: usize = 128;
 
 impl Context {
@@ -117,7 +123,8 @@ impl Context {
         }
     }
 
-    /// Resumes with a native `clone`. Both sides then trap with `record` as their last argument.
+    /// Makes the thread resume with a native `clone`. The parent and the child then both enter the
+    /// shim again, with `record` as the last argument of a pseudo system call.
     pub fn start_clone(&mut self, flags: usize, stack: usize, tls: usize, record: usize) {
         let r = &mut self.registers;
         (r.rip, r.rax) = (arch::clone_entry(), nr::clone);
@@ -132,7 +139,8 @@ impl Context {
         };
     }
 
-    /// Emulates the current instruction and returns `true` if it is `rdtsc` or `rdtscp`.
+    /// If the current instruction is `rdtsc` or `rdtscp`, emulates it with the value of `ticks` and
+    /// returns `true`.
     pub fn emulate_rdtsc(&mut self, ticks: impl FnOnce() -> u64) -> bool {
         let r = &mut self.registers;
         match user::read::<[u8; 3]>(r.rip) {
@@ -145,7 +153,7 @@ impl Context {
         true
     }
 
-    /// Emulates the current instruction and returns `true` if it is `cpuid`.
+    /// If the current instruction is `cpuid`, emulates it and returns `true`.
     pub fn emulate_cpuid(&mut self) -> bool {
         let r = &mut self.registers;
         if user::read::<[u8; 2]>(r.rip) != Ok([0x0f, 0xa2]) {
@@ -159,6 +167,7 @@ impl Context {
 
     /// Returns the size of the saved floating-point state, in bytes.
     fn fpu_size(&self) -> SysResult {
+        /// `FP_XSTATE_MAGIC1`, which marks a state that is longer than the 512 bytes of `fxsave`.
         const XSAVE_MAGIC: u32 = 0x4650_5853;
         let [magic, size] = user::read::<[u32; 2]>(self.fpu + 464)?;
         Ok(if magic == XSAVE_MAGIC {
@@ -168,8 +177,9 @@ impl Context {
         })
     }
 
-    /// Pushes a signal frame as Linux would, and makes the thread resume in the handler.
-    /// `alternate` is the program's alternate stack, and `mask` is restored when it returns.
+    /// Pushes a signal frame as Linux would, and makes the thread resume in the handler. `info` is
+    /// the `siginfo_t`, `alternate` is the program's alternate stack, and `mask` is the signal mask
+    /// to restore when the handler returns.
     pub fn enter_handler(
         &mut self,
         action: &Action,

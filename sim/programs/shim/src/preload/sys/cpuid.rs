@@ -1,4 +1,5 @@
-//! Hides the CPU's random number generator and the number of the current core.
+//! Emulates `cpuid` to hide two sources of nondeterminism: the CPU's random number generator and
+//! the number of the current core.
 //!
 //! `rdrand` and `rdseed` cannot be trapped, but portable programs check `cpuid` before using them.
 #![allow(unsafe_code, reason = "executes cpuid")]
@@ -26,6 +27,7 @@ pub fn emulate(leaf: u32, subleaf: u32) -> [u32; 4] {
     registers
 }
 
+/// Executes `cpuid`, and clears the bits that the program must not see.
 fn read_masked(leaf: u32, subleaf: u32) -> [u32; 4] {
     #[allow(unused_unsafe, reason = "newer Rust versions declare it safe")]
     // SAFETY: every x86-64 CPU has this instruction.

@@ -1,12 +1,16 @@
-//! Reads and maps x86-64 ELF files.
+//! Parses x86-64 ELF files, reads their symbols, and maps executables that the shim must load
+//! itself.
 
 use super::fs::{self, OwnedFd};
 use super::{PAGE, SysResult, native, user};
 use crate::abi::{errno::*, *};
 
 const MACHINE_X86_64: u16 = 62;
+/// `ET_DYN`, the file type of a position-independent executable.
 const POSITION_INDEPENDENT: u16 = 3;
+/// The section type `SHT_SYMTAB`.
 pub const SYMBOL_TABLE: u32 = 2;
+/// The section type `SHT_DYNSYM`.
 pub const DYNAMIC_SYMBOL_TABLE: u32 = 11;
 
 /// `Elf64_Ehdr`.
@@ -18,7 +22,9 @@ pub struct Header {
     machine: u16,
     version: u32,
     entry: usize,
+    /// The file offset of the program headers.
     segments: usize,
+    /// The file offset of the section headers.
     pub sections: usize,
     flags_and_sizes: [u16; 4],
     segment_count: u16,
@@ -64,7 +70,8 @@ pub struct Symbol {
     pub size: usize,
 }
 
-/// Returns a symbol table of the ELF file whose bytes are at `start`, and the address of its names.
+/// Reads the symbol table with section type `kind` from the ELF file whose bytes are at address
+/// `start`. Returns the symbols and the address of their string table.
 pub fn symbols(start: usize, kind: u32) -> SysResult<(Vec<Symbol>, usize)> {
     let header: Header = user::read(start)?;
     let sections: Vec<Section> =
@@ -81,6 +88,7 @@ pub fn symbols(start: usize, kind: u32) -> SysResult<(Vec<Symbol>, usize)> {
     ))
 }
 
+/// An open ELF executable with its parsed headers.
 pub struct Executable {
     pub file: OwnedFd,
     header: Header,
@@ -92,10 +100,12 @@ pub struct Mapped {
     /// The difference between addresses in memory and in the file.
     pub bias: usize,
     pub entry: usize,
+    /// The address of the program headers.
     pub segments: usize,
     pub segment_count: usize,
 }
 
+/// Reads `count` structures at `offset` of a file. Fails with `ENOEXEC` if any is missing.
 fn read_table<T: Copy>(file: &OwnedFd, offset: usize, count: usize) -> SysResult<Vec<T>> {
     let bytes = fs::read_at(file.0, offset, count * size_of::<T>()).or(Err(ENOEXEC))?;
     if count == 0 || bytes.len() < count * size_of::<T>() {

@@ -1,4 +1,5 @@
-//! Native file operations for the shim's own use.
+//! File operations for the shim's own use. They go directly to Linux, so paths are not translated
+//! and metadata is not virtual.
 
 use super::{SysResult, native};
 use crate::abi::*;
@@ -68,6 +69,7 @@ pub fn open(path: &[u8], flags: usize) -> SysResult<OwnedFd> {
     OwnedFd::new(native!(open, path.as_ptr(), flags))
 }
 
+/// Returns a path in `/proc` through which the native descriptor `fd` can be reopened.
 pub fn descriptor_path(fd: i32) -> Vec<u8> {
     format!("/proc/thread-self/fd/{fd}").into_bytes()
 }
@@ -104,6 +106,7 @@ pub fn read_at(fd: i32, offset: usize, length: usize) -> SysResult<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Reads a whole file, replacing invalid UTF-8.
 pub fn read_text(path: &str) -> SysResult<String> {
     let (file, mut bytes) = (open(path.as_bytes(), O_RDONLY)?, Vec::new());
     loop {

@@ -1,7 +1,8 @@
 //! The shim's heap, which all processes of a program map at the same address.
 //!
-//! Sharing lets the kernel state survive `fork` and `execve`. The program's allocator is unusable
-//! anyway, because it may be the caller of the intercepted system call.
+//! Sharing lets the shim's emulated kernel survive `fork` and `execve`. The shim could not use the
+//! program's allocator anyway, because that allocator may be the caller of the intercepted system
+//! call.
 #![allow(unsafe_code, reason = "an allocator at a fixed address")]
 
 use super::{PAGE, SysResult, fs, native, reserved};
@@ -9,13 +10,17 @@ use crate::abi::*;
 use std::alloc::{GlobalAlloc, Layout};
 use std::sync::atomic::AtomicI32;
 
-/// The first page holds the watchdog's words, the allocator's state and the kernel.
+/// The address of the heap. The first page holds the words that the simulator's watchdog reads and
+/// writes, the allocator's state, and the `Kernel` struct.
 const START: usize = 0x5000_0000_0000;
 const STATE: *mut State = (START + 64) as *mut State;
+/// The address of the `Kernel` struct.
 pub const KERNEL: usize = START + 1024;
+/// The number of bytes that are reserved for the `Kernel` struct.
 pub const KERNEL_SIZE: usize = PAGE - 1024;
 const SIZE: usize = crate::protocol::HEAP_BYTES;
 
+/// The allocator's state.
 #[repr(C)]
 struct State {
     /// The offset of the first byte that has never been allocated.
@@ -29,6 +34,7 @@ fn size_class(layout: Layout) -> usize {
     (((layout.size() - 1) | (layout.align() - 1) | 15).ilog2() + 1) as usize
 }
 
+/// An allocator that rounds each block up to a power of two, and never merges free blocks.
 struct SharedHeap;
 
 #[cfg_attr(preloaded, global_allocator)]
@@ -73,6 +79,7 @@ pub fn create() -> SysResult {
     native!(dup2, file.0, reserved::HEAP)
 }
 
+/// Maps the heap into the calling process.
 pub fn map() -> SysResult {
     let flags = MAP_SHARED | MAP_FIXED | MAP_NORESERVE;
     native!(
@@ -85,15 +92,16 @@ pub fn map() -> SysResult {
     )
 }
 
-/// Sets a word from [`crate::protocol::watch`] to 1 and kills the program. This reports a failure
-/// to the simulator even if the heap is full or not mapped.
+/// Sets the word at `offset`, a constant from [`crate::protocol::watch`], to 1 and kills the
+/// program. This reports a failure to the simulator even if the heap is full or not mapped.
 pub fn abort_with_flag(offset: usize) -> ! {
     let flag = 1i32;
     let _ = native!(pwrite64, reserved::HEAP, &raw const flag, 4, offset);
     super::kill_program()
 }
 
-/// Returns the word at an offset from [`crate::protocol::watch`].
+/// Returns a word that is shared with the simulator's watchdog. `offset` is a constant from
+/// [`crate::protocol::watch`].
 pub fn watch_word(offset: usize) -> &'static AtomicI32 {
     // SAFETY: the offsets are aligned and precede the allocator's state.
     unsafe { &*((START + offset) as *const AtomicI32) }

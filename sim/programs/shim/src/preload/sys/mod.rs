@@ -1,4 +1,4 @@
-//! Access to the native kernel, the CPU and the program's memory.
+//! The shim's lowest layer: access to the real Linux kernel, the CPU and the program's memory.
 
 pub mod arch;
 pub mod context;
@@ -15,11 +15,14 @@ pub struct Errno(pub i32);
 
 pub type SysResult<T = usize> = Result<T, Errno>;
 
-/// Never returned to a program: after signal delivery the call is restarted or fails with `EINTR`.
+/// An internal error for a call that a signal interrupted. After the signal is delivered, the call
+/// is restarted, or fails with `EINTR` if the handler lacks `SA_RESTART`. The program never sees
+/// this value.
 pub const RESTART: Errno = Errno(512);
 /// Like [`RESTART`], but the call is restarted even without `SA_RESTART`.
 pub const ALWAYS_RESTART: Errno = Errno(513);
 
+/// The page size, in bytes.
 pub const PAGE: usize = 4096;
 
 /// Makes a native system call. Arguments are integers or raw pointers, and default to 0.
@@ -40,6 +43,7 @@ pub fn kill_program() -> ! {
 
 /// The descriptors that the shim keeps open in every process.
 pub mod reserved {
+    /// The lowest reserved descriptor. The program may use all lower numbers.
     pub const FIRST: i32 = 4089;
     /// The sending and receiving ends of the [stash](super::stash).
     pub const STASH: [i32; 2] = [FIRST, 4090];
@@ -47,11 +51,12 @@ pub mod reserved {
     pub const PLACEHOLDER: i32 = 4091;
     /// The shim's shared library.
     pub const LIBRARY: i32 = 4092;
+    /// The file that backs the shim's heap.
     pub const HEAP: i32 = crate::protocol::watch::FILE;
     /// The socket to the simulator.
     pub const LINK: i32 = 4094;
     /// A pipe that is closed when the simulator exits, which makes Linux kill the program.
     pub const LIFELINE: i32 = 4095;
-    /// The native `RLIMIT_NOFILE`.
+    /// One more than the highest reserved descriptor. It is also the native `RLIMIT_NOFILE`.
     pub const END: u64 = crate::protocol::DESCRIPTORS;
 }

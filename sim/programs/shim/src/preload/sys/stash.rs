@@ -1,7 +1,8 @@
-//! Keeps native files open on behalf of the whole program, so that any process can fetch them.
+//! The *stash* keeps native files open on behalf of the whole program, so that any of its processes
+//! can fetch them. Each file is identified by a *ticket*, a unique number that the caller chooses.
 //!
-//! The files wait as `SCM_RIGHTS` messages in a socket pair that every process inherits. This needs
-//! no privileges, and Linux releases them when the program ends.
+//! The files are queued as `SCM_RIGHTS` messages in a socket pair that every process inherits. This
+//! needs no privileges, and Linux releases the files when the program ends.
 
 use super::fs::OwnedFd;
 use super::user::{ControlHeader, MessageHeader};
@@ -15,7 +16,8 @@ struct Rights {
     fd: i32,
 }
 
-/// Sends or receives one message, depending on `call`. Returns its ticket and descriptor.
+/// Sends or receives one message. `call` is `sendmsg` or `recvmsg`. Returns the message's ticket
+/// and descriptor.
 fn transfer(
     call: usize,
     socket: i32,
@@ -59,9 +61,10 @@ pub fn put(ticket: u64, fd: i32) -> SysResult<()> {
         .or(Err(ETOOMANYREFS))
 }
 
-/// Removes a file and opens it in this process, as the lowest free descriptor.
+/// Removes the file with `ticket` from the stash, and opens it in this process as the lowest free
+/// descriptor.
 pub fn take(ticket: u64) -> SysResult<OwnedFd> {
-    // Without a free descriptor, Linux would discard the received file.
+    // Check that a descriptor is free, because Linux would otherwise discard the received file.
     OwnedFd::new(super::native!(dup, reserved::PLACEHOLDER))?;
     let mut first = None;
     loop {
@@ -78,7 +81,7 @@ pub fn take(ticket: u64) -> SysResult<OwnedFd> {
     }
 }
 
-/// Opens a file in this process and leaves it in the stash.
+/// Opens the file with `ticket` in this process, and leaves it in the stash.
 pub fn get(ticket: u64) -> SysResult<OwnedFd> {
     let file = take(ticket)?;
     put(ticket, file.0)?;

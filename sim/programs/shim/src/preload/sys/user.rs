@@ -32,7 +32,8 @@ pub fn read_optional<T: Copy>(at: usize) -> SysResult<Option<T>> {
     }
 }
 
-/// Writes a value. Returns 0, which is the result of most calls that end by doing so.
+/// Writes a value to address `at`. Returns 0, so that a system call handler can return the result
+/// as its own.
 pub fn write<T>(at: usize, value: T) -> SysResult {
     copy(at, &raw const value as usize, size_of::<T>())?;
     Ok(0)
@@ -73,7 +74,8 @@ pub fn string(at: usize) -> SysResult<Vec<u8>> {
     }
 }
 
-/// Reads a null-terminated array of pointers.
+/// Reads a null-terminated array of pointers, without the terminator. A null `at` gives no
+/// pointers.
 pub fn pointers(at: usize) -> SysResult<Vec<usize>> {
     let mut all = Vec::new();
     while let Some(pointer @ 1..) = read_optional::<usize>(at + all.len() * 8)? {
@@ -86,6 +88,7 @@ pub fn pointers(at: usize) -> SysResult<Vec<usize>> {
 pub struct Buffers {
     /// The address and length of each buffer.
     pub parts: Vec<[usize; 2]>,
+    /// The total length of the buffers, in bytes.
     pub length: usize,
 }
 
@@ -97,6 +100,7 @@ impl Buffers {
         }
     }
 
+    /// Reads an array of `count` `struct iovec` at address `at`.
     pub fn vector(at: usize, count: usize) -> SysResult<Self> {
         if count > 1024 {
             return Err(EINVAL);
@@ -111,7 +115,9 @@ impl Buffers {
         })
     }
 
-    /// Calls `visit(address, position in the range, length)` for each piece of a byte range.
+    /// Splits the `length` bytes after the first `skip` into one piece per buffer, and calls
+    /// `visit(address, position in the range, length)` for each. Returns the number of bytes
+    /// visited.
     fn pieces(
         &self,
         mut skip: usize,

@@ -1,8 +1,9 @@
 //! Renames and hard links between the simulated disk and the host's temporary directories.
 //!
-//! Changes to temporary files are not reported, because a power loss removes those files anyway.
-//! When such a file enters the disk, the data appended since its last fsync is reported as one
-//! unsynced write. Once a file has been on the disk, writes through all its names are reported.
+//! Changes to temporary files are not reported to the simulator, because a power loss removes those
+//! files anyway. When a temporary file is renamed or linked onto the disk, the data appended since
+//! its last fsync is reported as one unsynced write. Once a file has been on the disk, writes
+//! through all its names are reported.
 
 use super::directory::files_below;
 use super::inodes::Identity;
@@ -11,8 +12,9 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 
 impl Task {
-    /// Returns the storage of the source and the destination of a rename or link. Fails with
-    /// `EXDEV` at the boundary of a volume. `flags` may contain `AT_SYMLINK_FOLLOW`.
+    /// Returns where the source and the destination of a rename or link are stored. Fails with
+    /// `EXDEV` if the operation crosses the boundary of a mounted volume. `flags` may contain
+    /// `AT_SYMLINK_FOLLOW`.
     pub(super) fn check_crossing(
         self,
         from: &Path,
@@ -22,7 +24,7 @@ impl Task {
         if self.setup.disk.is_none() {
             return Ok([Storage::Machine; 2]);
         }
-        // Linux resolves both paths, because symbolic links can lead to another mount.
+        // Let Linux resolve both paths, because symbolic links can lead to another mount.
         let storage = |file: fs::OwnedFd| {
             fs::read_link(AT_FDCWD, &fs::descriptor_path(file.0)).map(|path| self.storage_of(&path))
         };
@@ -50,8 +52,8 @@ impl Task {
 
     /// Starts tracking the file or tree at the `native` path, and reports its unsynced data.
     ///
-    /// Call this before reporting the new name. A rollback then removes the name first, and leaves
-    /// the contents of the temporary file intact.
+    /// Call this before reporting the new name. The simulator undoes changes in reverse order after
+    /// a crash, so it then removes the name first and leaves the temporary file's contents intact.
     pub(super) fn track_on_disk(mut self, native: &[u8]) {
         for (path, stat) in files_below(native) {
             let visible = self.visible_path(&path);
@@ -69,8 +71,9 @@ impl Task {
         }
     }
 
-    /// Reports a rename into a temporary directory as a removal of each file, so that a crash can
-    /// restore it even if the temporary name is gone. Both paths are native.
+    /// Reports a rename from the disk into a temporary directory as a removal of each moved file.
+    /// The simulator can then restore the files after a crash, even if their temporary names are
+    /// gone. Both paths are native.
     pub(super) fn report_moved_off_disk(self, from: &[u8], to: &[u8]) {
         self.track_on_disk(to);
         for (path, _) in files_below(to) {
@@ -83,8 +86,9 @@ impl Task {
         }
     }
 
-    /// Records where the unsynced data of a temporary file starts, before a change that keeps at
-    /// most `kept_bytes` of the file.
+    /// Records the offset at which a temporary file's unsynced data starts. Call this before a
+    /// change that leaves at most the first `kept_bytes` of the file intact. Does nothing for other
+    /// files.
     pub(super) fn mark_unsynced(
         mut self,
         fd: i32,

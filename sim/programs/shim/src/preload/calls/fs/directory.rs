@@ -10,20 +10,25 @@ use crate::preload::sys::fs;
 /// The offset of the name in `struct linux_dirent64`.
 const NAME_OFFSET: usize = 19;
 
+/// An entry of a directory.
 struct Entry {
     name: Vec<u8>,
     inode: u64,
+    /// The file type, as in `d_type` of `struct linux_dirent64`.
     kind: u8,
 }
 
-/// The position in a directory, and a snapshot that is taken when reading starts.
+/// The state of reading an open directory.
 #[derive(Default)]
 pub struct Listing {
+    /// A snapshot of the entries, taken when reading starts.
     entries: Vec<Entry>,
+    /// The index of the next entry to return.
     position: usize,
 }
 
 impl Kernel {
+    /// Returns the read state of the directory that is open as `fd`.
     fn listing(&mut self, fd: i32) -> SysResult<&mut Listing> {
         match &mut self.descriptor(fd)?.kind {
             Kind::Native(file) => Ok(&mut file.listing),
@@ -32,6 +37,7 @@ impl Kernel {
     }
 }
 
+/// Reads all entries of an open directory from Linux, and sorts them by name.
 fn native_entries(fd: i32) -> SysResult<Vec<Entry>> {
     native!(lseek, fd, 0, SEEK_SET)?;
     let (mut buffer, mut entries) = (vec![0u8; 1 << 15], Vec::new());
@@ -73,6 +79,7 @@ pub fn files_below(native: &[u8]) -> Vec<(Vec<u8>, fs::Stat)> {
     files
 }
 
+/// Whether `entry` of the directory `parent` is a directory in which zabsim has saved a run.
 fn is_saved_run(parent: i32, entry: &Entry) -> bool {
     let has =
         |file: &&str| fs::stat_at(parent, &[&entry.name, file.as_bytes()].concat(), 0).is_ok();
@@ -84,7 +91,8 @@ fn is_saved_run(parent: i32, entry: &Entry) -> bool {
 }
 
 impl Task {
-    /// Reports that the run depends on the names in a directory of the machine.
+    /// Reports to the simulator that the program listed a directory of the real machine, because
+    /// the run then depends on the names in that directory.
     fn report_listing(self, directory: &Identity, entries: &[Entry]) {
         if self.setup.report_reads && matches!(directory.area, Area::Shared | Area::Machine) {
             let digest = entries.iter().fold(0, |digest, entry| {
@@ -116,8 +124,9 @@ impl Task {
             }
             _ => native_entries(fd)?,
         };
-        // Saving a run must not change its replay. Python lists the directory of its script, and
-        // each additional name moves the objects that it allocates later.
+        // Hide saved runs, because saving a run must not change its replay. Python lists the
+        // directory of its script, and each additional name changes the addresses of the objects
+        // that Python allocates later.
         if directory.area == Area::Shared {
             entries.retain(|entry| !is_saved_run(fd, entry));
         }

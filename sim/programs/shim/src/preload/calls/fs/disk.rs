@@ -1,7 +1,7 @@
 //! Writes to files, with the simulated disk's latency and faults.
 //!
-//! Every change is reported with the data that it replaces, so the simulator can undo unsynced
-//! changes after a crash. Writes through a shared mapping are not seen.
+//! Every change is reported to the simulator with the data that it replaces, so the simulator can
+//! undo unsynced changes after a crash. The shim cannot observe writes through a shared mapping.
 
 use super::inodes::Identity;
 use super::path::{Area, Path, Storage, file_name};
@@ -12,6 +12,7 @@ use crate::preload::sys::user::Buffers;
 /// The maximum number of removed bytes in one report of a truncation.
 const CHUNK: usize = 4 << 20;
 
+/// The state of the simulated disk, including the faults that the simulator has injected.
 #[derive(Default)]
 pub struct Disk {
     /// The minimum and maximum additional latency of an fsync, in nanoseconds.
@@ -20,11 +21,12 @@ pub struct Disk {
     pub write_delay: (u64, u64),
     pub next_sync_fails: bool,
     pub is_full: bool,
-    /// The number in the name of the most recently preserved file.
+    /// The number that names the most recently preserved file. A removed or replaced file is
+    /// preserved under a new name, so that the simulator can restore it after a crash.
     last_preserved: u32,
 }
 
-/// Reads a range of a file, without trailing zeros.
+/// Reads the range of a file that a change is about to replace. Omits trailing zeros.
 fn old_contents(fd: i32, at: usize, length: usize) -> Vec<u8> {
     if length == 0 {
         return Vec::new();
@@ -44,6 +46,7 @@ fn old_contents(fd: i32, at: usize, length: usize) -> Vec<u8> {
 }
 
 impl Task {
+    /// Whether the host has a simulated disk, and `file` is neither a temporary nor a system file.
     pub(super) fn is_on_disk(self, file: &Identity) -> bool {
         self.setup.disk.is_some() && !matches!(file.area, Area::Temporary | Area::System)
     }
@@ -58,6 +61,8 @@ impl Task {
                 .is_some_and(|inode| inode.is_tracked)
     }
 
+    /// Reports a change of `length` bytes at offset `at`. `size` is the previous size of the file,
+    /// and `old` is the previous contents of the range.
     fn report_write(self, file: &Identity, at: usize, length: usize, size: usize, old: Vec<u8>) {
         let [at, length, size] = [at as u64, length as u64, size as u64];
         self.queue_output(Output::Wrote {
@@ -69,7 +74,8 @@ impl Task {
         });
     }
 
-    /// Returns the output stream number of `file`, or `None` if it is not tapped.
+    /// Returns the output stream number of `file`, or `None` if the file is not tapped. Writes to a
+    /// tapped file are also reported as text, like writes to stdout.
     fn tapped_stream(self, file: &Identity) -> Option<u32> {
         let mut streams = (3..).zip(&self.setup.tapped_files);
         let (stream, _) = streams.find(|(_, path)| path.as_bytes() == file.path)?;
@@ -85,8 +91,8 @@ impl Task {
         Ok(length)
     }
 
-    /// Writes at `offset`, or at the file position if that is `None`. `flags` are those of
-    /// `pwritev2`.
+    /// Writes to a native file at `offset`, or at the file position if `offset` is `None`. `flags`
+    /// are the flags of `pwritev2`.
     pub fn write_native(
         mut self,
         fd: i32,
@@ -130,7 +136,8 @@ impl Task {
                 return Err(EBADF);
             }
         }
-        // Checks read the tapped files, so a failed write could hide a violation.
+        // Tapped files are exempt from a full disk. The simulator's checks read them, so a failed
+        // write could hide a violation.
         if self.fs.disk.is_full && self.tapped_stream(&file).is_none() {
             return Err(ENOSPC);
         }
@@ -151,6 +158,7 @@ impl Task {
         Ok(length)
     }
 
+    /// Updates the modification time of `file`, and notifies its `inotify` watchers.
     fn contents_changed(self, fd: i32, file: &Identity) {
         self.mark_modified(file, Some(fd));
         self.notify(file, IN_MODIFY);
@@ -228,6 +236,7 @@ impl Task {
         }
     }
 
+    /// Implements `sync` and `syncfs`.
     pub fn sync_all(mut self) -> SysResult {
         if self.setup.disk.is_some() {
             self.wait_for_sync(0)?;
@@ -258,6 +267,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Reports that a file is durable. `file` is its native inode number, or 0 for all files.
     fn report_sync(self, file: u64, name: &[u8]) {
         self.queue_output(Output::Synced {
             file,
@@ -265,8 +275,9 @@ impl Task {
         });
     }
 
-    /// Runs `remove` after giving the file a second name, so that the simulator can restore it.
-    /// Returns the number in that name, or 0 if the file is not preserved.
+    /// Preserves the file under a second name, so that the simulator can restore it after a crash,
+    /// and then runs `remove`. Returns the number that serves as the second name, or 0 if the file
+    /// is not preserved.
     pub(super) fn remove_preserving(
         self,
         path: &Path,

@@ -1,4 +1,6 @@
-//! Creates, removes and renames directory entries.
+//! Creates, removes and renames directory entries. Linux performs each change. The shim then
+//! updates the virtual timestamps, notifies `inotify` watchers, and reports changes on the
+//! simulated disk to the simulator.
 
 use super::inodes::Identity;
 use super::path::{Path, Storage, file_name, join, parent, strip_directory};
@@ -7,7 +9,8 @@ use crate::preload::sys::fs;
 
 impl Task {
     /// Returns the identity and link count of an entry, without following a symbolic link. Also
-    /// assigns its virtual inode number, so that a rename does not change it.
+    /// assigns the file's virtual inode number now, because the number is derived from the path and
+    /// must survive a rename.
     fn entry(self, path: &Path) -> SysResult<(Identity, u64)> {
         let stat = path.stat(AT_SYMLINK_NOFOLLOW)?;
         Ok((
@@ -25,6 +28,8 @@ impl Task {
             .unwrap_or(native)
     }
 
+    /// Updates the modification time of the directory that contains `entry`, and sends the
+    /// `inotify` `event` to the directory's watchers. `cookie` pairs the two events of a rename.
     fn directory_changed(self, entry: &Identity, event: u32, cookie: u32) {
         if let Ok(directory) = self.parent_of(&entry.path) {
             self.mark_modified(&directory, None);
@@ -32,6 +37,7 @@ impl Task {
         }
     }
 
+    /// Announces a new entry to `inotify` watchers and, for a file on the disk, to the simulator.
     pub(super) fn entry_added(self, entry: &Identity) {
         self.directory_changed(entry, IN_CREATE, 0);
         if entry.file_type != S_IFDIR && self.is_on_disk(entry) {
@@ -41,7 +47,7 @@ impl Task {
         }
     }
 
-    /// Creates an entry with the native `operation`, and records and reports it.
+    /// Creates an entry with the native `operation`, gives it a virtual inode, and reports it.
     fn create(self, path: &Path, operation: impl FnOnce() -> SysResult) -> SysResult {
         if self.stat(path, AT_SYMLINK_NOFOLLOW).is_ok() {
             return Err(EEXIST);

@@ -1,11 +1,13 @@
-//! Virtual inode numbers, timestamps and owners.
+//! Replaces inode numbers, timestamps and owners with virtual ones that are the same in every run.
 //!
-//! A table holds them while the host runs. The modification time and owner of a private file must
-//! also survive a restart, so they are *stamped* on the native file: its `mtime` is the virtual
-//! one, and its `atime` encodes the owner and a checksum of the `mtime`. That `atime` is in the
-//! future, so reads do not update it. A write by the simulator invalidates the checksum.
+//! A table holds the virtual metadata while the simulated host runs. The modification time and
+//! owner of the host's own files must also survive a restart, so they are *stamped* on the native
+//! file: the native `mtime` is set to the virtual one, and the native `atime` encodes the owner and
+//! a checksum of the `mtime`. The `atime` is in the future, so reads do not update it. If the
+//! simulator writes to the file, the checksum no longer matches and the stamp is ignored.
 //!
-//! The machine's files keep their real `mtime`, because Python and the JVM validate caches with it.
+//! Files of the real machine keep their real `mtime`, because Python and the JVM use it to validate
+//! caches.
 
 use super::path::{Area, Path, parent};
 use crate::preload::calls::time::Format::Timespec;
@@ -15,19 +17,25 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey, Stat};
 use crate::protocol::EPOCH_NS;
 
+/// The device number that every file reports: major 8, minor 1, which is `/dev/sda1`.
 pub const DEVICE: u64 = 0x801;
+/// The block size that every file reports, in bytes.
 pub const BLOCK_SIZE: u64 = 4096;
-/// The time of files that exist before the run and have no meaningful time of their own.
+/// The timestamp, as seconds and nanoseconds, of files that exist before the run and have no
+/// meaningful time of their own.
 pub const INITIAL_TIME: [i64; 2] = [(EPOCH_NS / SECOND) as i64, 0];
-/// The stamp's `atime` for user 0. It is early in 2038, which every file system can store.
+/// The seconds of a stamp's `atime` for user 0. The owner's user ID is added to this value. The
+/// result is early in 2038, which every file system can store.
 const STAMP_SECONDS: i64 = i32::MAX as i64 - u16::MAX as i64;
 
 /// Identifies a native file.
 #[derive(Clone)]
 pub struct Identity {
     pub key: InodeKey,
+    /// The path at which the program sees the file.
     pub path: Vec<u8>,
     pub area: Area,
+    /// The `S_IFMT` bits of the file's mode.
     pub file_type: u32,
 }
 
@@ -42,7 +50,8 @@ impl Identity {
     }
 }
 
-/// The virtual metadata of a file. A time or owner is `None` until the program changes it.
+/// The virtual metadata of a file. Times are seconds and nanoseconds, and the owner is a user and a
+/// group ID. A time or owner is `None` until the program changes it.
 #[derive(Clone, Copy, Default)]
 pub struct Inode {
     pub number: u64,
@@ -52,11 +61,13 @@ pub struct Inode {
     pub owner: Option<[u32; 2]>,
     /// The offset at which a temporary file's unsynced data starts, or `None` if it has none.
     pub unsynced_from: Option<u64>,
-    /// Whether the file has been on the simulated disk, so writes through a temporary name count.
+    /// Whether the file has ever been on the simulated disk. If so, writes through a name in a
+    /// temporary directory are also reported to the simulator.
     pub is_tracked: bool,
 }
 
-/// Derives an inode number from a path, so that it does not depend on the order of lookups.
+/// Derives an inode number from a path, so that the number does not depend on the order of lookups.
+/// `generation` distinguishes files that have the same path at different times.
 pub fn inode_number(path: &[u8], generation: u64) -> u64 {
     let (words, rest) = path.as_chunks();
     let tail = rest
@@ -68,6 +79,7 @@ pub fn inode_number(path: &[u8], generation: u64) -> u64 {
     Random::mix(hash, tail) >> 12
 }
 
+/// Hashes a modification time to the nanoseconds of a stamp's `atime`.
 fn checksum([seconds, nanoseconds]: [i64; 2]) -> i64 {
     (Random::mix(seconds as u64, nanoseconds as u64) % SECOND) as i64
 }
@@ -79,6 +91,7 @@ fn stamped_owner(stat: &Stat) -> Option<u16> {
 }
 
 impl Kernel {
+    /// Returns the virtual inode of a file. On first use, derives its number from `path`.
     pub fn inode(&mut self, key: InodeKey, path: &[u8]) -> &mut Inode {
         self.fs.inodes.entry(key).or_insert_with(|| Inode {
             number: inode_number(path, 0),
@@ -86,6 +99,7 @@ impl Kernel {
         })
     }
 
+    /// Returns the current wall clock as a file timestamp: seconds and nanoseconds.
     pub fn file_time(&self) -> [i64; 2] {
         Timespec.encode(self.read_clock(Clock::Wall))
     }
@@ -145,7 +159,8 @@ impl Task {
         }
     }
 
-    /// Applies `change` to a file's inode and stamps it, through `fd` if the file is open.
+    /// Sets a file's change time and applies `change` to its virtual inode. Then stamps the native
+    /// file if it belongs to the host, using `fd` if the file is open.
     pub fn update_inode(
         mut self,
         file: &Identity,
@@ -181,11 +196,12 @@ impl Task {
         };
     }
 
+    /// Sets a file's modification and change times to the current time.
     pub fn mark_modified(self, file: &Identity, fd: Option<i32>) {
         self.update_inode(file, fd, |inode| inode.modified = inode.changed);
     }
 
-    /// Gives a new file a new inode, even if Linux has reused a number.
+    /// Gives a new file a fresh virtual inode, even if Linux has reused a native inode number.
     pub fn mark_created(mut self, file: &Identity, fd: Option<i32>) {
         self.fs.files_created += 1;
         let now = Some(self.file_time());
@@ -201,6 +217,7 @@ impl Task {
         self.update_inode(file, fd, |inode| *inode = new);
     }
 
+    /// Identifies the directory that contains the visible `path`.
     pub fn parent_of(self, path: &[u8]) -> SysResult<Identity> {
         let (path, area) = (parent(path), self.area_of(parent(path)));
         let stat = fs::stat_at(AT_FDCWD, &self.native_path(path), 0)?;

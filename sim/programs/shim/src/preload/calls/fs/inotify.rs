@@ -1,4 +1,5 @@
-//! `inotify`. It reports the changes that this host's processes make.
+//! Emulates `inotify`. Watchers see only the changes that processes of the same simulated host
+//! make.
 
 use super::inodes::Identity;
 use super::path::{Path, file_name};
@@ -7,16 +8,21 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::InodeKey;
 use std::collections::{BTreeMap, VecDeque};
 
+/// Linux's default for `max_queued_events`.
 const MAX_QUEUED_EVENTS: usize = 16384;
 
+/// An `inotify` instance: its watches and its unread events.
 #[derive(Default)]
 pub struct Inotify {
     /// The watch descriptor and event mask of each watched inode.
     watches: BTreeMap<InodeKey, (u32, u32)>,
+    /// The most recently assigned watch descriptor.
     last_watch: u32,
     /// Encoded `struct inotify_event` records.
     queue: VecDeque<Vec<u8>>,
+    /// The total size of the records in `queue`.
     bytes: usize,
+    /// The number of events ever queued. Edge-triggered `epoll` uses it to detect new events.
     pub event_count: u64,
 }
 
@@ -26,6 +32,7 @@ impl Inotify {
         self.bytes
     }
 
+    /// Dequeues as many whole events as fit in `capacity` bytes.
     pub fn read(&mut self, capacity: usize) -> SysResult<Vec<u8>> {
         if self.queue.front().ok_or(EAGAIN)?.len() > capacity {
             return Err(EINVAL);
@@ -42,6 +49,7 @@ impl Inotify {
         Ok(bytes)
     }
 
+    /// Queues an event, or `IN_Q_OVERFLOW` if the queue is full.
     fn push(&mut self, watch: u32, mask: u32, cookie: u32, name: &[u8]) {
         if self.queue.len() >= MAX_QUEUED_EVENTS && mask != IN_Q_OVERFLOW {
             return self.push(u32::MAX, IN_Q_OVERFLOW, 0, b"");
@@ -64,6 +72,7 @@ impl Inotify {
         }
     }
 
+    /// Removes the watch on a file, and queues `IN_IGNORED` for that watch.
     fn remove(&mut self, key: InodeKey) {
         if let Some((watch, _)) = self.watches.remove(&key) {
             self.push(watch, IN_IGNORED, 0, b"");
@@ -130,6 +139,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Queues `event` in every `inotify` instance that watches the file `key` for that event.
     pub(super) fn notify_inode(mut self, key: InodeKey, event: u32, cookie: u32, name: &[u8]) {
         for id in self.fs.inotify.clone() {
             let Ok(inotify) = self.inotify(id) else {
@@ -148,6 +158,7 @@ impl Task {
         }
     }
 
+    /// Reports an event about `entry` to the watchers of its `directory`.
     pub(super) fn notify_directory(
         self,
         directory: &Identity,

@@ -1,4 +1,6 @@
-//! Follows the symbolic links that would bypass isolation if only Linux resolved them.
+//! Resolves symbolic links that could bypass isolation. If only Linux followed a link to a path
+//! such as `/dev/urandom`, the program would reach the real file instead of the one that the shim
+//! generates.
 
 use super::path::{Area, Path, Storage, join, parent};
 use crate::preload::prelude::*;
@@ -7,7 +9,7 @@ use crate::preload::sys::fs::{self, Stat};
 /// Linux's limit on the length of a chain of links.
 const MAX_LINKS: usize = 40;
 
-/// What a path leads to.
+/// The file that a path refers to after symbolic links are followed.
 pub enum Target {
     /// A native file with this metadata, or the error of looking it up.
     Native(SysResult<Stat>),
@@ -16,7 +18,8 @@ pub enum Target {
 }
 
 impl Task {
-    /// Looks up a native path. `flags` may contain `AT_SYMLINK_NOFOLLOW`.
+    /// Finds the file that `path` refers to, and detects links to generated files. `flags` may
+    /// contain `AT_SYMLINK_NOFOLLOW`.
     pub(super) fn look_up(self, path: &Path, flags: usize) -> SysResult<Target> {
         if flags & AT_SYMLINK_NOFOLLOW != 0
             || path.node.is_some()
@@ -45,7 +48,8 @@ impl Task {
         Ok(Target::Native(path.stat(0)))
     }
 
-    /// Returns the real path of an open file if a link led from the host's `path` to the machine.
+    /// Returns the real path of the file that was opened as `fd`, if `path` is in one of the host's
+    /// own directories but a symbolic link led outside them. Otherwise returns `None`.
     pub(super) fn outside_target(self, path: &Path, fd: i32) -> Option<Vec<u8>> {
         if !matches!(path.area, Area::Private | Area::Temporary) || path.node.is_some() {
             return None;

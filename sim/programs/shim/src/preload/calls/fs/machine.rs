@@ -1,4 +1,4 @@
-//! Generates the files in `/etc`, `/dev`, `/sys` and `/proc` that describe the machine.
+//! Generates the files in `/etc`, `/dev`, `/sys` and `/proc` that describe the simulated host.
 //!
 //! The rest of `/sys` and `/proc` is hidden, because it would differ between machines.
 
@@ -8,6 +8,7 @@ use crate::preload::kernel::clock::TICK;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 
+/// The paths and contents of the generated files that are the same on every host.
 const CONSTANT_FILES: &[(&str, &str)] = &[
     ("/etc/machine-id", "00000000000040008000000000000001"),
     (
@@ -52,7 +53,8 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
     ),
 ];
 
-/// The files that [`Task::machine_file`] computes, for directory listings.
+/// The files in `/proc` and `/sys` that [`Task::machine_file`] computes. Directory listings need
+/// their names.
 const COMPUTED_FILES: [&str; 10] = [
     "/proc/cpuinfo",
     "/proc/meminfo",
@@ -68,9 +70,11 @@ const COMPUTED_FILES: [&str; 10] = [
 
 /// The target of `/etc/localtime`. If it is missing, libraries fall back to UTC anyway.
 const TIME_ZONE: &[u8] = b"/usr/share/zoneinfo/Etc/UTC";
+/// The name of the simulated user and group in `/etc/passwd` and `/etc/group`.
 const USER_NAME: &str = "zabsim";
 
-/// Returns the machine's `passwd` or `group` file with `entry` in place of the one for `id`.
+/// Returns the real machine's `passwd` or `group` file at `path`, with `entry` replacing the line
+/// for the user or group `id`.
 fn with_account(path: &str, id: u32, entry: String) -> String {
     let (text, id) = (fs::read_text(path).unwrap_or_default(), id.to_string());
     let others = text
@@ -80,7 +84,8 @@ fn with_account(path: &str, id: u32, entry: String) -> String {
 }
 
 impl Task {
-    /// Returns the generated file at `path`, or `None` if it is native. May redirect the path.
+    /// Returns the generated file at `path`, or `None` if Linux provides the file. May redirect
+    /// `path` to the native file that backs the generated one.
     pub(super) fn generated_node(mut self, path: &mut Path) -> SysResult<Option<Node>> {
         let name = String::from_utf8_lossy(&path.visible).into_owned();
         if let Some(text) = self.machine_file(&name) {

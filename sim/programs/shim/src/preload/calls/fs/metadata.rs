@@ -1,4 +1,6 @@
-//! Reads and changes the metadata of files.
+//! Implements the calls that read and change file metadata, such as `stat`, `chmod` and
+//! `utimensat`. The program sees virtual inode numbers, timestamps and owners, which are the same
+//! in every run.
 
 use super::inodes::{BLOCK_SIZE, DEVICE, INITIAL_TIME, Identity, Inode, inode_number};
 use super::links::Target;
@@ -11,9 +13,11 @@ use crate::preload::sys::fs::{self, Stat};
 
 /// The size that every file system appears to have.
 const DISK_BYTES: u64 = 100 << 30;
-/// Linux's device numbers for `/dev/urandom`, `/dev/ptmx` and `/dev/pts/0`.
+/// Linux's device number for `/dev/urandom`.
 const RANDOM_DEVICE: u64 = 0x109;
+/// Linux's device number for `/dev/ptmx`.
 const MASTER_DEVICE: u64 = 0x502;
+/// Linux's device number for `/dev/pts/0`.
 const FIRST_SLAVE_DEVICE: u64 = 0x8800;
 
 /// The resolution of the times passed to `utime`, `utimes` and `utimensat`.
@@ -42,6 +46,7 @@ struct Statx {
     unused: [u64; 14],
 }
 
+/// Writes `stat` to address `to` as a `struct statx`.
 pub fn write_statx(to: usize, stat: &Stat) -> SysResult {
     let Stat {
         owner,
@@ -69,6 +74,8 @@ pub fn write_statx(to: usize, stat: &Stat) -> SysResult {
 }
 
 impl Task {
+    /// Returns the metadata of a file that has no native counterpart. For a character device,
+    /// `inode` also serves as the device number.
     fn generated_stat(self, mode: u32, inode: u64) -> Stat {
         Stat {
             device: DEVICE,
@@ -94,6 +101,7 @@ impl Task {
         self.generated_stat(S_IFCHR | 0o620, device)
     }
 
+    /// Returns the metadata of an open file that the shim emulates, such as a pipe or socket.
     fn emulated_stat(self, id: FileId) -> Stat {
         match &self.files[&id].kind {
             Kind::Socket(_) => self.generated_stat(S_IFSOCK | 0o777, id),
@@ -174,6 +182,7 @@ impl Task {
             Area::System | Area::Temporary => TMPFS_MAGIC,
             _ => EXT4_SUPER_MAGIC,
         };
+        /// `ST_VALID`, which marks the `f_flags` field as supported.
         const FLAGS_ARE_VALID: u64 = 0x20;
         let blocks = DISK_BYTES / BLOCK_SIZE;
         let free = if self.fs.disk.is_full && kind == EXT4_SUPER_MAGIC {
@@ -218,6 +227,7 @@ impl Task {
         }
     }
 
+    /// Returns the target of a symbolic link as the program sees it.
     fn link_target(self, path: &Path) -> SysResult<Vec<u8>> {
         let id = match &path.node {
             None => return Ok(self.visible_path(&fs::read_link(path.directory, path.native())?)),
@@ -240,7 +250,8 @@ impl Task {
         user::write_truncated(to, capacity, &self.link_target(path)?)
     }
 
-    /// Records a change of metadata. Emulated files ignore it.
+    /// Applies `change` to the file's virtual inode, and notifies its `inotify` watchers. Does
+    /// nothing for a file that has no native counterpart.
     fn change_metadata(
         self,
         path: &Path,
@@ -267,7 +278,7 @@ impl Task {
         self.change_metadata(path, 0, |_| {})
     }
 
-    /// Changes only the owner that the program sees.
+    /// Changes the virtual owner that the program sees. The native owner stays the same.
     pub fn chown(mut self, path: &Path, owner: [u32; 2], flags: usize) -> SysResult {
         let old = self.stat(path, flags)?.owner;
         let new = [0, 1].map(|i| {
@@ -287,6 +298,8 @@ impl Task {
         self.change_metadata(path, flags, |inode| inode.owner = Some(new))
     }
 
+    /// Implements the `utime` family. `at` is the address of the new access and modification times,
+    /// or null to use the current time.
     pub fn set_times(self, path: &Path, format: TimeFormat, at: usize, flags: usize) -> SysResult {
         let requested: [[i64; 2]; 2] = match format {
             _ if at == 0 => [[0, UTIME_NOW as i64]; 2],
@@ -322,6 +335,7 @@ impl Task {
     }
 
     /// Passes an extended-attribute call to Linux, with the native path as its first argument.
+    /// `modifies` is true for the calls that set or remove an attribute.
     pub fn xattr(
         self,
         call: usize,

@@ -1,7 +1,8 @@
-//! The file system.
+//! The file system of a simulated host.
 //!
-//! File contents are native. The shim translates paths, replaces the metadata that would differ
-//! between runs, generates the files that describe the machine, and reports changes.
+//! Linux stores the contents of files. The shim translates paths, replaces the metadata that would
+//! differ between runs, generates the files that describe the host, and reports changes to the
+//! simulator.
 
 mod crossing;
 mod directory;
@@ -20,6 +21,7 @@ use crate::preload::kernel::file::FileId;
 use crate::preload::sys::fs::InodeKey;
 use std::collections::BTreeMap;
 
+/// The file system state that all processes of a host share.
 #[derive(Default)]
 pub struct FileSystem {
     pub disk: disk::Disk,
@@ -29,7 +31,9 @@ pub struct FileSystem {
     pub home: Vec<u8>,
     /// The open `inotify` instances.
     pub inotify: Vec<FileId>,
+    /// The virtual metadata of every file that the program has examined or changed.
     inodes: BTreeMap<InodeKey, inodes::Inode>,
+    /// The number of files created so far. It makes the inode numbers of new files distinct.
     files_created: u64,
     /// Whether the temporary directories have been created.
     has_temporary_directories: std::cell::Cell<bool>,

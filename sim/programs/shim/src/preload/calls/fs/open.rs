@@ -1,4 +1,5 @@
-//! Opens files.
+//! Opens files. A path leads to a *native* file, which Linux implements, to a *generated* file,
+//! whose contents the shim computes, or to an *emulated* file such as a pipe or terminal.
 
 use super::directory::Listing;
 use super::inodes::Identity;
@@ -12,8 +13,10 @@ use crate::preload::sys::user::Buffers;
 /// The flags that never reach Linux, because the shim emulates or ignores them.
 const EMULATED_FLAGS: usize = O_SYNC | O_DIRECT | O_NOATIME | O_TRUNC | FASYNC;
 
+/// An open file that Linux implements.
 pub struct NativeFile {
     pub identity: Identity,
+    /// The read position, if the file is a directory.
     pub listing: Listing,
     /// The metadata to report for a generated file, because the metadata of its native backing file
     /// is unrelated. `None` for other files.
@@ -21,7 +24,7 @@ pub struct NativeFile {
 }
 
 impl Task {
-    /// Identifies the file behind a descriptor. Fails with `error` if it is emulated.
+    /// Identifies the native file that is open as `fd`. Fails with `error` if the file is emulated.
     pub fn native_file(mut self, fd: i32, error: Errno) -> SysResult<Identity> {
         match &self.descriptor(fd)?.kind {
             Kind::Native(file) => Ok(file.identity.clone()),
@@ -29,6 +32,7 @@ impl Task {
         }
     }
 
+    /// Adds the native descriptor `fd` to the process's descriptor table, and returns its number.
     fn install_native(
         self,
         fd: OwnedFd,
@@ -47,6 +51,7 @@ impl Task {
         )
     }
 
+    /// Implements `open`, `openat` and `creat` for a resolved path.
     pub fn open_path(self, mut path: Path, flags: usize, mode: usize) -> SysResult {
         let flags = flags as u32 as usize;
         let backing = match &path.node {
@@ -87,8 +92,10 @@ impl Task {
         }
     }
 
+    /// Opens or creates a native file, and reports the access to the simulator.
     fn open_native(mut self, path: &Path, flags: usize, mode: usize) -> SysResult {
-        // The JVM's performance counters cost CPU time, and their file names are not unique.
+        // Disable the JVM's performance counters. They cost CPU time, and their file names are not
+        // unique.
         if path.visible.starts_with(b"/tmp/hsperfdata_") {
             return Err(EACCES);
         }
@@ -124,7 +131,8 @@ impl Task {
         let mut identity = Identity::new(path, &existing.map_or_else(|| fs::fstat(fd.0), Ok)?);
         match existing {
             None if is_unnamed => {
-                // On the host's disk, `linkat` can give the file a name, so its writes are tracked.
+                // On the host's disk, `linkat` can later give the file a name, so its writes must
+                // be tracked. Elsewhere, treat the file as temporary.
                 if identity.area != Area::Private {
                     identity.area = Area::Temporary;
                 }
@@ -135,7 +143,8 @@ impl Task {
                 self.mark_created(&identity, Some(fd.0));
                 self.entry_added(&identity);
             }
-            // Load the stamp before a write replaces it.
+            // Load the virtual owner and time from the native timestamps before a write changes
+            // them.
             Some(stat) if writes => drop(self.virtualize(stat, &path.visible, path.area)),
             Some(_) => {}
         }
@@ -156,6 +165,8 @@ impl Task {
         self.install_native(fd, identity, None, flags)
     }
 
+    /// Whether the file has a virtual modification time, which means that the program has changed
+    /// it.
     fn was_modified(self, key: fs::InodeKey) -> bool {
         self.fs
             .inodes

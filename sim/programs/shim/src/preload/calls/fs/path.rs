@@ -1,4 +1,5 @@
-//! Translates between the paths that the program sees and those on the machine.
+//! Translates between *visible* paths, which the program sees, and *native* paths on the real
+//! machine.
 //!
 //! The translation is lexical and needs no mount namespace. Linux still resolves symbolic links, so
 //! their targets are translated when they are created and read.
@@ -20,6 +21,7 @@ pub enum Area {
     Shared,
     /// `/proc`, `/sys` and `/dev`.
     System,
+    /// Any other directory of the real machine.
     Machine,
 }
 
@@ -28,21 +30,25 @@ pub enum Area {
 pub enum Storage {
     /// The host's own directory, which a crash rolls back.
     Disk,
+    /// One of the host's private temporary directories, such as its `/tmp`.
     Temporary,
     /// The volume with this index in the mount table.
     Volume(usize),
+    /// Any other directory of the real machine.
     Machine,
 }
 
 /// A file that the shim generates.
 pub enum Node {
+    /// A read-only file with these contents.
     Contents(Vec<u8>),
     /// The names and file types of a directory's entries.
     Directory(Vec<(String, u32)>),
-    /// The visible target of a link. Following the link uses the native path.
+    /// A symbolic link with this visible target. Following the link uses the path's native form.
     Link(Vec<u8>),
     /// A link to an open emulated file.
     Emulated(FileId),
+    /// `/dev/random` or `/dev/urandom`.
     Random,
     Terminal(TerminalEnd),
 }
@@ -51,8 +57,9 @@ pub enum Node {
 pub struct Path {
     /// The normalized absolute path that the program sees.
     pub visible: Vec<u8>,
-    /// The directory and C string for native `*at` calls.
+    /// The directory descriptor to pass to native `*at` calls, or `AT_FDCWD`.
     pub directory: i32,
+    /// The path to pass to native `*at` calls, with a terminating zero byte.
     native: Vec<u8>,
     pub area: Area,
     /// The generated file at this path, or `None` for a native file.
@@ -60,10 +67,12 @@ pub struct Path {
 }
 
 impl Path {
+    /// Returns the native path as a C string.
     pub fn pointer(&self) -> *const u8 {
         self.native.as_ptr()
     }
 
+    /// Returns the native path without its terminating zero byte.
     pub fn native(&self) -> &[u8] {
         &self.native[..self.native.len() - 1]
     }
@@ -73,7 +82,7 @@ impl Path {
         (self.directory, self.native) = (AT_FDCWD, fs::nul_terminated(native));
     }
 
-    /// Returns a native path for calls that do not take a directory.
+    /// Returns a native path that does not depend on `directory`, for calls without an `*at` form.
     pub fn standalone(&self) -> Vec<u8> {
         match self.directory {
             AT_FDCWD => self.native().to_vec(),
@@ -107,7 +116,8 @@ pub fn parent(path: &[u8]) -> &[u8] {
     &path[..(path.len() - file_name(path).len()).max(2) - 1]
 }
 
-/// Returns the rest of `path`, which is empty or starts with a slash, if it is in `directory`.
+/// If `path` is `directory` or is inside it, returns the rest of `path`, which is empty or starts
+/// with a slash.
 pub fn strip_directory<'a>(path: &'a [u8], directory: &[u8]) -> Option<&'a [u8]> {
     let length = directory.len();
     let at_boundary = path.len() == length || (path.len() > length && path[length] == b'/');
@@ -138,6 +148,7 @@ pub fn join(base: &[u8], relative: &[u8]) -> Vec<u8> {
 }
 
 impl Kernel {
+    /// Returns the most specific mount that contains a visible path.
     fn mount_of(&self, visible: &[u8]) -> Option<&Mount> {
         self.setup
             .mounts
@@ -164,6 +175,7 @@ impl Kernel {
         }
     }
 
+    /// Classifies a visible path, without following symbolic links.
     pub fn area_of(&self, visible: &[u8]) -> Area {
         match self.mount_of(visible) {
             Some(Mount { volatile: true, .. }) => Area::Temporary,
@@ -189,8 +201,8 @@ impl Kernel {
         }
     }
 
-    /// Translates a visible path. The temporary directories are created on their first use here,
-    /// because many programs never need them.
+    /// Translates a visible path to a native one. Creates the host's temporary directories when the
+    /// first path inside them is translated, because many programs never need them.
     pub fn native_path(&self, visible: &[u8]) -> Vec<u8> {
         match self.mount_of(visible) {
             Some(mount) => {
@@ -203,6 +215,7 @@ impl Kernel {
         }
     }
 
+    /// Translates a native path to the one that the program sees.
     pub fn visible_path(&self, native: &[u8]) -> Vec<u8> {
         let moved = self
             .setup
@@ -218,7 +231,8 @@ impl Kernel {
 }
 
 impl Task {
-    /// Resolves a path argument. `flags` may contain `AT_EMPTY_PATH`.
+    /// Resolves the path argument at address `at`, relative to the descriptor `directory`. `flags`
+    /// may contain `AT_EMPTY_PATH`.
     pub fn path_at(self, directory: i32, at: usize, flags: usize) -> SysResult<Path> {
         let name =
             user::string(at).map_err(|error| if error == E2BIG { ENAMETOOLONG } else { error })?;
@@ -296,7 +310,7 @@ impl Task {
         Ok(path)
     }
 
-    /// Records the working directory after it has changed natively.
+    /// Records the process's working directory as a visible path. Call this after a native `chdir`.
     pub fn update_directory(mut self) -> SysResult {
         let mut native = [0u8; PATH_MAX];
         let length = native!(getcwd, native.as_mut_ptr(), PATH_MAX)?;
@@ -325,7 +339,8 @@ impl Task {
         }
     }
 
-    /// Reports that the run depends on a file of the machine.
+    /// Reports a read to the simulator if the file is outside the host's own directories, because
+    /// the run then depends on that file.
     pub fn report_read(self, visible: &[u8]) {
         if self.setup.report_reads && matches!(self.area_of(visible), Area::Shared | Area::Machine)
         {
@@ -335,7 +350,9 @@ impl Task {
         }
     }
 
-    /// Performs a native operation that modifies `path`, unless isolation forbids it.
+    /// Performs a native `operation` that modifies `path`, and reports a change outside the host's
+    /// own directories. Fails if `path` is a generated or system file, or is in a Python bytecode
+    /// cache of the real machine.
     pub fn modify<T>(self, path: &Path, operation: impl FnOnce() -> SysResult<T>) -> SysResult<T> {
         // A bytecode cache written by one run would change the next one.
         let is_cache = || {
@@ -362,7 +379,7 @@ impl Task {
         Ok(result)
     }
 
-    /// Reports a change to a file of the machine.
+    /// Reports that the program changed a file outside the host's own directories.
     pub(super) fn report_outside_write(self, path: Vec<u8>) {
         if self
             .mount_of(&path)

@@ -7,10 +7,12 @@ use crate::preload::kernel::clock::TICK;
 use crate::preload::prelude::*;
 use crate::preload::sys::{PAGE, fs};
 
+/// The regular files that a listing of `/proc/PID` shows, separated by spaces.
 const FILES: &str =
     "auxv cgroup cmdline comm environ limits maps mountinfo mounts stat statm status";
-/// Every process reports this size, because its real size depends on the machine.
+/// The memory size that every process reports, in pages. The real size depends on the machine.
 const PAGES: usize = 16384;
+/// The rows of `/proc/PID/limits`, as (resource, name, unit).
 const LIMITS: [(usize, &str, &str); 7] = [
     (RLIMIT_CPU, "cpu time", "seconds"),
     (RLIMIT_FSIZE, "file size", "bytes"),
@@ -22,7 +24,9 @@ const LIMITS: [(usize, &str, &str); 7] = [
 ];
 
 impl Task {
-    /// Looks up the `components` below the directory of process or thread `id`.
+    /// Returns the generated file at `/proc/{id}/{components}`, or `None` if Linux provides the
+    /// file. `id` is a process or thread ID. Also redirects `path` to the corresponding native
+    /// file.
     pub(super) fn process_node(
         self,
         path: &mut Path,
@@ -118,6 +122,7 @@ impl Task {
         Ok(Some(node))
     }
 
+    /// Returns a thread's name and its state as `/proc/PID/status` shows them.
     fn name_and_state(self, id: Pid) -> (String, &'static str) {
         let Some(thread) = self.threads.get(&id) else {
             return (String::new(), "Z (zombie)");
@@ -130,6 +135,7 @@ impl Task {
         (String::from_utf8_lossy(&thread.name).into_owned(), state)
     }
 
+    /// Formats `/proc/PID/stat` for a process or thread.
     fn process_stat(self, id: Pid) -> String {
         let pid = self.target_pid(id);
         let (process, (name, state)) = (&self.processes[&pid], self.name_and_state(id));
@@ -160,6 +166,7 @@ impl Task {
             })
     }
 
+    /// Formats `/proc/PID/status` for a process or thread.
     fn process_status(self, id: Pid) -> String {
         let pid = self.target_pid(id);
         let (name, state) = self.name_and_state(id);

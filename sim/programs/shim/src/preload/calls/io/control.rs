@@ -1,8 +1,10 @@
-//! `fcntl`, `ioctl` and file locks.
+//! Implements `fcntl`, `ioctl` and file locks. Locks are native, so they also exclude other
+//! simulated hosts that share a file.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
 
+/// The status flags that `F_SETFL` can change.
 const SETTABLE_FLAGS: usize = O_APPEND | O_NONBLOCK | O_DIRECT | O_NOATIME;
 /// The offset of `l_pid` in `struct flock`.
 const LOCK_OWNER: usize = 24;
@@ -50,7 +52,8 @@ impl Task {
         }
     }
 
-    /// Implements `F_GETLK`, and translates the owner's process ID.
+    /// Implements `F_GETLK` and `F_OFD_GETLK`. Replaces the native process ID of the lock's owner
+    /// with the simulated one.
     fn find_lock(self, fd: i32, command: usize, lock: usize) -> SysResult {
         native!(fcntl, fd, command, lock)?;
         let native_id: i32 = user::read(lock + LOCK_OWNER)?;
@@ -71,7 +74,8 @@ impl Task {
         }
     }
 
-    /// Polls for a native lock, because its holder may be on another host that shares the file.
+    /// Retries `attempt` every millisecond until it acquires a native lock. Polling is necessary
+    /// because the holder may be on another simulated host that shares the file.
     fn wait_for_lock(self, attempt: impl Fn() -> SysResult) -> SysResult {
         loop {
             match attempt() {

@@ -1,7 +1,8 @@
-//! The descriptor table.
+//! Manages each process's descriptor table, which maps descriptor numbers to open files.
 //!
-//! It mirrors the native one: every descriptor has a native descriptor with the same number. Linux
-//! therefore allocates the numbers and stores the close-on-exec flags.
+//! The table mirrors Linux's own: every descriptor has a native descriptor with the same number,
+//! even if the shim emulates the file. Linux therefore allocates the numbers and stores the
+//! close-on-exec flags.
 
 use crate::preload::kernel::Kernel;
 use crate::preload::kernel::file::File;
@@ -17,10 +18,12 @@ impl Kernel {
             .ok_or(EBADF)
     }
 
+    /// Returns the open file that `fd` refers to in the running process.
     pub fn descriptor(&mut self, fd: i32) -> SysResult<&mut File> {
         self.file(self.file_id(fd)?)
     }
 
+    /// Whether `fd` refers to the stdout or stderr that the simulator captures.
     pub fn is_console(&mut self, fd: i32) -> bool {
         matches!(
             self.descriptor(fd),
@@ -38,7 +41,8 @@ impl Kernel {
 }
 
 impl Task {
-    /// Associates a new native descriptor with `file`. Consumes one reference, even on failure.
+    /// Maps a new native descriptor to `file`, and returns its number. Takes over one reference to
+    /// `file` from the caller, even on failure.
     pub fn install(mut self, native: SysResult<OwnedFd>, file: FileId) -> SysResult {
         match native {
             Ok(fd) if fd.0 < self.descriptor_limit() => {
@@ -52,7 +56,8 @@ impl Task {
         }
     }
 
-    /// Creates a descriptor for an emulated file. Consumes one reference, even on failure.
+    /// Creates a descriptor for an emulated file, and returns its number. Takes over one reference
+    /// to `file` from the caller, even on failure.
     pub fn install_emulated(self, file: FileId, flags: usize) -> SysResult {
         let command = if flags & O_CLOEXEC != 0 {
             F_DUPFD_CLOEXEC
@@ -77,6 +82,7 @@ impl Task {
             })
     }
 
+    /// Creates an emulated file and returns a descriptor for it.
     pub fn open_emulated(self, kind: Kind, flags: usize) -> SysResult {
         self.install_emulated(self.create_file(kind, flags), flags)
     }
@@ -102,7 +108,7 @@ impl Task {
     }
 
     pub fn close_range(mut self, first: u32, last: u32, flags: usize) -> SysResult {
-        // `linux-raw-sys` does not define this flag.
+        // `CLOSE_RANGE_CLOEXEC`, which `linux-raw-sys` does not define.
         const ONLY_ON_EXEC: usize = 4;
         if first > last {
             return Err(EINVAL);

@@ -1,4 +1,5 @@
-//! `epoll`.
+//! Emulates `epoll`, including edge-triggered and one-shot modes. Readiness is computed from the
+//! watched files on each query, so there is no ready list.
 
 use crate::preload::kernel::Kernel;
 use crate::preload::kernel::file::{Edges, events_if};
@@ -17,24 +18,31 @@ struct EpollEvent {
 struct Interest {
     fd: i32,
     file: FileId,
-    /// 0 after a one-shot interest has fired.
+    /// The poll events of interest, and flags such as `EPOLLET`. Set to 0 after a one-shot interest
+    /// has fired.
     events: u32,
+    /// The program's own value, which `epoll_wait` returns with each event.
     data: u64,
-    /// The file's edges when an edge-triggered interest was last reported.
+    /// The file's wakeup counters when this interest was last reported. `None` if the interest is
+    /// level-triggered or has not been reported yet.
     seen: Option<Edges>,
 }
 
+/// An `epoll` instance.
 #[derive(Default)]
 pub struct Epoll {
-    /// Reported interests move to the back, so that none is starved.
+    /// The registered descriptors. An interest moves to the back when it is reported, so that no
+    /// interest is starved.
     interests: Vec<Interest>,
 }
 
 impl Epoll {
+    /// Returns the watched files.
     pub fn files(&self) -> impl Iterator<Item = FileId> {
         self.interests.iter().map(|interest| interest.file)
     }
 
+    /// Removes every interest in `file`, which has been closed.
     pub fn forget(&mut self, file: FileId) {
         self.interests.retain(|interest| interest.file != file);
     }
@@ -60,6 +68,8 @@ impl Kernel {
 }
 
 impl Task {
+    /// Returns the events to report to `thread` for `interest`. An edge-triggered interest has none
+    /// unless the file has had a wakeup since the last report.
     fn pending_events(self, interest: &Interest, thread: Pid) -> u32 {
         let ready = self.readiness(interest.file, thread) & interest.events;
         let (Some(seen), 1..) = (interest.seen, ready) else {

@@ -1,4 +1,4 @@
-//! `eventfd`.
+//! Emulates `eventfd`, a counter that threads use to wake each other.
 
 use crate::preload::kernel::file::{Edges, events_if};
 use crate::preload::prelude::*;
@@ -7,13 +7,17 @@ const MAX_COUNT: u64 = u64::MAX - 1;
 
 pub struct EventFd {
     count: u64,
+    /// Whether a read subtracts 1 instead of resetting the counter (`EFD_SEMAPHORE`).
     is_semaphore: bool,
-    /// Whether a write has not fit since the last read.
+    /// Whether a write has failed since the last read because the counter would overflow. The file
+    /// is then reported as not writable, so that the writer blocks.
     overflowed: bool,
+    /// The wakeup counters for edge-triggered `epoll`.
     pub edges: Edges,
 }
 
 impl EventFd {
+    /// Returns the poll events that are ready.
     pub fn readiness(&self) -> u32 {
         events_if(self.count > 0, READABLE)
             | events_if(self.count < MAX_COUNT && !self.overflowed, WRITABLE)

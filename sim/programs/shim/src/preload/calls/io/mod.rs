@@ -1,4 +1,5 @@
-//! Descriptors, reading, writing and polling.
+//! System calls on descriptors: reading, writing and polling. Also emulates pipes, terminals,
+//! `eventfd` and `epoll`, so that the scheduler knows when a blocked thread can continue.
 
 mod control;
 mod descriptors;

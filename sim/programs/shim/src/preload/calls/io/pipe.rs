@@ -1,4 +1,5 @@
-//! Anonymous and named pipes.
+//! Emulates anonymous and named pipes. The data is stored in the shim's heap, which all processes
+//! of a host share.
 
 use super::descriptors::check_flags;
 use crate::preload::kernel::file::{Edges, events_if};
@@ -9,19 +10,25 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+/// The capacity of a new pipe, in bytes.
 pub const DEFAULT_CAPACITY: usize = 64 << 10;
+/// The largest capacity that `F_SETPIPE_SZ` accepts, in bytes.
 const MAX_CAPACITY: usize = 1 << 20;
-/// The indexes of the two roles in the arrays below.
+/// The index of the reading role in `Pipe::open`, `Pipe::opened` and `PipeEnd::roles`.
 const READERS: usize = 0;
+/// The index of the writing role in the same arrays.
 const WRITERS: usize = 1;
 
+/// The state that all ends of a pipe share.
 #[derive(Default)]
 pub struct Pipe {
+    /// The data that has been written but not read.
     pub bytes: VecDeque<u8>,
     pub capacity: usize,
     pub inode: u64,
+    /// The wakeup counters for edge-triggered `epoll`.
     pub edges: Edges,
-    /// The file system entry of a named pipe.
+    /// The file system entry of a named pipe, or `None` for an anonymous pipe.
     node: Option<InodeKey>,
     /// The numbers of readers and writers that are open now.
     open: [u32; 2],
@@ -30,6 +37,7 @@ pub struct Pipe {
 }
 
 impl Pipe {
+    /// Returns at most `capacity` bytes without consuming them. An empty result means end of file.
     pub fn peek(&self, capacity: usize) -> SysResult<Vec<u8>> {
         if self.bytes.is_empty() && self.open[WRITERS] > 0 {
             return Err(EAGAIN);
@@ -47,7 +55,8 @@ impl Pipe {
         Ok(bytes)
     }
 
-    /// Writes as much as fits, skipping the first `done` bytes of `buffers`. Returns the length.
+    /// Writes as much as fits, skipping the first `done` bytes of `buffers`. Returns the number of
+    /// bytes written.
     pub fn write(&mut self, buffers: &Buffers, done: usize) -> SysResult {
         let room = self.capacity - self.bytes.len();
         if self.open[READERS] == 0 {
@@ -63,6 +72,7 @@ impl Pipe {
         Ok(bytes.len())
     }
 
+    /// Sets the capacity to at least `size` bytes, and returns the new capacity.
     pub fn resize(&mut self, size: usize) -> SysResult {
         if size > MAX_CAPACITY {
             return Err(EPERM);
@@ -76,11 +86,13 @@ impl Pipe {
     }
 }
 
+/// An open end of a pipe. Dropping it closes the end.
 pub struct PipeEnd {
     pub pipe: Rc<RefCell<Pipe>>,
     /// Whether this end reads, and whether it writes.
     roles: [bool; 2],
-    /// The number of writers that were closed before this end was opened.
+    /// The number of writers that were closed before this end was opened. A named pipe reports a
+    /// hangup only after a later writer has closed.
     past_writers: u64,
 }
 
@@ -100,6 +112,7 @@ impl PipeEnd {
         }
     }
 
+    /// Returns the poll events that are ready.
     pub fn readiness(&self) -> u32 {
         let pipe = self.pipe.borrow();
         let hung_up = pipe.open[WRITERS] == 0
@@ -139,7 +152,8 @@ impl Task {
         self.install_pair(ends, flags, to)
     }
 
-    /// Opens a named pipe, and waits for its other end unless `flags` say otherwise.
+    /// Opens a named pipe. Blocks until the other end is opened, unless `flags` contain
+    /// `O_NONBLOCK` or `O_RDWR`.
     pub fn open_fifo(mut self, node: InodeKey, inode: u64, flags: usize) -> SysResult {
         let existing = self.files.values().find_map(|file| match &file.kind {
             Kind::Pipe(end) if end.pipe.borrow().node == Some(node) => Some(end.pipe.clone()),

@@ -1,4 +1,5 @@
-//! `poll` and `select`.
+//! Implements `poll` and `select`. Both block the calling thread in the shim's scheduler, so their
+//! timeouts elapse in virtual time.
 
 use crate::preload::prelude::*;
 
@@ -59,6 +60,7 @@ impl Task {
         user::write_slice(at, &entries).and(result)
     }
 
+    /// Implements `select`. `sets` holds the addresses of the read, write and exception sets.
     pub fn select(self, count: i32, sets: &[usize], deadline: Option<Deadline>) -> SysResult {
         let count = u64::try_from(count).or(Err(EINVAL))?.min(reserved::END) as usize;
         let sets = || sets.iter().zip(SELECT_EVENTS).filter(|(at, _)| **at != 0);

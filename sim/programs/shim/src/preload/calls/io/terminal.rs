@@ -1,4 +1,4 @@
-//! Pseudo-terminals, with line editing, echo, newline translation and signal characters.
+//! Emulates pseudo-terminals, with line editing, echo, newline translation and signal characters.
 //!
 //! `VTIME`, flow control and the stopping of background jobs are not emulated.
 
@@ -9,6 +9,7 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+/// The size of the buffer in each direction, in bytes.
 const CAPACITY: usize = 4096;
 
 /// The kernel's `struct termios`.
@@ -36,25 +37,34 @@ impl Default for Settings {
     }
 }
 
+/// The state that the master and the slave of a pseudo-terminal share.
 #[derive(Default)]
 struct Terminal {
+    /// The `N` in `/dev/pts/N`.
     number: u32,
     settings: Settings,
+    /// The window size, as a `struct winsize`.
     window: [u16; 4],
-    /// The line being edited, and the input that the slave can read. An empty entry is an EOF.
+    /// The line being edited, which the slave cannot read yet.
     line: Vec<u8>,
+    /// The input that the slave can read, one entry per line. An empty entry is an EOF.
     input: VecDeque<Vec<u8>>,
+    /// The output that the master can read.
     output: Vec<u8>,
-    /// The number of open slave files, or `None` before the first one.
+    /// The number of open slave files, or `None` if no slave has been opened yet.
     slaves: Option<u32>,
     /// Whether the master has been closed.
     hung_up: bool,
+    /// The session that this terminal controls, or 0 if there is none.
     session: Pid,
+    /// The foreground process group, which receives the signals that typed characters generate.
     foreground: Pid,
+    /// The wakeup counters for edge-triggered `epoll`.
     edges: Edges,
 }
 
 impl Terminal {
+    /// Appends `bytes` to the output, translating newlines if the settings require it.
     fn print(&mut self, bytes: &[u8]) {
         for &byte in bytes {
             if byte == b'\n' && self.settings.output & (OPOST | ONLCR) == OPOST | ONLCR {
@@ -64,6 +74,7 @@ impl Terminal {
         }
     }
 
+    /// Echoes typed bytes if echo is enabled and the output has room.
     fn echo(&mut self, bytes: &[u8]) {
         if self.settings.local & ECHO != 0 && self.output.len() < 2 * CAPACITY {
             self.print(bytes);
@@ -134,6 +145,7 @@ impl Terminal {
     }
 }
 
+/// The master or a slave of a pseudo-terminal.
 #[derive(Clone)]
 pub struct TerminalEnd {
     terminal: Rc<RefCell<Terminal>>,
@@ -153,6 +165,7 @@ impl TerminalEnd {
         self.terminal.borrow().edges
     }
 
+    /// Returns the poll events that are ready.
     pub fn readiness(&self) -> u32 {
         let terminal = self.terminal.borrow();
         events_if(terminal.unread(!self.is_master) < CAPACITY, WRITABLE)
@@ -224,7 +237,7 @@ impl Task {
         self.open_emulated(Kind::Terminal(end), flags)
     }
 
-    /// Makes this the controlling terminal of the caller's session.
+    /// Makes the terminal of `end` the controlling terminal of the caller's session.
     fn acquire_terminal(mut self, end: &TerminalEnd) -> SysResult {
         let session = self.process().attributes.session;
         let is_taken = self.is_alive(end.session())
@@ -250,6 +263,8 @@ impl Task {
         }
     }
 
+    /// Writes as much as fits, skipping the first `done` bytes of `buffers`. Bytes written to the
+    /// master are processed as typed input.
     pub fn write_terminal(self, end: &TerminalEnd, buffers: &Buffers, done: usize) -> SysResult {
         let mut terminal = end.terminal.borrow_mut();
         let bytes = buffers.gather(

@@ -1,4 +1,6 @@
-//! Reading and writing, and copying between descriptors.
+//! Implements the `read` and `write` families, and the calls that copy between descriptors. Each
+//! kind of emulated file provides a non-blocking operation, and this module adds blocking and
+//! retries.
 
 use crate::preload::calls::system::MAX_RANDOM_BYTES;
 use crate::preload::prelude::*;
@@ -43,7 +45,9 @@ impl Task {
         }
     }
 
-    /// Calls `attempt` with the number of bytes written so far until all `length` are written.
+    /// Calls `attempt` repeatedly until `length` bytes are written, and passes it the number
+    /// written so far. An error after a partial write returns the partial length. Otherwise,
+    /// `EPIPE` also raises `SIGPIPE`.
     pub fn write_all(
         self,
         id: FileId,
@@ -67,6 +71,7 @@ impl Task {
         }
     }
 
+    /// Reads at `offset`, or at the file position if `offset` is `None`.
     pub fn read(mut self, fd: i32, buffers: &Buffers, offset: Option<usize>) -> SysResult {
         let id = self.file_id(fd)?;
         let file = self.file(id)?;
@@ -83,6 +88,7 @@ impl Task {
         }
     }
 
+    /// Reads at most `capacity` bytes from an emulated file, without blocking.
     fn try_read(mut self, id: FileId, capacity: usize) -> SysResult<Vec<u8>> {
         match &mut self.file(id)?.kind {
             Kind::Pipe(end) => end.pipe.borrow_mut().read(capacity),
@@ -96,7 +102,7 @@ impl Task {
         }
     }
 
-    /// Writes at `offset`, or at the file position if that is `None`. `flags` are those of
+    /// Writes at `offset`, or at the file position if `offset` is `None`. `flags` are the flags of
     /// `pwritev2`.
     pub fn write(
         mut self,
@@ -127,6 +133,7 @@ impl Task {
         }
     }
 
+    /// Writes to an emulated file without blocking, skipping the first `done` bytes of `buffers`.
     fn try_write(mut self, id: FileId, buffers: &Buffers, done: usize) -> SysResult {
         match &mut self.file(id)?.kind {
             Kind::Pipe(end) => end.pipe.borrow_mut().write(buffers, done),
@@ -175,7 +182,8 @@ impl Task {
         Ok(count)
     }
 
-    /// Copies from a native file until its end.
+    /// Copies `length` bytes from a native file, or fewer if the file ends first. Blocks while the
+    /// destination is full.
     fn copy_file(self, from: Endpoint, to: Endpoint, length: usize) -> SysResult {
         let (target, mut done) = (self.file_id(to.0)?, 0);
         loop {

@@ -1,4 +1,5 @@
-//! System V IPC. The objects are private to the host and disappear with it.
+//! Emulates System V IPC: shared memory, semaphores and message queues. The objects are private to
+//! one simulated host, and are destroyed when that host exits or crashes.
 
 mod queues;
 mod segments;
@@ -7,6 +8,7 @@ mod table;
 
 use table::Table;
 
+/// All System V objects of a host.
 #[derive(Default)]
 pub struct Ipc {
     segments: Table<segments::Segment>,

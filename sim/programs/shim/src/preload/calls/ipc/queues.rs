@@ -1,4 +1,4 @@
-//! System V message queues.
+//! Emulates System V message queues, with Linux's default limits.
 
 use super::table::{IPC_NOWAIT, IPC_RMID, IPC_SET, IPC_STAT};
 use crate::preload::prelude::*;
@@ -6,13 +6,16 @@ use crate::preload::prelude::*;
 // From `linux/msg.h`.
 const MSG_NOERROR: usize = 0o10000;
 const MSG_EXCEPT: usize = 0o20000;
+/// The maximum size of one message, in bytes (`MSGMAX`).
 const MAX_MESSAGE: usize = 8192;
+/// The maximum number of bytes in a queue (`MSGMNB`). It also limits the number of messages.
 const CAPACITY: usize = 16384;
 
 #[derive(Default)]
 pub struct Queue {
-    /// Each message has a type and a text.
+    /// The queued messages as (type, text), oldest first.
     messages: Vec<(i64, Vec<u8>)>,
+    /// The total size of the queued texts.
     bytes: usize,
 }
 

@@ -1,4 +1,5 @@
-//! System V shared memory, backed by anonymous files in the stash.
+//! Emulates System V shared memory. Each segment is backed by an anonymous file. The file is kept
+//! in the *stash*, a store of open files from which any process of the host can fetch a descriptor.
 
 use super::table::{IPC_PRIVATE, IPC_RMID, IPC_SET, IPC_STAT};
 use crate::preload::calls::memory::Backing;
@@ -16,7 +17,7 @@ pub struct Segment {
     ticket: u64,
     size: usize,
     creator: Pid,
-    /// Whether the segment is destroyed when the last process detaches.
+    /// Whether `IPC_RMID` was called. The segment is then destroyed when the last process detaches.
     removed: bool,
 }
 
@@ -79,6 +80,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Counts the mappings of segment `id` in all processes.
     fn attachments(self, id: i32) -> u64 {
         let mappings = self
             .processes

@@ -1,4 +1,4 @@
-//! System V semaphores.
+//! Emulates System V semaphore sets, including `SEM_UNDO`.
 
 use super::table::{IPC_NOWAIT, IPC_RMID, IPC_SET, IPC_STAT};
 use crate::preload::prelude::*;
@@ -12,14 +12,17 @@ const GETALL: usize = 13;
 const SETVAL: usize = 16;
 const SETALL: usize = 17;
 const MAX_VALUE: i32 = 32767;
+/// The maximum number of semaphores in a set (`SEMMSL`).
 const MAX_SET_SIZE: usize = 32000;
+/// The maximum number of operations in one `semop` call (`SEMOPM`).
 const MAX_OPERATIONS: usize = 500;
 
 #[derive(Clone, Default)]
 pub struct Semaphore {
     value: i32,
+    /// The process that last operated on the semaphore.
     last_pid: Pid,
-    /// The adjustment to apply when each process exits.
+    /// For each process, the amount to add to `value` when that process exits (`SEM_UNDO`).
     undo: BTreeMap<Pid, i32>,
 }
 

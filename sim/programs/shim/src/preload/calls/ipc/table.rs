@@ -1,4 +1,4 @@
-//! Keys, IDs and permissions, which all System V objects have in common.
+//! Manages the keys, IDs and permissions that all kinds of System V object have in common.
 
 use crate::preload::prelude::*;
 use std::collections::BTreeMap;
@@ -12,6 +12,7 @@ pub const IPC_RMID: usize = 0;
 pub const IPC_SET: usize = 1;
 pub const IPC_STAT: usize = 2;
 
+/// The maximum number of objects of each kind.
 const MAX_OBJECTS: usize = 4096;
 
 /// `struct ipc64_perm`.
@@ -25,9 +26,10 @@ pub struct Permissions {
     unused: [u32; 6],
 }
 
+/// A semaphore set, message queue or shared memory segment, with its common metadata.
 pub struct Object<T> {
     pub permissions: Permissions,
-    /// The wall clock at the last operation, in seconds.
+    /// The wall clock at the last `semop`, in seconds. It stays 0 for other kinds of object.
     pub used: u64,
     pub value: T,
 }
@@ -47,6 +49,7 @@ impl<T> Object<T> {
     }
 }
 
+/// The System V objects of one kind, by ID.
 #[derive(Default)]
 pub struct Table<T> {
     pub objects: BTreeMap<i32, Object<T>>,
@@ -103,7 +106,8 @@ impl<T> Table<T> {
 }
 
 impl Task {
-    /// Repeats `attempt` after every change of an IPC object until it returns a result.
+    /// Runs `attempt` until it returns `Some` or fails. Between attempts, blocks until any IPC
+    /// object changes.
     pub(super) fn wait_for_ipc(
         self,
         deadline: Option<Deadline>,

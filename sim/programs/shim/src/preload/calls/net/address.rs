@@ -3,17 +3,21 @@
 use crate::preload::prelude::*;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+/// The address of a socket.
 #[derive(Clone, Default, PartialEq)]
 pub enum Address {
+    /// No address: the socket is unbound or unconnected, or the family is `AF_UNSPEC`.
     #[default]
     Unnamed,
-    /// IPv4-mapped addresses are stored as IPv4.
+    /// An IPv4 or IPv6 address and a port. IPv4-mapped addresses are stored as IPv4.
     Inet(SocketAddr),
     /// A path, or an abstract name that starts with a zero byte.
     Unix(Vec<u8>),
+    /// A netlink port ID. The kernel's is 0.
     Netlink(Pid),
 }
 
+/// Returns the `N` bytes at `offset` of a `sockaddr`, or `EINVAL` if it is too short.
 fn field<const N: usize>(bytes: &[u8], offset: usize) -> SysResult<[u8; N]> {
     bytes
         .get(offset..)
@@ -22,6 +26,7 @@ fn field<const N: usize>(bytes: &[u8], offset: usize) -> SysResult<[u8; N]> {
         .ok_or(EINVAL)
 }
 
+/// Returns the address that binds all interfaces: `::` for `AF_INET6`, or else `0.0.0.0`.
 pub fn wildcard(domain: usize) -> IpAddr {
     if domain == AF_INET6 {
         Ipv6Addr::UNSPECIFIED.into()
@@ -63,6 +68,7 @@ impl Address {
         }
     }
 
+    /// Encodes the address as a `sockaddr` for a socket of `domain`.
     pub fn encode(&self, domain: usize) -> Vec<u8> {
         let family = &(domain as u16).to_ne_bytes()[..];
         match self {
@@ -86,7 +92,9 @@ impl Address {
     }
 }
 
-/// Writes an encoded address, truncated to the capacity at `length`, and stores its full length.
+/// Returns an encoded address to the program. `to` is the address of its buffer, or null to skip
+/// the write. `length` is the address of an integer that holds the buffer's capacity and receives
+/// the untruncated length.
 pub fn write_address(bytes: &[u8], to: usize, length: usize) -> SysResult {
     if to == 0 {
         return Ok(0);

@@ -1,4 +1,5 @@
-//! Control messages: passed descriptors, credentials and packet information.
+//! Reads and writes the control messages of `sendmsg` and `recvmsg`: passed descriptors,
+//! credentials and packet information.
 
 use super::socket::{Packet, PassedFile};
 use crate::preload::prelude::*;
@@ -6,7 +7,9 @@ use crate::preload::sys::stash;
 use crate::preload::sys::user::{ControlHeader, MessageHeader};
 use std::net::IpAddr;
 
+/// The size of a control message's header, in bytes.
 const HEADER: usize = size_of::<ControlHeader>();
+/// The maximum number of descriptors in one message (`SCM_MAX_FD`).
 const MAX_FILES: usize = 253;
 
 /// Fills the control buffer of `recvmsg`.
@@ -17,6 +20,7 @@ struct ControlWriter<'a> {
 }
 
 impl ControlWriter<'_> {
+    /// Appends a control message. If it does not fit, truncates it and sets `MSG_CTRUNC`.
     fn push<T>(&mut self, level: usize, kind: usize, values: &[T]) -> SysResult<()> {
         let length = self.room.min(HEADER + size_of_val(values));
         if length < HEADER + size_of_val(values) {
@@ -69,6 +73,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Takes a reference to the file `fd` so that it can be sent to another process.
     fn export_file(mut self, fd: i32) -> SysResult<PassedFile> {
         let ticket =
             matches!(self.descriptor(fd)?.kind, Kind::Native(_)).then(|| self.next_serial());
@@ -81,6 +86,7 @@ impl Task {
         })
     }
 
+    /// Creates a descriptor in the running process for a received file.
     fn import_file(self, passed: PassedFile, close_on_exec: bool) -> SysResult<i32> {
         let fd = match passed.ticket {
             Some(ticket) => self.install(stash::take(ticket), passed.file)?,
@@ -90,6 +96,7 @@ impl Task {
         Ok(fd as i32)
     }
 
+    /// Releases passed files that no process will receive.
     pub(super) fn discard_files(self, files: Vec<PassedFile>) {
         for passed in files {
             drop(passed.ticket.map(stash::take));

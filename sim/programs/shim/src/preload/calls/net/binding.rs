@@ -1,4 +1,5 @@
-//! Binds addresses, and finds the socket for a destination.
+//! Binds sockets to addresses, chooses source addresses, and finds the socket of this host that
+//! receives traffic for a destination.
 
 use super::address::{Address, wildcard, write_address};
 use super::socket::{Socket, State};
@@ -6,6 +7,7 @@ use crate::preload::prelude::*;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 const FIRST_EPHEMERAL_PORT: u64 = 32768;
+/// The number of ports in Linux's default ephemeral range.
 const EPHEMERAL_PORTS: u64 = 61000 - FIRST_EPHEMERAL_PORT;
 
 impl Socket {
@@ -17,6 +19,7 @@ impl Socket {
             || (bound.is_unspecified() && (bound.is_ipv4() == ip.is_ipv4() || is_dual_stack()))
     }
 
+    /// Whether this socket's binding receives traffic for `to`, exactly or through a wildcard.
     pub fn is_bound_to(&self, to: SocketAddr) -> bool {
         self.local
             .inet()
@@ -45,10 +48,12 @@ impl Socket {
 }
 
 impl Task {
+    /// Whether `ip` is an address of this host.
     pub(super) fn is_local(self, ip: IpAddr) -> bool {
         ip.is_loopback() || ip == self.setup.address
     }
 
+    /// Fails with `EADDRINUSE` if another socket prevents socket `id` from using `address`.
     pub(super) fn check_port(self, id: FileId, address: SocketAddr) -> SysResult<()> {
         let socket = self.socket_ref(id)?;
         let is_taken = self
@@ -57,6 +62,7 @@ impl Task {
         if is_taken { Err(EADDRINUSE) } else { Ok(()) }
     }
 
+    /// Allocates the next unused ephemeral port, in round-robin order.
     fn ephemeral_port(mut self) -> SysResult<u16> {
         for _ in 0..EPHEMERAL_PORTS {
             let port =
@@ -85,7 +91,8 @@ impl Task {
         Ok(local)
     }
 
-    /// Returns the source and the effective destination for sending to `to`.
+    /// Returns the source and destination addresses for sending from socket `id` to `to`. Binds the
+    /// socket if necessary, and treats an unspecified destination as loopback.
     pub(super) fn route(
         self,
         id: FileId,
@@ -116,8 +123,9 @@ impl Task {
         Ok((from, to))
     }
 
-    /// Finds the listener or UDP socket for a packet. The most specific binding wins, and sockets
-    /// that share a port divide the senders among them.
+    /// Finds the listener or UDP socket that receives a packet. `kind` is `SOCK_STREAM` or
+    /// `SOCK_DGRAM`. The most specific binding wins. If several sockets share the port, the
+    /// sender's port selects one of them.
     pub(super) fn find_receiver(
         self,
         kind: usize,
@@ -224,6 +232,7 @@ impl Task {
         }
     }
 
+    /// Changes the host's IP address, and rebinds the sockets that were bound to the old one.
     pub fn change_address(mut self, address: Ipv4Addr) {
         let old = std::mem::replace(&mut self.setup.address, address);
         for file in self.files.values_mut() {

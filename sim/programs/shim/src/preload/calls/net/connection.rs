@@ -1,4 +1,6 @@
-//! Establishes and closes connections.
+//! Implements `listen`, `accept`, `connect`, `shutdown` and the closing of sockets. A connection
+//! within the host is established immediately. A connection to another host goes through the
+//! simulator.
 
 use super::address::{Address, write_address};
 use super::socket::{Peer, Socket, State};
@@ -126,6 +128,7 @@ impl Task {
         }
     }
 
+    /// Starts a TCP connection attempt without blocking. `connect_outcome` returns the result.
     fn start_tcp(mut self, id: FileId, to: SocketAddr) -> SysResult<()> {
         let (from, to) = self.route(id, to)?;
         let socket = self.socket(id)?;
@@ -196,7 +199,8 @@ impl Task {
         Ok(0)
     }
 
-    /// Resets the unaccepted connections. `port` is reported as closed unless it is `None`.
+    /// Resets the connections that a closing listener has not accepted. If `port` is `Some`, also
+    /// reports to the simulator that the port is closed.
     fn stop_listening(mut self, port: Option<u16>, unaccepted: impl IntoIterator<Item = FileId>) {
         for id in unaccepted {
             if let Ok(socket) = self.socket(id) {
@@ -209,6 +213,8 @@ impl Task {
         }
     }
 
+    /// Closes a socket after its last reference is dropped, and notifies its peer. Unread data or a
+    /// zero `SO_LINGER` resets the connection.
     pub fn close_socket(mut self, mut socket: Socket) {
         if socket.state == State::Listening {
             self.stop_listening(

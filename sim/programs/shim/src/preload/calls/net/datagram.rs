@@ -1,4 +1,5 @@
-//! UDP and Unix datagrams.
+//! Sends and delivers UDP and Unix datagrams. The simulator carries UDP datagrams to other hosts,
+//! and all other datagrams go directly into the receiver's queue.
 
 use super::address::Address;
 use super::socket::{Packet, Peer, State};
@@ -10,6 +11,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 const MAX_UDP_PAYLOAD: usize = 65507;
 
 impl Task {
+    /// Sets the default destination of a datagram socket. `Address::Unnamed` disconnects the
+    /// socket.
     pub(super) fn connect_datagram(mut self, id: FileId, mut to: Address) -> SysResult {
         let mut peer = Peer::None;
         match &mut to {
@@ -30,7 +33,8 @@ impl Task {
         Ok(0)
     }
 
-    /// Sends one datagram without blocking. Takes `packet` if it succeeds.
+    /// Sends one datagram without blocking. `packet` supplies the destination and metadata. If a
+    /// Unix datagram is queued, its passed files are moved out of `packet`.
     pub(super) fn send_datagram(
         mut self,
         id: FileId,
@@ -62,8 +66,8 @@ impl Task {
         let is_peer = self.socket(id)?.peer == Peer::Local(receiver);
         let receiver = self.socket(receiver).or(Err(ECONNREFUSED))?;
         if receiver.used_space() >= limit {
-            // Readiness reflects only the peer's queue, so a sender cannot wait for room in any
-            // other socket's queue.
+            // A sender's readiness depends only on the queue of its connected peer, so the sender
+            // cannot wait for room in any other socket's queue.
             return Err(if is_peer { EAGAIN } else { ENOBUFS });
         }
         receiver.enqueue(Packet {
@@ -103,7 +107,8 @@ impl Task {
         Ok(())
     }
 
-    /// Returns `false` if the port is closed. A full socket drops the datagram silently.
+    /// Delivers a UDP datagram to a socket of this host. Returns `false` if the port is closed. A
+    /// full socket drops the datagram silently.
     pub fn deliver_udp(mut self, from: SocketAddr, to: SocketAddr, bytes: Vec<u8>) -> bool {
         let Some(Ok(socket)) = self
             .find_receiver(SOCK_DGRAM, from, to)
@@ -122,6 +127,8 @@ impl Task {
         true
     }
 
+    /// Handles a datagram from `from` that reached the closed port `to`. If the sending socket is
+    /// connected, its next call fails with `ECONNREFUSED`.
     pub fn port_unreachable(mut self, from: SocketAddr, to: SocketAddr) {
         if let Some(id) = self.find_receiver(SOCK_DGRAM, to, from)
             && let Ok(socket) = self.socket(id)

@@ -1,13 +1,17 @@
-//! The name server in `/etc/resolv.conf`, for resolvers that do not read `/etc/hosts` (RFC 1035).
+//! A minimal DNS server (RFC 1035) for resolvers that do not read `/etc/hosts`. It knows only the
+//! IPv4 addresses of simulated hosts.
 
 use crate::preload::prelude::*;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+/// The server's address, which the generated `/etc/resolv.conf` names.
 pub const SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 53)), 53);
 
+/// The size of a DNS message's header, in bytes.
 const HEADER: usize = 12;
-/// An authoritative response, with recursion desired and available.
+/// The header flags of an authoritative response, with recursion desired and available.
 const RESPONSE: u16 = 0x8580;
+/// The response code `NXDOMAIN`.
 const NO_SUCH_NAME: u16 = 3;
 /// The type and class of an IPv4 address record.
 const ADDRESS: [u8; 4] = [0, 1, 0, 1];
@@ -29,7 +33,8 @@ impl Task {
         let question = &query[HEADER..query.len() - rest.len()];
         let mut response = [&query[..2], header.as_flattened(), question].concat();
         if let Some((_, address)) = record {
-            // The name points to the question. The TTL is 0 because addresses can change.
+            // The record's name is a pointer to the name in the question. The TTL is 0 because
+            // addresses can change.
             let (pointer, ttl, length) = ([0xc0, HEADER as u8], [0; 4], [0, 4]);
             response.extend([&pointer[..], &ADDRESS, &ttl, &length, &address.octets()].concat());
         }

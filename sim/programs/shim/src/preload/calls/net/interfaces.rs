@@ -1,4 +1,5 @@
-//! The network interfaces `lo` and `eth0`, as seen through netlink and `ioctl`.
+//! Describes the host's network interfaces, `lo` and `eth0`, in response to netlink requests and
+//! `ioctl` calls. The program cannot reconfigure them.
 
 use super::address::Address;
 use super::socket::Packet;
@@ -6,15 +7,18 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::nul_terminated;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
+/// The size of `struct nlmsghdr`.
 const NETLINK_HEADER: usize = 16;
 /// The size of `struct ifreq`, which starts with a name.
 const REQUEST_SIZE: usize = 40;
+/// The size of the name in `struct ifreq` (`IFNAMSIZ`).
 const NAME_SIZE: usize = 16;
 
 struct Interface {
     index: u32,
     name: &'static [u8],
     address: Ipv4Addr,
+    /// The length of the network prefix, in bits.
     prefix: u8,
     flags: usize,
     mtu: u32,
@@ -136,6 +140,8 @@ impl Task {
         ]
     }
 
+    /// Queues the response to a request on netlink socket `id`. Supports listing links, addresses
+    /// and routes. Returns the length of the request.
     pub(super) fn netlink_request(mut self, id: FileId, request: &[u8]) -> SysResult {
         let family = usize::from(*request.get(NETLINK_HEADER).ok_or(EINVAL)?);
         let kind = usize::from(u16::from_ne_bytes([request[4], request[5]]));
@@ -195,6 +201,7 @@ impl Task {
         }
     }
 
+    /// Implements `SIOCGIFCONF` for the `struct ifconf` at address `at`.
     fn list_interfaces(self, at: usize) -> SysResult {
         let (capacity, to) = (
             user::read::<u32>(at)? as usize,
@@ -216,6 +223,8 @@ impl Task {
         user::write(at, length as u32)
     }
 
+    /// Implements the `ioctl` calls that read one property of the interface named in the
+    /// `struct ifreq` at address `at`.
     fn query_interface(self, request: usize, at: usize) -> SysResult {
         let name = user::string(at)?;
         let interface = self

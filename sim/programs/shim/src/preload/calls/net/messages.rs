@@ -1,4 +1,5 @@
-//! The `send` and `recv` families.
+//! Implements the `send` and `recv` families of system calls for all kinds of socket, including
+//! blocking and flow control.
 
 use super::address::{Address, write_address};
 use super::socket::{Packet, Peer, Socket, State};
@@ -7,17 +8,20 @@ use crate::preload::sys::user::{Buffers, MessageHeader};
 use crate::protocol::WINDOW;
 use std::mem::take;
 
-/// The number of bytes to read from a remote peer before reporting it.
+/// The number of bytes that the program must read from a connection to another host before the shim
+/// reports the reads. Each report reopens the peer's send window.
 const READ_REPORT_BYTES: usize = WINDOW / 8;
 /// The size of `struct mmsghdr`, which is a header followed by a length.
 const BATCH_ENTRY: usize = size_of::<MessageHeader>() + 8;
+/// The maximum number of messages in one `sendmmsg` or `recvmmsg` call.
 const MAX_BATCH: u32 = 1024;
 /// `MSG_WAITFORONE`, which `linux-raw-sys` does not define.
 const WAIT_FOR_ONE: usize = 0x10000;
 
 impl Socket {
-    /// Copies queued data to `buffers` at `offset`, and its metadata to `details`. Returns the
-    /// length, which for a datagram may exceed the buffers.
+    /// Copies queued data to `buffers` at `offset`, and its metadata to `details`. Consumes the
+    /// data unless `peek` is set. Returns the length, which for a datagram may exceed the size of
+    /// the buffers.
     fn dequeue(
         &mut self,
         buffers: &Buffers,
@@ -52,6 +56,8 @@ impl Socket {
         Ok(done)
     }
 
+    /// Encodes the sender's address of a received packet. The result is empty for an unnamed
+    /// sender.
     fn encode_source(&self, details: &Packet) -> Vec<u8> {
         if details.from == Address::Unnamed {
             Vec::new()
@@ -72,7 +78,7 @@ impl Task {
     ) -> SysResult {
         let (used, total) = self.send_window(self.socket_ref(id)?);
         let socket = self.socket(id)?;
-        // After a partial write, the next call reports the error.
+        // Do not consume a pending error after a partial write, so that the next call reports it.
         if done == 0 && (socket.domain != AF_UNIX || !socket.write_closed) {
             socket.take_error()?;
         }
@@ -107,6 +113,8 @@ impl Task {
         Ok(length)
     }
 
+    /// Sends all of `buffers`, blocking if necessary. `header` supplies the destination and the
+    /// control messages.
     fn send(
         self,
         id: FileId,
@@ -135,7 +143,8 @@ impl Task {
         result
     }
 
-    /// Receives without blocking, after the first `done` bytes. Stores the metadata in `details`.
+    /// Receives without blocking into `buffers`, skipping their first `done` bytes. Stores the
+    /// metadata in `details`.
     fn try_receive(
         mut self,
         id: FileId,
@@ -182,13 +191,15 @@ impl Task {
         Ok(count)
     }
 
+    /// Signals to edge-triggered `epoll` that socket `id` has more room to send.
     fn notify_writer(mut self, id: FileId) {
         if let Ok(socket) = self.socket(id) {
             socket.edges.write += 1;
         }
     }
 
-    /// Returns the untruncated length and the metadata of what was received.
+    /// Receives into `buffers`, blocking if necessary. Returns the untruncated length and the
+    /// metadata of the received data.
     fn receive(self, id: FileId, buffers: &Buffers, flags: usize) -> SysResult<(usize, Packet)> {
         let waits_for_all = self.socket_ref(id)?.kind == SOCK_STREAM
             && flags & (MSG_WAITALL | MSG_PEEK) == MSG_WAITALL;
@@ -282,7 +293,8 @@ impl Task {
         })
     }
 
-    /// Transfers messages until one fails. An error is returned only for the first.
+    /// Calls `transfer` with the address of each `struct mmsghdr` in the array at `at`, until one
+    /// call fails. Returns the number of messages transferred, or the error if the first one fails.
     fn transfer_batch(
         self,
         id: FileId,

@@ -1,4 +1,5 @@
-//! Socket options. Options that make no difference in a simulation are stored and read back.
+//! Implements `getsockopt` and `setsockopt`. An option that has no effect in a simulation is only
+//! stored, so that the program can read it back.
 
 use super::socket::{Peer, Socket, State};
 use crate::preload::calls::time::Format::Timeval;
@@ -7,7 +8,9 @@ use crate::protocol::WINDOW;
 
 /// An enabled `struct linger` with a timeout of zero.
 const ABORT: [u8; 8] = [1, 0, 0, 0, 0, 0, 0, 0];
+/// The upper limit of `SO_SNDBUF` and `SO_RCVBUF`, in bytes.
 const MAX_BUFFER: usize = 4 << 20;
+/// The upper limit of TCP's exponential backoff between retransmissions.
 const MAX_RETRANSMISSION_SECONDS: u64 = 120;
 
 impl Socket {
@@ -46,6 +49,7 @@ impl Socket {
             .filter(|timeout| *timeout > 0)
     }
 
+    /// Makes closing this socket reset the connection, by setting `SO_LINGER` to zero.
     pub fn abort_on_close(&mut self) {
         self.options.insert((SOL_SOCKET, SO_LINGER), ABORT.to_vec());
     }
@@ -58,6 +62,8 @@ impl Socket {
                 .is_some_and(|value| *value == ABORT)
     }
 
+    /// Returns the event that tells the simulator this socket's connect, user and keepalive
+    /// timeouts.
     pub fn tcp_timeouts(&self, connection: u32) -> Event {
         let tcp = |name| u64::from(self.integer_option(IPPROTO_TCP, name));
         let keepalive = |name| tcp(name) * u64::from(self.integer_option(SOL_SOCKET, SO_KEEPALIVE));
@@ -79,7 +85,8 @@ impl Socket {
         }
     }
 
-    /// Returns the size of an option's value, or an error if this socket lacks its level.
+    /// Returns the size of an option's value in bytes. Fails if the option's protocol level does
+    /// not apply to this socket.
     fn option_size(&self, (level, name): (usize, usize)) -> SysResult {
         match (level, name) {
             (SOL_SOCKET, SO_LINGER) => Ok(8),
@@ -95,6 +102,7 @@ impl Socket {
         }
     }
 
+    /// Returns the encoded value of an option. Reading `SO_ERROR` clears the error.
     fn option(&mut self, key @ (level, name): (usize, usize)) -> SysResult<Vec<u8>> {
         let size = self.option_size(key)?;
         let value = match key {

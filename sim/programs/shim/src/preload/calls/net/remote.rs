@@ -1,4 +1,5 @@
-//! TCP connections to other hosts. Inputs for a connection that is already closed are ignored.
+//! Handles TCP connections to other hosts, which the simulator carries. Each `on_*` method applies
+//! one input from the simulator. Inputs for a connection that is already closed are ignored.
 
 use super::address::Address;
 use super::socket::{Packet, Peer, Socket, State};
@@ -7,6 +8,7 @@ use crate::preload::prelude::*;
 use std::net::{SocketAddr, SocketAddrV4};
 
 impl Kernel {
+    /// Returns the socket of a connection ID, or `None` if the connection is closed.
     fn connection(&mut self, connection: u32) -> Option<&mut Socket> {
         self.socket(*self.network.connections.get(&connection)?)
             .ok()
@@ -14,6 +16,7 @@ impl Kernel {
 }
 
 impl Task {
+    /// Assigns a connection ID to socket `id`, and asks the simulator to connect it to `to`.
     pub(super) fn connect_remote(
         mut self,
         id: FileId,
@@ -30,6 +33,7 @@ impl Task {
         self.attach_connection(id, connection)
     }
 
+    /// Associates socket `id` with a connection ID, and reports any non-default TCP timeouts.
     fn attach_connection(mut self, id: FileId, connection: u32) -> SysResult<()> {
         self.network.connections.insert(connection, id);
         let socket = self.socket(id)?;
@@ -41,6 +45,7 @@ impl Task {
         Ok(())
     }
 
+    /// Queues a connection from another host for `accept`, or closes it if no listener has room.
     pub fn on_incoming(self, connection: u32, port: u16, from: SocketAddrV4) {
         if self
             .queue_incoming(connection, from.into(), (self.setup.address, port).into())
@@ -50,6 +55,8 @@ impl Task {
         }
     }
 
+    /// Creates the socket for an incoming connection. Fails if no socket listens on `to`, or if the
+    /// listener's backlog is full.
     fn queue_incoming(
         mut self,
         connection: u32,
@@ -69,6 +76,7 @@ impl Task {
         self.attach_connection(id, connection)
     }
 
+    /// Completes an outgoing connection that the peer has accepted.
     pub fn on_accepted(mut self, connection: u32) {
         if let Some(socket) = self.connection(connection) {
             socket.state = State::Connected;
@@ -103,6 +111,7 @@ impl Task {
         }
     }
 
+    /// Ends a connection or connection attempt. The socket's next call fails with `error`.
     pub fn fail_connection(mut self, connection: u32, error: Errno) {
         if let Some(socket) = self.connection(connection) {
             socket.fail(error);

@@ -1,4 +1,4 @@
-//! The state of a socket, its creation and its readiness.
+//! Defines the state of an emulated socket, creates sockets, and computes their poll events.
 
 use super::address::Address;
 use crate::preload::kernel::Kernel;
@@ -8,10 +8,12 @@ use crate::preload::sys::fs::InodeKey;
 use crate::protocol::WINDOW;
 use std::collections::{BTreeMap, VecDeque};
 
+/// Separates the socket type from flags such as `SOCK_NONBLOCK` in the argument of `socket`.
 const TYPE_MASK: usize = 0xf;
 /// The buffer space that a message occupies in addition to its payload.
 const MESSAGE_OVERHEAD: usize = 256;
 
+/// The connection state of a socket.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum State {
     #[default]
@@ -23,22 +25,25 @@ pub enum State {
     Failed,
 }
 
+/// The other end of a connection.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum Peer {
     #[default]
     None,
     /// A socket on this host, which may have been closed.
     Local(FileId),
-    /// A connection that the simulator carries.
+    /// A socket on another host, identified by the ID of the connection that the simulator carries.
     Remote(u32),
 }
 
 /// `struct ucred`: a process, user and group ID.
 pub type Identity = [u32; 3];
 
-/// A file in transit. A native file waits in the stash under `ticket`.
+/// A file that is being sent with `SCM_RIGHTS`.
 pub struct PassedFile {
     pub file: FileId,
+    /// For a native file, the key under which the `stash` module keeps it open. `None` for an
+    /// emulated file.
     pub ticket: Option<u64>,
 }
 
@@ -46,7 +51,8 @@ pub struct PassedFile {
 #[derive(Default)]
 pub struct Packet {
     pub bytes: Vec<u8>,
-    /// The number of bytes that have been read from a stream.
+    /// The number of leading `bytes` that the program has already read. Only a stream is read in
+    /// parts.
     pub consumed: usize,
     pub from: Address,
     pub to: Address,
@@ -54,6 +60,7 @@ pub struct Packet {
     pub files: Vec<PassedFile>,
 }
 
+/// An emulated TCP, UDP, Unix or netlink socket.
 #[derive(Default)]
 pub struct Socket {
     pub domain: usize,
@@ -68,26 +75,31 @@ pub struct Socket {
     /// The file system entry to which a Unix socket is bound.
     pub node: Option<InodeKey>,
     pub peer: Peer,
+    /// The credentials of the process that created the socket, or its listener.
     pub identity: Identity,
     pub peer_identity: Identity,
     /// The connections that wait for `accept`.
     pub unaccepted: VecDeque<FileId>,
     /// The limit on `unaccepted`. It applies only to connections from other hosts.
     pub backlog: usize,
+    /// The received data that the program has not read.
     pub queue: VecDeque<Packet>,
     pub queued_bytes: usize,
     /// The number of sent bytes that a remote peer has not read.
     pub in_flight: usize,
-    /// The number of bytes read from a remote peer that the simulator has not been told about.
+    /// The number of bytes read from a remote peer that have not been reported to the simulator.
     pub unreported: usize,
     pub read_closed: bool,
     pub write_closed: bool,
+    /// The pending error, which the next call returns and clears.
     pub error: Option<Errno>,
-    /// `SO_SNDBUF` and `SO_RCVBUF`, if they were set.
+    /// `SO_SNDBUF` in bytes, or `None` for the default.
     pub send_buffer: Option<usize>,
+    /// `SO_RCVBUF` in bytes, or `None` for the default.
     pub receive_buffer: Option<usize>,
     /// The other options that were set, by level and name.
     pub options: BTreeMap<(usize, usize), Vec<u8>>,
+    /// The wakeup counters for edge-triggered `epoll`.
     pub edges: Edges,
 }
 
@@ -114,6 +126,7 @@ impl Socket {
         }
     }
 
+    /// Returns the buffer space that the unread data occupies, in bytes.
     pub fn used_space(&self) -> usize {
         self.queued_bytes
             + if self.kind == SOCK_STREAM {
@@ -123,6 +136,7 @@ impl Socket {
             }
     }
 
+    /// Breaks the connection in both directions, and makes `error` the pending error.
     pub fn fail(&mut self, error: Errno) {
         (self.state, self.peer, self.error) = (State::Failed, Peer::None, Some(error));
         (self.read_closed, self.write_closed) = (true, true);
@@ -156,7 +170,7 @@ impl Kernel {
         })
     }
 
-    /// Returns the used and total space for data that the peer has not read yet.
+    /// Returns the number of sent bytes that the peer has not read, and the limit on that number.
     pub fn send_window(&self, socket: &Socket) -> (usize, usize) {
         let own = socket.send_buffer.unwrap_or(WINDOW);
         match socket.peer {
@@ -190,6 +204,7 @@ impl Kernel {
         }
     }
 
+    /// Returns the process, user and group ID of the running process.
     pub fn identity(&self) -> Identity {
         let [uid, gid] = self.owner();
         [self.pid as u32, uid, gid]

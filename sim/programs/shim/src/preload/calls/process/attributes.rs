@@ -1,8 +1,10 @@
-//! Process groups, sessions, scheduling attributes and `prctl`.
+//! Emulates process groups, sessions, scheduling attributes and `prctl`. Scheduling attributes are
+//! stored so that the program can read them back, but they do not affect the shim's scheduler.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 
+/// The size of a thread's name, including the terminating zero byte.
 const NAME_SIZE: usize = 16;
 
 impl Task {
@@ -36,6 +38,7 @@ impl Task {
         Ok(pid as usize)
     }
 
+    /// Returns the affinity mask that contains every simulated CPU.
     pub fn all_cpus(self) -> u64 {
         u64::MAX >> (64 - self.setup.processors.clamp(1, 64))
     }
@@ -62,6 +65,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Implements `sched_setscheduler`, or `sched_setparam` if `policy` is `None`.
     pub fn sched_setscheduler(mut self, id: Pid, policy: Option<usize>, at: usize) -> SysResult {
         let priority: i32 = user::read(at)?;
         let current = &mut self.target(id)?.attributes.policy;

@@ -10,6 +10,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::context::{Context, Registers, Stack};
 use std::rc::Rc;
 
+/// The flags that create namespaces, which the shim does not support.
 const NAMESPACES: usize = CLONE_NEWNS
     | CLONE_NEWCGROUP
     | CLONE_NEWUTS
@@ -21,22 +22,29 @@ const NAMESPACES: usize = CLONE_NEWNS
 const EMULATED: usize =
     CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID | CLONE_CHILD_SETTID | CLONE_PIDFD;
 
-/// The state of a `clone` in progress. Parent and child each own one reference.
+/// The state of a `clone` in progress. It is reference-counted, and the parent and the child each
+/// own one reference.
 #[repr(C)]
 #[derive(Clone, Copy)]
 struct Record {
-    /// The child's shim stack. The gate expects it at offset 0.
+    /// The stack on which the shim handles the child's calls. The gate expects it at offset 0.
     stack: Stack,
     flags: usize,
+    /// The parent's registers at the time of the call.
     registers: Registers,
+    /// The parent's thread ID, and the futex on which it waits to be scheduled.
     parent: (Pid, Parking),
+    /// The child's thread ID, and the futex on which it waits to be scheduled.
     child: (Pid, Parking),
+    /// The `parent_tid` address argument of `clone`.
     parent_tid: usize,
+    /// The `child_tid` address argument of `clone`.
     child_tid: usize,
 }
 
 #[allow(unsafe_code, reason = "the record's address passes through a register")]
 impl Record {
+    /// Copies the record at `address`.
     fn read(address: usize) -> Self {
         // SAFETY: the caller's reference keeps the record alive, and it is never modified.
         unsafe { *(address as *const Self) }
@@ -50,6 +58,8 @@ impl Record {
 }
 
 impl Task {
+    /// Creates the simulated thread or process, and sets up `context` to make the native `clone`
+    /// when the shim returns.
     pub fn start_clone(
         mut self,
         context: &mut Context,
@@ -131,6 +141,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Creates the state of the process `child` as a copy of the running process.
     fn copy_process(mut self, child: Pid, flags: usize) {
         self.report_fork();
         let parent = &self.processes[&self.pid];
@@ -161,6 +172,8 @@ impl Task {
         self.apply_cpu_limit(child);
     }
 
+    /// Waits until the child is scheduled, and then completes its side of the call. `address` is
+    /// the address of the `Record`.
     pub fn finish_clone_in_child(self, context: &mut Context, address: usize) -> SysResult {
         let record = Record::read(address);
         record.child.1.park();
@@ -173,6 +186,8 @@ impl Task {
         Ok(0)
     }
 
+    /// Completes the parent's side of the call, and removes the simulated child if the native
+    /// `result` is an error. `address` is the address of the `Record`.
     pub fn finish_clone_in_parent(
         mut self,
         context: &mut Context,

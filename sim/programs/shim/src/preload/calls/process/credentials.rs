@@ -1,7 +1,7 @@
-//! User IDs, group IDs and capabilities.
+//! Emulates user IDs, group IDs and capabilities.
 //!
-//! They are emulated, so a program behaves the same for every user who runs the simulator. Access
-//! to files is still checked against that user.
+//! A program therefore behaves the same for every user who runs the simulator. Linux still checks
+//! access to files against that real user.
 
 use crate::preload::kernel::Kernel;
 use crate::preload::prelude::*;
@@ -10,6 +10,7 @@ use crate::preload::prelude::*;
 pub const UNCHANGED: u32 = u32::MAX;
 const ALL_CAPABILITIES: u64 = (1 << 41) - 1;
 
+/// Selects the user IDs or the group IDs of a process.
 #[derive(Clone, Copy)]
 pub enum Id {
     User,
@@ -20,10 +21,13 @@ pub enum Id {
 pub struct Credentials {
     /// The real, effective and saved ID, indexed by [`Id`].
     ids: [[u32; 3]; 2],
+    /// The supplementary groups, sorted.
     pub groups: Vec<u32>,
-    /// The effective and permitted capability sets.
+    /// The effective capabilities, one bit each.
     effective: u64,
+    /// The permitted capabilities, one bit each.
     permitted: u64,
+    /// Whether the permitted capabilities survive a switch away from root (`PR_SET_KEEPCAPS`).
     pub keep_capabilities: bool,
 }
 
@@ -37,6 +41,7 @@ impl Credentials {
         credentials
     }
 
+    /// Updates the saved IDs and the capabilities as `execve` does.
     pub fn after_exec(&mut self) {
         self.ids = self
             .ids
@@ -56,10 +61,12 @@ impl Credentials {
         [self.ids[0][1], self.ids[1][1]]
     }
 
+    /// Whether `capability` is in the effective set.
     pub fn can(&self, capability: usize) -> bool {
         self.effective >> capability & 1 != 0
     }
 
+    /// Whether the process may switch to any ID of this kind.
     fn can_set(&self, kind: Id) -> bool {
         self.can([CAP_SETUID, CAP_SETGID][kind as usize])
     }
@@ -170,7 +177,8 @@ impl Credentials {
     }
 }
 
-/// Returns the number of 32-bit words per set. An unknown version is replaced by the current one.
+/// Returns the number of 32-bit words per capability set for the version at address `header`. For
+/// an unknown version, writes the current version there and fails, as Linux does.
 fn capability_words(header: usize) -> SysResult {
     match user::read(header)? {
         _LINUX_CAPABILITY_VERSION_1 => Ok(1),
@@ -189,6 +197,7 @@ impl Kernel {
         self.processes[&self.pid].attributes.credentials.owner()
     }
 
+    /// Returns the user and group with which the host's first process starts.
     pub fn initial_owner(&self) -> [u32; 2] {
         self.setup.user.map_or(self.fs.native_owner, |id| [id; 2])
     }

@@ -1,4 +1,5 @@
-//! `execve`. Every new executable starts under the shim, either preloaded or loaded by it.
+//! Implements `execve`. Every new executable runs under the shim: either the dynamic linker
+//! preloads the shim, or the shim starts first and loads the executable.
 
 use crate::preload::calls::fs::path::{Path, file_name};
 use crate::preload::calls::signal::{DEFAULT, IGNORE};
@@ -17,11 +18,13 @@ const MAX_ARGUMENT_BYTES: usize = 2 << 20;
 
 type Strings = Vec<Vec<u8>>;
 
-/// An `execve` in progress. A successful call does not return, so the kernel owns everything that
-/// it needs and the new executable frees it.
+/// An `execve` in progress. A successful call does not return, so the shim's shared kernel state
+/// owns the call's data, and `finish_exec` frees it in the new executable.
 #[derive(Default)]
 pub struct PendingExec {
+    /// The description of the new executable, which replaces the process's current one.
     image: Image,
+    /// The new name of the main thread.
     name: Vec<u8>,
     argument_count: usize,
     /// The executable's descriptor, if it must stay open for the native call.
@@ -55,6 +58,7 @@ impl StringArray {
     }
 }
 
+/// Reads the null-terminated array of C strings at address `at`, such as `argv`.
 fn read_strings(at: usize) -> SysResult<Strings> {
     let (mut strings, mut size) = (Vec::new(), 0);
     for pointer in user::pointers(at)? {
@@ -117,7 +121,8 @@ impl Task {
         Err(self.commit_exec())
     }
 
-    /// Follows `#!` lines to an ELF file, and inserts the interpreters into `arguments`.
+    /// Follows `#!` lines to an ELF file, and inserts the interpreters into `arguments`. Returns
+    /// the ELF file and its native path.
     fn find_executable(
         self,
         mut path: Path,
@@ -168,7 +173,8 @@ impl Task {
             && paths.all(|path| self.native_path(path) == path))
     }
 
-    /// Checks the executable and builds the native call. `name` is the path as the caller wrote it.
+    /// Checks the executable, and stores the native call for `commit_exec`. `name` is the path as
+    /// the program spelled it.
     pub fn prepare_exec(
         mut self,
         path: Path,
@@ -206,13 +212,14 @@ impl Task {
             );
             exec.native_path = fs::nul_terminated(&native_path);
             if self.visible_path(&native_path) != native_path {
-                // Linux copies the path to the stack, where its varying length shifts addresses.
+                // Execute through a descriptor. Linux copies the path to the stack, and the native
+                // path's length varies between runs, which would shift addresses.
                 native!(fcntl, executable.file.0, F_SETFD, FD_CLOEXEC)?;
                 let fd = *exec.inherited.insert(executable.file.into_raw());
                 exec.native_path = fs::nul_terminated(&fs::descriptor_path(fd));
             }
         } else {
-            // The environment travels as arguments, so that it does not affect loading the shim.
+            // Pass the environment as arguments, so that it does not affect loading the shim.
             let fd = *exec.inherited.insert(executable.file.into_raw());
             arguments.splice(..0, [LINKER.into(), shim, fd.to_string().into(), name]);
             arguments.append(&mut environment);
@@ -225,7 +232,7 @@ impl Task {
         Ok(())
     }
 
-    /// Performs the prepared call. It returns only if that fails.
+    /// Performs the native `execve` that `prepare_exec` stored. Returns only if the call fails.
     pub fn commit_exec(mut self) -> Errno {
         let Some(exec) = &self.exec else {
             return EINVAL;
@@ -252,7 +259,8 @@ impl Task {
         result.err().unwrap_or(EINVAL)
     }
 
-    /// Updates the kernel from inside the new executable. Returns the number of its arguments.
+    /// Completes an `execve` from inside the new executable: removes the other threads, and resets
+    /// signal handlers, timers and close-on-exec descriptors. Returns the number of arguments.
     pub fn finish_exec(mut self) -> usize {
         let exec = self.exec.take().unwrap_or_default();
         let (tid, pid) = (self.tid, self.pid);

@@ -1,4 +1,5 @@
-//! Ends threads and processes, and waits for children.
+//! Ends threads and processes, and implements the calls that wait for children. The exit of the
+//! host's first process ends the whole program.
 
 use crate::preload::calls::signal::{CONTINUED, IGNORE, SignalInfo};
 use crate::preload::calls::time::resource_usage;
@@ -44,6 +45,7 @@ impl Task {
         self.switch_and_exit(nr::exit_group)
     }
 
+    /// Returns the IDs of the running process's threads.
     pub(super) fn thread_ids(self) -> Vec<Pid> {
         self.threads_of(self.pid).map(|(tid, _)| tid).collect()
     }
@@ -61,6 +63,7 @@ impl Task {
         }
     }
 
+    /// Wakes the thread that created the running process with `vfork`, if there is one.
     pub(super) fn resume_vfork_parent(mut self) {
         if let Some(parent) = self.process().vfork_parent.take()
             && let Some(thread) = self.threads.get_mut(&parent)
@@ -69,7 +72,8 @@ impl Task {
         }
     }
 
-    /// Turns the running process into a zombie. This does not access its memory or descriptors.
+    /// Turns the running process into a zombie with the wait `status`. Does not access the
+    /// process's memory or native descriptors, so it also works if the native process is gone.
     pub fn retire_process(mut self, status: i32) {
         let pid = self.pid;
         if pid == INIT {
@@ -97,6 +101,8 @@ impl Task {
         self.flush_report();
     }
 
+    /// Moves the running process's children to the nearest subreaper, or orphans them if there is
+    /// none. Also sends their parent-death signals.
     fn reparent_children(mut self) {
         let mut new_parent = self.process().parent;
         while let Some(ancestor) = self.processes.get(&new_parent)
@@ -116,13 +122,15 @@ impl Task {
         }
     }
 
+    /// Returns the `siginfo_t` that describes the wait `status` of the child `pid`.
     fn child_info(self, pid: Pid, signal: i32, status: i32) -> SignalInfo {
         let (code, value) = decode_status(status);
         let [uid, _] = self.processes[&pid].attributes.credentials.owner();
         SignalInfo::new(signal, code).with([pid as u32, uid], value as u64)
     }
 
-    /// Records that a process has exited, stopped or continued.
+    /// Records the wait `status` of a process that has exited, stopped or continued. Signals its
+    /// parent and wakes the threads that wait for children.
     pub fn notify_parent(mut self, pid: Pid, status: i32) {
         let Ok(child) = self.target(pid) else { return };
         child.status = Some(status);
@@ -144,7 +152,9 @@ impl Task {
         self.wake_all(Wait::Child);
     }
 
-    /// Waits for a child selected as in `waitid`. Returns its wait status and description.
+    /// Waits for a child that `kind` and `id` select, as in `waitid`. Returns its wait status and
+    /// `siginfo_t`, which are both zero if `WNOHANG` finds no change. Writes the child's resource
+    /// usage to the address `usage`.
     fn wait_for_child(
         mut self,
         kind: usize,

@@ -1,10 +1,11 @@
-//! Resource limits. Their initial values do not depend on the simulator's own limits.
+//! Implements resource limits (`prlimit`). Their initial values do not depend on the limits of the
+//! simulator's own process.
 
 use crate::preload::prelude::*;
 
 const UNLIMITED: u64 = u64::MAX;
-/// The limits that Linux enforces. The shim enforces those on descriptors, threads, CPU time and
-/// queued signals.
+/// The limits that Linux enforces. The shim itself enforces the limits on descriptors, threads, CPU
+/// time and queued signals.
 const NATIVE: [usize; 4] = [RLIMIT_DATA, RLIMIT_FSIZE, RLIMIT_STACK, RLIMIT_AS];
 
 /// Sets a native soft limit. Returns `false` if the machine's hard limit is lower.
@@ -36,6 +37,7 @@ impl Task {
         }
     }
 
+    /// Sets the limits of the first process, and warns if the real machine's limits are lower.
     pub fn initialize_limits(mut self) {
         self.process().attributes.limits =
             std::array::from_fn(|resource| self.initial_limit(resource));

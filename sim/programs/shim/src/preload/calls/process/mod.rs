@@ -1,4 +1,5 @@
-//! Processes and threads: their lifecycle, identity and attributes.
+//! System calls that create, end, identify and configure processes and threads. The program sees
+//! simulated process and thread IDs, which are the same in every run.
 
 mod attributes;
 mod clone;
@@ -12,7 +13,8 @@ use crate::preload::kernel::process::Process;
 use crate::preload::prelude::*;
 
 impl Kernel {
-    /// Looks up the process of a process or thread ID. The ID 0 means the caller.
+    /// Returns the ID of the process that `id` refers to. `id` is a process ID, a thread ID, or 0
+    /// for the running process.
     pub fn target_pid(&self, id: Pid) -> Pid {
         match id {
             0 => self.pid,
@@ -51,6 +53,7 @@ impl Kernel {
 }
 
 impl Task {
+    /// Records the native IDs of the running thread and process, and passes them to the watchdog.
     pub fn record_native_ids(mut self) {
         self.thread().native_id = native!(gettid).unwrap_or(0) as i32;
         self.process().native_id = native!(getpid).unwrap_or(0) as i32;
@@ -64,6 +67,7 @@ impl Task {
         self.open_anonymous(Kind::Process(pid), flags | O_CLOEXEC)
     }
 
+    /// Returns the process that `fd` refers to. `fd` is a `pidfd` or an open `/proc/PID` directory.
     pub fn pidfd_target(mut self, fd: i32) -> SysResult<Pid> {
         match &self.descriptor(fd)?.kind {
             Kind::Process(pid) => Ok(*pid),

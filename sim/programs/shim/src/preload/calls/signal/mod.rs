@@ -1,6 +1,8 @@
-//! Signal generation and delivery.
+//! Emulates the generation and delivery of signals.
 //!
-//! Signals are queued in the kernel state and delivered when a thread returns to the program.
+//! Signals are queued in the shim's own state, not in Linux, and are delivered when a thread
+//! returns from the shim to the program. Delivery therefore happens at a deterministic point. A
+//! signal set is a `u64` with bit `n - 1` for signal `n`.
 
 mod syscalls;
 
@@ -8,8 +10,9 @@ use crate::preload::kernel::process::{Process, Thread};
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Context;
 
-/// The handler values `SIG_DFL` and `SIG_IGN`.
+/// The handler value `SIG_DFL`.
 pub const DEFAULT: usize = 0;
+/// The handler value `SIG_IGN`.
 pub const IGNORE: usize = 1;
 /// The wait status of a process that `SIGCONT` has resumed.
 pub const CONTINUED: i32 = 0xffff;
@@ -21,6 +24,7 @@ pub const fn bit(signal: i32) -> u64 {
 
 const UNBLOCKABLE: u64 = bit(SIGKILL) | bit(SIGSTOP);
 const IGNORED_BY_DEFAULT: u64 = bit(SIGCHLD) | bit(SIGCONT) | bit(SIGURG) | bit(SIGWINCH);
+/// The signals whose default action stops the process.
 const STOPPING: u64 = bit(SIGSTOP) | bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
 
 /// The part of `siginfo_t` that is in use.
@@ -54,6 +58,7 @@ impl SignalInfo {
         }
     }
 
+    /// Returns the complete 128-byte `siginfo_t`.
     pub fn encode(self) -> [u64; 16] {
         let pair = |[low, high]: [u32; 2]| u64::from(low) | u64::from(high) << 32;
         let mut words = [0; 16];
@@ -64,6 +69,7 @@ impl SignalInfo {
     }
 }
 
+/// The effect that a signal has on a process.
 #[derive(PartialEq)]
 enum Disposition {
     Ignore,
@@ -82,6 +88,7 @@ fn disposition(process: &Process, signal: i32) -> Disposition {
     }
 }
 
+/// Returns the set of signals that appear in `queue`.
 fn set_of(queue: &[SignalInfo]) -> u64 {
     queue.iter().fold(0, |set, info| set | bit(info.signal))
 }
@@ -102,13 +109,14 @@ impl Task {
             .map(|(tid, thread)| (*tid, thread))
     }
 
+    /// Returns the set of signals that are pending for thread `tid` or for its process.
     pub fn pending_signals(self, tid: Pid) -> u64 {
         let thread = &self.threads[&tid];
         set_of(&thread.pending) | set_of(&self.processes[&thread.pid].pending)
     }
 
-    /// Returns the signals that a thread must handle now. A signal for the whole process goes to
-    /// its oldest thread that accepts it.
+    /// Returns the signals that thread `tid` must handle now. A signal that was sent to the whole
+    /// process is delivered to the oldest thread that accepts it.
     pub fn deliverable_signals(self, tid: Pid, thread: &Thread, process: &Process) -> u64 {
         if thread.pending.is_empty() && process.pending.is_empty() {
             return 0;
@@ -178,6 +186,7 @@ impl Task {
         SignalInfo::new(signal, code).with([self.pid as u32, self.owner()[0]], 0)
     }
 
+    /// Removes the signals in `set` from the queues of a process and its threads.
     fn discard_signals(mut self, pid: Pid, set: u64) {
         let kernel = &mut *self;
         let threads = kernel
@@ -193,7 +202,7 @@ impl Task {
         }
     }
 
-    /// Stops a process with `signal`, or resumes it if that is `None`.
+    /// Stops a process with `signal`, or resumes the process if `signal` is `None`.
     fn set_stopped(mut self, pid: Pid, signal: Option<i32>) {
         if let Some(process) = self.processes.get_mut(&pid)
             && process.stopped != signal.is_some()
@@ -222,6 +231,7 @@ impl Task {
         Some(info)
     }
 
+    /// Ends the running process if it has received a fatal signal.
     pub fn exit_if_killed(mut self) {
         if let Some(signal) = self.process().killed_by {
             self.exit_process(signal);
@@ -275,6 +285,7 @@ impl Task {
         }
     }
 
+    /// Restores the signal mask that a call such as `ppoll` replaced temporarily.
     fn restore_mask(mut self) {
         let thread = self.thread();
         thread.mask = thread.saved_mask.take().unwrap_or(thread.mask);
@@ -289,6 +300,8 @@ impl Task {
         self.run_handler(context, info);
     }
 
+    /// Makes the thread resume in the program's handler for a signal. Kills the process if the
+    /// signal frame cannot be written.
     fn run_handler(mut self, context: &mut Context, info: SignalInfo) {
         let slot = &mut self.process().actions[info.signal as usize];
         let action = *slot;

@@ -62,7 +62,9 @@ impl Task {
         user::write_optional(old, Stack { flags, ..previous })
     }
 
-    /// Runs `wait` with the signal mask at address `mask`, unless that is null.
+    /// Runs `wait` with the signal mask at address `mask`, or with the current mask if the address
+    /// is null. If a signal interrupts `wait`, the mask stays in effect until the signal is
+    /// delivered.
     pub fn with_mask(mut self, mask: usize, wait: impl FnOnce() -> SysResult) -> SysResult {
         let Some(mask) = user::read_optional::<u64>(mask)? else {
             return wait();
@@ -169,6 +171,7 @@ impl Task {
 
     /// Dequeues signals as `struct signalfd_siginfo` records.
     pub fn read_signalfd(self, set: u64, capacity: usize) -> SysResult<Vec<u8>> {
+        /// The size of one record, in bytes.
         const SIZE: usize = 128;
         let mut bytes = Vec::new();
         while bytes.len() + SIZE <= capacity

@@ -1,4 +1,4 @@
-//! Reading clocks and sleeping.
+//! Implements the calls that read clocks and sleep. All clocks show virtual time.
 
 pub mod timers;
 
@@ -26,12 +26,13 @@ impl Format {
             .saturating_add(fraction * self as u64))
     }
 
+    /// Splits `time`, in nanoseconds, into this format's seconds and fraction.
     pub fn encode(self, time: u64) -> [i64; 2] {
         [(time / SECOND) as i64, (time % SECOND / self as u64) as i64]
     }
 }
 
-/// Returns a `struct rusage` with the given user time.
+/// Returns a `struct rusage` whose user time is `cpu` nanoseconds and whose other fields are zero.
 pub fn resource_usage(cpu: u64) -> [[i64; 2]; 9] {
     let mut usage = [[0; 2]; 9];
     usage[0] = Timeval.encode(cpu);
@@ -39,7 +40,9 @@ pub fn resource_usage(cpu: u64) -> [[i64; 2]; 9] {
 }
 
 impl Task {
+    /// Returns the clock that a `clockid_t` refers to.
     fn clock(self, id: usize) -> SysResult<Clock> {
+        /// The bit that marks a CPU clock's ID as belonging to a thread rather than a process.
         const PER_THREAD: usize = 4;
         Ok(match id as u32 as usize {
             CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_REALTIME_ALARM | CLOCK_TAI => {
@@ -63,7 +66,8 @@ impl Task {
         })
     }
 
-    /// Reads a relative `timespec`. A null pointer means no timeout.
+    /// Reads the relative `timespec` at address `at`, and converts it to a deadline. A null address
+    /// means no timeout.
     pub fn timeout(self, at: usize) -> SysResult<Option<Deadline>> {
         Ok(if at == 0 {
             None

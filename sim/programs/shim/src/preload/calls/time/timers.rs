@@ -1,9 +1,10 @@
-//! POSIX timers, interval timers and `timerfd`.
+//! Emulates POSIX timers, interval timers and `timerfd` in virtual time.
 
 use super::Format::{self, Timespec, Timeval};
 use crate::preload::calls::signal::{SignalInfo, bit};
 use crate::preload::prelude::*;
 
+/// The times at which a timer expires.
 #[derive(Clone, Copy, Default)]
 struct Schedule {
     /// The first expiration that has not been consumed, or `None` if the timer is disarmed.
@@ -18,20 +19,24 @@ struct Schedule {
 pub struct SignalTimer {
     clock: Clock,
     schedule: Schedule,
-    /// The signal number is 0 for `SIGEV_NONE`.
+    /// The signal to send. Its number is 0 for `SIGEV_NONE`.
     info: SignalInfo,
     /// The thread to signal, or `None` for the whole process.
     thread: Option<Pid>,
+    /// The number of additional expirations that the last signal represents.
     overruns: u32,
 }
 
+/// The state of a `timerfd`.
 #[derive(Clone, Copy)]
 pub struct TimerFd {
     clock: Clock,
     schedule: Schedule,
-    /// With `TFD_TIMER_CANCEL_ON_SET`, the wall clock's epoch when the timer was set.
+    /// With `TFD_TIMER_CANCEL_ON_SET`, the wall clock's offset from virtual time when the timer was
+    /// set. A different offset means that the clock has jumped. `None` without that flag.
     epoch: Option<u64>,
-    /// Changes when the timer is set or read, so that its next expiration is a new edge.
+    /// Increases when the timer is set or read, so that edge-triggered `epoll` reports the next
+    /// expiration as a new event.
     pub generation: u64,
 }
 
@@ -63,6 +68,7 @@ impl Task {
         count
     }
 
+    /// Reads the `itimerspec` or `itimerval` at address `at`. `flags` may contain `TIMER_ABSTIME`.
     fn read_schedule(
         self,
         format: Format,
@@ -75,6 +81,7 @@ impl Task {
         Ok(Schedule { next, interval })
     }
 
+    /// Writes a schedule's interval and remaining time to address `to`, unless the address is null.
     fn write_schedule(self, format: Format, to: usize, mut schedule: Schedule) -> SysResult {
         self.expire(&mut schedule);
         let remaining = schedule
@@ -86,7 +93,8 @@ impl Task {
         )
     }
 
-    /// A periodic timer does not fire again while its signal is pending.
+    /// Whether a timer of process `pid` may send its signal. A periodic POSIX timer does not fire
+    /// again while its previous signal is pending.
     fn can_fire(self, pid: Pid, timer: &SignalTimer) -> bool {
         let is_pending = || {
             let mut targets = self
@@ -100,7 +108,8 @@ impl Task {
             && (timer.schedule.interval == 0 || timer.info.code != SI_TIMER || !is_pending())
     }
 
-    /// Returns the virtual time of the next expiration of any timer.
+    /// Returns the virtual time of the next expiration of any timer, or `u64::MAX` if there is
+    /// none.
     pub fn next_timer(self) -> u64 {
         let mut next = u64::MAX;
         for ((pid, _), timer) in &self.timers {
@@ -135,7 +144,8 @@ impl Task {
         }
     }
 
-    /// Counts the expirations that a timer missed while its signal was pending.
+    /// Adds the expirations that timer `id` missed while its signal was pending to its overrun
+    /// count, and returns that count.
     pub fn collect_overruns(self, id: i32) -> u32 {
         let Ok(mut timer) = self.posix_timer(id) else {
             return 0;
@@ -146,6 +156,7 @@ impl Task {
         timer.overruns
     }
 
+    /// Saves a timer of the running process, and fires it if it has already expired.
     fn store_timer(mut self, id: i32, timer: SignalTimer) {
         let key = (self.pid, id);
         self.timers.insert(key, timer);
@@ -322,6 +333,7 @@ impl Task {
         }
     }
 
+    /// Saves the state of a `timerfd`, and makes the scheduler check it at its next expiration.
     fn store_timerfd(mut self, id: FileId, timer: TimerFd) -> SysResult<()> {
         self.scheduler.next_tick = self
             .scheduler
@@ -335,6 +347,7 @@ impl Task {
     }
 
     pub fn timerfd_settime(self, id: FileId, flags: usize, new: usize, old: usize) -> SysResult {
+        /// The combination of flags with which a jump of the wall clock cancels the timer.
         const CANCELABLE: usize = TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET;
         if flags & !CANCELABLE != 0 {
             return Err(EINVAL);
