@@ -25,8 +25,8 @@
 //!
 //! The [`testing`] module has more examples, and covers seeds and madsim.
 //!
-//! This crate also re-exports simulator internals under the paths at which they were released. They
-//! keep working, but are hidden from this documentation.
+//! This crate also re-exports simulator internals, because earlier releases exposed them. Those
+//! paths keep working, but are hidden from this documentation.
 
 pub mod testing;
 

@@ -1,7 +1,7 @@
-//! Tests against a simulated ensemble.
+//! Runs a test against a simulated ZooKeeper ensemble.
 //!
 //! [`check`] runs a test once for each seed. The test is ordinary async code that uses a [`Sim`] to
-//! connect clients and inject faults. When it returns, zabsim ends all faults, waits for the
+//! connect clients and inject faults. When the test returns, zabsim ends all faults, waits for the
 //! in-flight requests, and verifies the clients' histories against a reference model. ZAB's
 //! invariants are checked at every step.
 //!
@@ -29,7 +29,7 @@
 //!
 //! # A lock
 //!
-//! The lock keeps a single holder when the leader crashes.
+//! The lock still has only one holder after the ensemble's leader crashes.
 //!
 //! ```
 //! use std::time::Duration;
@@ -151,6 +151,7 @@ pub fn ensemble(voters: u8) -> Setup {
 /// The configuration of an ensemble for a test. Create one with [`ensemble`].
 #[derive(Clone, Debug)]
 pub struct Setup {
+    /// The settings of the ensemble and the run, and the scripted faults.
     plan: Plan,
     /// The name of the profile of random faults.
     profile: String,
@@ -213,7 +214,8 @@ impl Setup {
         let this = &self;
         let reporter = Reporter::of_this_test(|_, line| match line.topic {
             Topic::Turn => line.is_claim(),
-            // Recovery and synchronization are routine.
+            // Omit recovery and synchronization from a failure's timeline, because they are
+            // routine.
             topic => topic != Topic::Recovery,
         });
         match choose_seeds(seeds) {
@@ -221,7 +223,8 @@ impl Setup {
                 for seed in seeds {
                     let outcome = self.outcome(seed, &test);
                     if outcome.report.verdict != Verdict::Pass {
-                        // Recording is slow, so only a failed seed is run again with it.
+                        // Recording for the HTML report is slow, so only a failed seed is run again
+                        // with recording enabled.
                         let recorded = self.run(seed, Directed::by(&test), true);
                         let is_same = recorded.report.trace_hash == outcome.report.trace_hash;
                         let outcome = if is_same { recorded } else { outcome };
@@ -301,7 +304,8 @@ mod tests {
         assert!(run.contains("ZABSIM_SEED=42 cargo test"), "{run}");
     }
 
-    /// Without this check, a reversed range or an empty filter would make any test pass.
+    /// If an empty list of seeds were accepted, a reversed range or an empty filter would make any
+    /// test pass.
     #[test]
     fn a_test_without_seeds_fails() {
         let none: Vec<u64> = Vec::new();
@@ -382,7 +386,8 @@ mod tests {
         assert!(message.contains("from the task"), "{message}");
     }
 
-    /// A naive lock: the creator of the node holds it, and keeps acting after its session expires.
+    /// Uses a naive lock: the client that creates the node holds the lock, and keeps acting after
+    /// its session expires.
     #[test]
     fn a_client_that_acts_after_its_session_expired_is_caught() {
         let elect = |releases_on_disconnect: bool| {
@@ -494,7 +499,7 @@ mod tests {
         });
     }
 
-    /// The checks know each client's IP address.
+    /// The run passes only if the history checks know each client's IP address.
     #[test]
     fn an_acl_can_name_an_ip_address() {
         check([1], |sim| async move {

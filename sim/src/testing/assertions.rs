@@ -1,4 +1,4 @@
-//! Detects tests that check nothing about their clients.
+//! Detects tests that check nothing about their clients, so that zabsim can warn about them.
 //!
 //! A passing assertion leaves no trace at run time, so this module reads the test's source file.
 
@@ -6,7 +6,8 @@ use std::fs;
 use std::panic::Location;
 use zabsim_types::{HistoryEvent, HistoryKind};
 
-/// Code that counts as an assertion. `unwrap` and `expect` only show that a call succeeded.
+/// The source text that counts as an assertion. `unwrap` and `expect` do not count, because they
+/// only show that a call succeeded.
 const ASSERTIONS: [&str; 5] = [
     "assert",
     "panic!",
@@ -17,14 +18,17 @@ const ASSERTIONS: [&str; 5] = [
 
 /// Reads the file that contains a test, or returns `None` if it cannot be found.
 ///
-/// The path is relative to the workspace root, which is an ancestor of the working directory.
+/// The file name in `test` is relative to the workspace root, which is an ancestor of the working
+/// directory.
 pub(super) fn source(test: &Location<'_>) -> Option<String> {
     let here = std::env::current_dir().ok()?;
     let mut candidates = here.ancestors().map(|ancestor| ancestor.join(test.file()));
     fs::read_to_string(candidates.find(|path| path.is_file())?).ok()
 }
 
-/// Whether the run used no recipe and made no claim, and the source has no assertion.
+/// Whether a test checks nothing about its clients: its `source` has no assertion, and its
+/// `history` has no use of a recipe and no claim. A claim is a client's declaration that it holds a
+/// resource exclusively.
 ///
 /// The whole file is searched, because a test may assert in a helper function.
 pub(super) fn checks_no_client(source: &str, history: &[HistoryEvent]) -> bool {

@@ -1,5 +1,6 @@
-//! Child processes that run a test's own code. Each one executes the test binary again, and reports
-//! its claims on stdout.
+//! Child processes that run a test's own code. Each child executes the test binary again, and
+//! reports its claims on stdout. A *claim* declares that the process holds a named resource
+//! exclusively.
 
 use super::seeds::env_var;
 use std::cell::Cell;
@@ -7,18 +8,22 @@ use std::error::Error;
 use std::future::Future;
 use std::process;
 
-/// Environment variables of a child process: the index of its `processes` call, the connection
-/// string and its name.
+/// The environment variable that tells a child process which of the test's `Programs::processes`
+/// calls started it, counting from 0.
 pub(super) const PROCESS: &str = "ZABSIM_PROCESS";
+/// The environment variable with a child process's connection string.
 pub(super) const SERVERS: &str = "ZABSIM_SERVERS";
+/// The environment variable with a child process's name.
 pub(super) const NAME: &str = "ZABSIM_NAME";
 
-/// Prefixes of the output lines with which a child process reports its claims.
+/// The prefix of the output line with which a child process starts a claim.
 pub(super) const HOLDS: &str = "holds";
+/// The prefix of the output line with which a child process releases a claim.
 pub(super) const RELEASES: &str = "gives up";
 
 thread_local! {
-    /// The number of `processes` calls so far. The harness gives each test its own thread.
+    /// The number of `Programs::processes` calls that this test has made. Rust's test harness gives
+    /// each test its own thread, so the count is per test.
     pub(super) static CALL_COUNT: Cell<u32> = const { Cell::new(0) };
 }
 
@@ -44,7 +49,7 @@ pub(super) fn this_test() -> Vec<String> {
     command
 }
 
-/// Runs the code of a child process, and exits.
+/// Runs `code` on a tokio runtime, and exits the process with code 0 on success or 1 on error.
 pub(super) fn run_process<F, Fut>(code: F) -> !
 where
     F: FnOnce(Process) -> Fut,
@@ -82,8 +87,8 @@ impl Process {
         env_var(NAME).unwrap_or_default()
     }
 
-    /// Claims `what` until the result is dropped. The test fails if two processes hold the same
-    /// name at the same time.
+    /// Claims the resource `what` until the returned guard is dropped. The test fails if two
+    /// processes hold the same resource at the same time.
     ///
     /// # Panics
     /// If `what` is empty or contains a newline.

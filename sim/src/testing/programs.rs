@@ -1,4 +1,4 @@
-//! Tests that run unmodified programs against a simulated ensemble.
+//! Configures and runs tests of unmodified programs against a simulated ensemble.
 
 use super::child_process::{
     CALL_COUNT, HOLDS, NAME, PROCESS, Process, RELEASES, SERVERS, run_process, this_test,
@@ -77,6 +77,7 @@ pub struct Programs {
     specs: Vec<ProgramSpec>,
     /// The resources that must have a holder after the faults end.
     held: Vec<HeldInCalm>,
+    /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
     seeds: Vec<u64>,
 }
@@ -113,8 +114,8 @@ impl Programs {
 
     /// Adds `copies` processes that run `code` on a tokio runtime, named `process-1` and so on.
     ///
-    /// Each is a separate OS process that can be killed, paused or partitioned. They share no
-    /// memory. The test fails if one returns an error.
+    /// Each copy is a separate OS process that can be killed, paused or partitioned. The processes
+    /// share no memory. The test fails if any of them returns an error.
     ///
     /// Each process executes the test binary again, so any code in the test before this call also
     /// runs in each process.
@@ -192,16 +193,16 @@ impl Programs {
         self
     }
 
-    /// Restarts the program after the given delay if it fails, as a supervisor would. Without this,
-    /// a failing program fails the test.
+    /// Restarts the program after the given delay if it fails, as a supervisor would. By default, a
+    /// failing program fails the test.
     pub fn restart(mut self, after: Duration) -> Programs {
         self.last().restart_us = Some(Time::micros(after));
         self
     }
 
-    /// Declares that the program holds `what` from an output line that matches `from` until one
-    /// that matches `until`, or until it exits. The test fails if two programs hold it at the same
-    /// time.
+    /// Declares a claim on the resource `what`. The program holds the resource from when it prints
+    /// a line that matches `from`, until it prints a line that matches `until` or exits. The test
+    /// fails if two programs hold the resource at the same time.
     ///
     /// # Panics
     /// If a pattern is invalid, or the patterns of this test exceed the limits on their size.
@@ -271,13 +272,13 @@ impl Programs {
     /// Runs the test once for each seed, on all CPUs. [Environment variables](crate::testing#seeds)
     /// can override the seeds.
     ///
-    /// # Panics
-    /// If a run does not pass. The message has the first failing seed, its last events and the
-    /// command that reproduces it. With several seeds, it also panics if a pattern of
+    /// # Panics If a run does not pass. The message has the first failing seed, its last events and
+    /// the command that reproduces it. With several seeds, this method also panics if a pattern of
     /// [`claims`](Self::claims) never matches or a property never examines anything.
     #[track_caller]
     pub fn run(self) {
-        // A child process passes here on its way to a later `processes` call in the same test.
+        // A child process runs the test from its start. It must skip this run in order to reach the
+        // later `processes` call that started it.
         if env_var(PROCESS).is_some() {
             return;
         }
@@ -316,7 +317,8 @@ impl Programs {
         }
         let reporter =
             Reporter::of_this_test(move |report, line| is_relevant(&names, report, line));
-        // Unnamed claims belong to `Process::claim`, which a process does not have to call.
+        // Do not require unnamed claims to be exercised. They come from `Process::claim`, which a
+        // process does not have to call.
         let claims = self.specs.iter().flat_map(|spec| &spec.claims);
         let unexercised = Mutex::new(Unexercised {
             claims: Unclaimed::new(claims.filter(|claim| claim.what.is_some())),
@@ -365,7 +367,8 @@ impl Programs {
         outcome
     }
 
-    /// Runs the seeds concurrently, and returns the first one in the list whose run does not pass.
+    /// Runs the seeds concurrently, and returns the first seed in the list whose run does not pass.
+    /// Records what each passing run exercised in `unexercised`.
     fn first_failure(
         &self,
         seeds: &[u64],
@@ -410,7 +413,8 @@ impl Programs {
 struct Unexercised {
     claims: Unclaimed,
     properties: Vec<PropertyCheck>,
-    /// The total hits of each coverage mark. Only the mark of an SDK assertion can have zero hits.
+    /// The total hits of each coverage mark. A mark can have zero hits only if it represents an
+    /// assertion that a program declared through an Antithesis SDK.
     marks: BTreeMap<String, u64>,
 }
 
@@ -432,7 +436,8 @@ impl Unexercised {
     }
 }
 
-/// Selects the timeline entries that concern the programs, up to the time of the failure.
+/// Whether a failure message shows the timeline entry `line`. The entry must concern one of the
+/// programs in `names`, and must not be later than the failure.
 fn is_relevant(names: &[String], report: &RunReport, line: &TimelineEntry) -> bool {
     let end_ms = report.violation.as_ref().map(|found| found.at_ms);
     let is_before = end_ms.is_none_or(|end_ms| line.at.as_ms() <= end_ms);
@@ -477,7 +482,8 @@ mod tests {
             .run();
     }
 
-    /// `Seeds::Search` is what `ZABSIM_SEEDS` and `ZABSIM_FOR` select.
+    /// Runs each case with the test's own seeds, and as the search that `ZABSIM_SEEDS` and
+    /// `ZABSIM_FOR` select.
     #[test]
     fn claims_are_evaluated_with_own_seeds_and_in_a_search() {
         let stays = "echo leads; sleep 99";

@@ -1,4 +1,4 @@
-//! A test's output: failure messages, saved runs, and warnings about what was not checked.
+//! Produces a test's output: failure messages, saved runs, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
 use super::seeds::{SEED_VARIABLE, env_var};
@@ -30,9 +30,10 @@ pub(super) struct Reporter {
     filter: Filter,
     /// Whether the warning about unchecked clients has been printed.
     has_warned: AtomicBool,
-    /// The hints that have been printed.
+    /// The hints (warnings about questionable uses of ZooKeeper) that have been printed.
     hinted: Mutex<BTreeSet<Hint>>,
-    /// The activity of the hosts in failed runs that have not been saved yet, by seed.
+    /// What the programs did in each failed run that has not been saved yet, by seed. It is saved
+    /// with the run, so that a later run can be compared with it.
     unsaved_activity: Mutex<BTreeMap<u64, HostActivity>>,
 }
 
@@ -142,8 +143,8 @@ impl Reporter {
         }
     }
 
-    /// Executes a run with programs, and keeps the activity of its hosts if it fails. If
-    /// `ZABSIM_SEED` asks to reproduce a saved run and this run differs, prints why.
+    /// Executes a run with programs. If the run fails, keeps a record of what the programs did. If
+    /// `ZABSIM_SEED` selects the seed of a saved run and this run differs, prints the differences.
     pub(super) fn run_with_hosts(&self, seed: u64, run: impl FnOnce() -> RunOutcome) -> RunOutcome {
         let (outcome, captured) = Capture::default().host_activity().during(run);
         let activity = captured.host_activity;
@@ -247,7 +248,8 @@ impl Reporter {
                 self.warn(&format!("seed {}: {warning}", outcome.report.seed));
             }
         }
-        // Unmodified programs have no assertions in the test's source.
+        // Skip this warning for runs with external inputs, such as unmodified programs, because
+        // their assertions are not in the test's source.
         if outcome.inputs.is_none()
             && !self.has_warned.load(Ordering::Relaxed)
             && let Some(what) = self.unchecked(outcome)
@@ -284,7 +286,8 @@ impl Reporter {
     }
 }
 
-/// Makes a path relative to the working directory, if it is inside it.
+/// Returns `location` relative to the working directory, or unchanged if it is outside that
+/// directory.
 fn relative_to_working_dir(location: &Path) -> PathBuf {
     let here = std::env::current_dir().ok();
     let short = here.and_then(|here| location.strip_prefix(here).ok().map(Path::to_path_buf));

@@ -20,7 +20,8 @@ pub(super) type Job<'a> = Box<dyn FnOnce() -> RunOutcome + Send + 'a>;
 #[derive(Default)]
 struct SearchResults {
     runs: u64,
-    /// For each fingerprint, the number of failed runs and the failure with the lowest seed.
+    /// For each distinct failure, the number of failed runs and the failure with the lowest seed.
+    /// The key is a fingerprint, which is equal for runs that fail in the same way.
     kinds: Lookup<Fingerprint, (u64, Failure)>,
 }
 
@@ -55,7 +56,8 @@ pub(super) fn search<'a>(
                     let outcome = job();
                     let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
                     results.add_run(seed, &outcome, reporter);
-                    // A repeated failure is not saved, so free its activity here.
+                    // Free the record of what the run's programs did. The record remains only if
+                    // the run repeated a known failure and so was not saved.
                     reporter.take_activity(seed);
                 }
             });
@@ -93,8 +95,8 @@ impl SearchResults {
             }
             None => {
                 let failure = reporter.failure(outcome, seed);
-                // Bypass the harness, which holds output back until the test ends, possibly hours
-                // later.
+                // Write to stderr directly. The test harness would hold the output back until the
+                // test ends, possibly hours later.
                 let _ = writeln!(
                     std::io::stderr(),
                     "zabsim: {}: {}",
@@ -141,7 +143,8 @@ mod tests {
     use zabsim_simulator::panics;
     use zabsim_types::CreateMode;
 
-    /// Multiples of three fail in one way, and multiples of five in another.
+    /// A test that fails in one way if `seed` is a multiple of three, and in another way if it is a
+    /// multiple of five.
     async fn test(seed: u64, sim: Sim) {
         let client = sim.connect().await;
         let created = client.create("/a", "", CreateMode::Persistent).await;

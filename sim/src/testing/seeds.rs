@@ -5,11 +5,11 @@ use std::time::Duration;
 use zabsim_simulator::{parse_seed, parse_seeds};
 use zabsim_types::text::parse_duration;
 
-/// Selects a single seed.
+/// The environment variable that selects a single seed.
 pub(super) const SEED_VARIABLE: &str = "ZABSIM_SEED";
-/// Selects a range of seeds to search.
+/// The environment variable that selects a range of seeds to search.
 const SEEDS_VARIABLE: &str = "ZABSIM_SEEDS";
-/// Limits the wall-clock duration of a search.
+/// The environment variable that limits the wall-clock duration of a search.
 const DURATION_VARIABLE: &str = "ZABSIM_FOR";
 
 /// The seeds that a test runs.
@@ -20,11 +20,13 @@ pub(super) enum Seeds {
     /// Run the range until it ends or `time` is up, and report each distinct failure once.
     Search {
         seeds: RangeInclusive<u64>,
+        /// The limit on wall-clock time, or `None` for no limit.
         time: Option<Duration>,
     },
 }
 
-/// Returns the seeds that the environment selects, or else the test's `own`.
+/// Returns the seeds that the environment selects. If it selects none, returns `own`, the seeds in
+/// the test's code.
 ///
 /// # Panics
 /// If there are no seeds, or a variable has an invalid value.

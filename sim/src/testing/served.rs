@@ -99,12 +99,13 @@ fn unused_dir() -> PathBuf {
 #[derive(Debug)]
 pub struct Served {
     process: Child,
+    /// The temporary directory for the output of `zabsim serve`.
     dir: PathBuf,
     /// The connection string for clients.
     connect: String,
     /// The address of the control API.
     control: String,
-    /// Whether the ensemble started, and so has a verdict to request on drop.
+    /// Whether the ensemble started successfully. If so, dropping it requests the run's verdict.
     is_started: bool,
 }
 
@@ -125,7 +126,8 @@ impl Served {
         }
     }
 
-    /// Records that `who` now holds `what`. Two holders at the same time fail the test.
+    /// Records that the holder `who` has acquired the resource `what`. The test fails if a resource
+    /// has two holders at the same time.
     pub fn claim(&self, what: &str, who: &str) {
         self.control(&format!("claim {what} {who}"));
     }

@@ -1,5 +1,5 @@
-//! Frame-level tests of external clients: their responses, their history, and replay from the
-//! recorded inputs.
+//! Tests external clients, which run outside the simulator and exchange ZooKeeper frames with it.
+//! The tests cover their responses, their history, and replay from the recorded inputs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +26,9 @@ const SETTINGS: ExternalSettings = ExternalSettings {
 /// External clients that the test drives one frame at a time.
 struct Clients<'a, 'w> {
     live: &'a mut Live<'w>,
+    /// The frames that each connection has received and the test has not taken yet.
     received: BTreeMap<ConnectionId, Vec<ServerFrame>>,
+    /// The connections that a server has closed or that have broken.
     closed: Vec<ConnectionId>,
 }
 
@@ -88,7 +90,7 @@ impl<'a, 'w> Clients<'a, 'w> {
         }
     }
 
-    /// Opens a connection, and creates or resumes a session.
+    /// Opens a connection to `server`. Resumes `session`, or creates a new session if it is `None`.
     fn connect(
         &mut self,
         server: u8,
@@ -127,6 +129,7 @@ fn create(path: &str, mode: CreateMode) -> Op {
     }
 }
 
+/// Returns a `getData` request that also sets a watch.
 fn read(path: &str) -> Op {
     Op::GetData {
         path: path.into(),
@@ -142,7 +145,8 @@ fn write(path: &str) -> Op {
     }
 }
 
-/// Runs the clients of `drive`, and asserts that replaying the recorded inputs gives the same run.
+/// Runs `drive` against three servers, and asserts that replaying the recorded inputs gives the
+/// same run.
 fn run_and_replay(drive: impl FnOnce(&mut Clients<'_, '_>) + Send + 'static) -> RunOutcome {
     let (plan, options) = (Plan::of(3, 0), RunOptions::default());
     let outcome = run_live(
@@ -507,8 +511,8 @@ fn a_requested_fault_is_part_of_the_run() {
     assert_eq!(outcome.report.elections, 2);
 }
 
-/// Makes a claim, or releases it if `end` is `None`. Returns the simulator's confirmation, or
-/// `None` if it refused.
+/// Claims the resource `office` for `who`, or releases the claim if `end` is `None`. Returns the
+/// simulator's confirmation, or `None` if the simulator refused.
 fn claim(clients: &mut Clients<'_, '_>, who: &str, end: Option<ClaimEnd>) -> Option<String> {
     let claim = ExternalInput::Claim {
         what: "office".into(),
@@ -657,7 +661,8 @@ fn a_stall_survives_a_reconnect() {
     assert_passes(&outcome);
 }
 
-/// A reconnecting client frees a slot. The next client to use it must count as a new client.
+/// The simulator keeps each client in a slot, and a reconnect frees one. A fault must treat the
+/// next client in that slot as a new client.
 #[test]
 fn a_fault_on_all_clients_also_affects_new_clients() {
     let outcome = run_and_replay(|clients| {
@@ -686,8 +691,7 @@ fn a_fault_on_all_clients_also_affects_new_clients() {
     assert_passes(&outcome);
 }
 
-/// The recording grows until the run ends, so its size limit ends the run, even with requests in
-/// flight.
+/// The run ends when its recording reaches the size limit, even with requests in flight.
 #[test]
 fn a_full_recording_ends_the_run() {
     let outcome = run_and_replay(|clients| {
@@ -726,7 +730,8 @@ fn clients_can_be_served_after_the_recording_is_full() {
         let replies = clients.receive(id);
         assert_eq!(replies.len(), 3_999, "every request gets a reply");
         assert!(!clients.live.is_recorded());
-        // A new client may reuse the slot of an earlier one, but has its own session.
+        // A new client may reuse the simulator's slot for an earlier client, but has its own
+        // session.
         let mut sessions = std::collections::BTreeSet::new();
         for _ in 0..5 {
             let (other, reply) = clients.connect(2, None);

@@ -1,5 +1,6 @@
-//! Tests each hint with a misuse and with correct sequences of similar requests. The tests play the
-//! part of the programs, so they need no processes.
+//! Tests hints, which warn about questionable uses of ZooKeeper. Each test covers a misuse and
+//! correct sequences of similar requests. The tests send the programs' requests themselves, so they
+//! need no processes.
 
 use zabsim_simulator::plan::{Hint, HintLevel, Plan};
 use zabsim_simulator::{
@@ -19,6 +20,7 @@ const HOSTS: u32 = 9;
 /// The copies of one program, each with a session. Hosts are numbered from 0.
 struct Hosts<'a, 'b> {
     live: &'a mut Live<'b>,
+    /// Each host's current connection, and the request that resumes its session.
     sessions: Vec<(ConnectionId, ConnectRequest)>,
 }
 
@@ -35,6 +37,7 @@ impl Hosts<'_, '_> {
         self.live.input(self.live.now(), input);
     }
 
+    /// Reports an event of the program on `host` to the simulator.
     fn event(&mut self, host: usize, event: impl Into<ProgramEvent>) {
         self.input(ExternalInput::Program(
             ProgramId(host as u32 + 1),
@@ -54,6 +57,7 @@ impl Hosts<'_, '_> {
         }
     }
 
+    /// Sends a request from `host`, and waits 100 ms.
     fn request(&mut self, host: usize, op: Op) {
         self.send(host, ClientFrame::Request { xid: Xid(1), op });
         self.wait(1);
@@ -65,6 +69,7 @@ impl Hosts<'_, '_> {
         self.reconnect(host);
     }
 
+    /// Replaces the connection of `host`, and resumes or creates its session.
     fn reconnect(&mut self, host: usize) {
         self.input(ExternalInput::Close(self.sessions[host].0));
         self.wait(1);
@@ -134,6 +139,7 @@ fn run(script: impl FnOnce(&mut Hosts<'_, '_>) + Send + 'static) -> RunReport {
     .report
 }
 
+/// A sequence of requests and events that a test performs.
 type Script = fn(&mut Hosts<'_, '_>);
 
 /// Runs `start` followed by each case's script. A case marked `true` must raise only `hint`, and a
@@ -168,6 +174,7 @@ fn delete(path: &str) -> Op {
     }
 }
 
+/// Returns an `exists` request that also sets a watch.
 fn exists(path: &str) -> Op {
     Op::Exists {
         path: path.into(),
@@ -175,6 +182,7 @@ fn exists(path: &str) -> Op {
     }
 }
 
+/// Returns a `getChildren` request for `/app`.
 fn children(watch: bool) -> Op {
     Op::GetChildren {
         path: "/app".into(),
@@ -192,7 +200,7 @@ fn a_retried_create_duplicates_a_queue_item() {
             (true, |app| {
                 app.request(0, create("/app/a", PersistentSequential))
             }),
-            // An ID generator also repeats a create that was acknowledged.
+            // Repeating a create that was acknowledged is legitimate, as in an ID generator.
             (false, |app| {
                 app.request(0, create("/app/a", PersistentSequential));
                 app.request(0, create("/app/a", PersistentSequential));
@@ -268,7 +276,7 @@ fn an_expired_registration_must_be_restored() {
         start,
         &[
             (true, |_| {}),
-            // The old session's node still exists.
+            // This create fails, because the old session's node still exists.
             (true, |app| app.request(0, create("/a", Ephemeral))),
             (false, |app| {
                 app.wait(90);
@@ -328,6 +336,8 @@ fn a_lost_watch_must_be_set_again() {
 
 #[test]
 fn a_herd_consists_of_many_contenders() {
+    /// Lets hosts 0 to `contenders` try to create the lock node, and makes all hosts except 0 send
+    /// `watch`. Host 0 then releases the lock.
     fn contend(app: &mut Hosts<'_, '_>, contenders: usize, mode: CreateMode, watch: Op) {
         (0..=contenders).for_each(|host| app.request(host, create("/app/a", mode)));
         (1..HOSTS as usize).for_each(|host| app.request(host, watch.clone()));

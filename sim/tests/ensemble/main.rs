@@ -1,4 +1,4 @@
-//! End-to-end tests of whole ensembles.
+//! End-to-end tests of whole simulated ensembles, with client programs and injected faults.
 
 mod external;
 mod hints;
@@ -18,6 +18,7 @@ use zabsim::{Program, RunOptions, RunOutcome, Runtime};
 use zabsim_types::run::{TimelineEntry, Verdict};
 use zabsim_types::{CreateMode, ServerId, Time};
 
+/// Returns the plan for a 10 s run without faults.
 fn plan(voters: u8, clients: u32) -> Plan {
     let mut plan = Plan::of(voters, clients);
     plan.ensemble.snap_count = 1_000;
@@ -87,7 +88,8 @@ fn three_servers_elect_a_leader_and_serve() {
     assert!(outcome.report.client_ops.ok > 500);
 }
 
-/// The clients contend for one lock, write to the resource that it guards, and join one election.
+/// Returns programs that contend for one lock, write to the resource that it guards, and compete in
+/// one election.
 fn contenders(clients: u32) -> Vec<Program> {
     let ledger = Arc::new(FencedResource::new("/locks/ledger"));
     (0..clients)
@@ -153,6 +155,7 @@ fn locks_and_elections_hold_under_faults() {
     }
 }
 
+/// Returns the plan for a 20 s run with random faults generated from `seed`.
 fn plan_with_faults(seed: u64) -> Plan {
     let mut plan = plan(3, 3);
     plan.safety_us = 20_000_000;
@@ -347,7 +350,7 @@ fn every_fault_fires_and_the_ensemble_recovers() {
             describe_run(&outcome)
         );
         assert!(report.untriggered.is_empty(), "{action:?} never fired");
-        // A mark is a step of the script and does not count as a fault.
+        // `Action::Mark` only marks a point in the script, and does not count as a fault.
         let faults = plan.faults.iter();
         let faults = faults.filter(|fault| fault.action != Action::Mark).count();
         assert!(

@@ -1,4 +1,5 @@
-//! Tests that recording does not change a run, and that the recorded causes are correct.
+//! Tests the recording of a run's steps and messages for the HTML report. Recording must not change
+//! the run, and must link each step to the step that caused it.
 
 use std::time::Duration;
 use zabsim::plan::{Action, Fault, Plan, Target, Trigger, Unsynced};
@@ -7,7 +8,8 @@ use zabsim_types::recording::{Lane, Liveness, OperationOutcome, Recording, StepI
 use zabsim_types::run::Verdict;
 use zabsim_types::{CreateMode, ServerId, Time};
 
-/// Three servers; the leader is cut off for a while, then one crashes.
+/// Returns a plan for three servers. The leader is partitioned for two seconds, and later s2
+/// crashes.
 fn plan() -> Plan {
     let mut plan = Plan::of(3, 2);
     plan.session_timeout_ms = 5_000;
@@ -41,6 +43,7 @@ fn plan() -> Plan {
     plan
 }
 
+/// Returns two programs that repeatedly create new nodes.
 fn writers() -> Vec<Program> {
     let writer = |_| -> Program {
         Box::new(|context| {
@@ -64,6 +67,7 @@ fn writers() -> Vec<Program> {
     (0..2).map(writer).collect()
 }
 
+/// Runs the plan with seed 1, and records the run if `draw` is true.
 fn run_with_recording(draw: bool) -> RunOutcome {
     let options = RunOptions {
         draw,

@@ -1,4 +1,6 @@
-//! The methods of [`Programs`] that configure hosts and scripted faults.
+//! The methods of [`Programs`] that configure hosts and scripted faults. A *host* is the simulated
+//! machine on which one copy of a program runs. Host settings apply to the program that was added
+//! last.
 
 use super::Programs;
 use std::time::Duration;
@@ -22,7 +24,8 @@ impl Programs {
         self.host(|host| host.files.push((path.to_string(), source)))
     }
 
-    /// Runs a command on each host before the program's first start, and again after a wipe.
+    /// Runs a command on each host before the program's first start, and again after a fault wipes
+    /// the host's disk.
     pub fn setup<S: Into<String>>(self, command: impl IntoIterator<Item = S>) -> Programs {
         self.host(|host| host.setup = command.into_iter().map(Into::into).collect())
     }
@@ -48,7 +51,7 @@ impl Programs {
         self.host(|host| host.ready = Some(Readiness::Line(pattern.to_string())))
     }
 
-    /// Selects the exits after which [`restart`](Self::restart) applies.
+    /// Selects the kinds of exit after which [`restart`](Self::restart) restarts the program.
     pub fn restart_on(self, policy: RestartPolicy) -> Programs {
         self.host(|host| host.restart_on = policy)
     }
@@ -58,8 +61,8 @@ impl Programs {
         self.host(|host| host.kind = Some(ProgramKind::Service))
     }
 
-    /// Requires the program to exit with code 0. Programs that start [`after`](Self::after) it wait
-    /// for that.
+    /// Requires the program to exit with code 0. Programs that start [`after`](Self::after) this
+    /// one wait for its exit.
     pub fn job(self) -> Programs {
         self.host(|host| host.kind = Some(ProgramKind::Job))
     }
@@ -74,8 +77,8 @@ impl Programs {
         self.host(|host| host.protected = true)
     }
 
-    /// Sets the level of the given hints, which flag questionable uses of ZooKeeper. By default,
-    /// they warn. `hints(Hint::ALL, HintLevel::Error)` fails the test on any of them.
+    /// Sets the level of the given hints, which flag questionable uses of ZooKeeper. By default, a
+    /// hint prints a warning. `hints(Hint::ALL, HintLevel::Error)` fails the test on any hint.
     pub fn hints(self, hints: &[Hint], level: HintLevel) -> Programs {
         self.host(|host| host.hints.extend(hints.iter().map(|hint| (*hint, level))))
     }
@@ -87,8 +90,9 @@ impl Programs {
         self
     }
 
-    /// Injects a fault at the time `at`, in addition to the random ones. Use
-    /// [`HostTarget`](crate::plan::HostTarget) to aim it at programs.
+    /// Injects a fault at the virtual time `at`, in addition to the random faults. `lasts` is the
+    /// time after which the fault is reverted, or `None` for no fixed duration. Use
+    /// [`HostTarget`](crate::plan::HostTarget) to target programs.
     pub fn fault(mut self, at: Duration, action: Action, lasts: Option<Duration>) -> Programs {
         let faults = &mut self.setup.plan.faults;
         faults.push(Fault {

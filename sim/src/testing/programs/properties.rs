@@ -1,4 +1,6 @@
-//! The methods of [`Programs`] that declare application properties. SDK assertions need none.
+//! The methods of [`Programs`] that declare what an application must do. Each applies to the
+//! program that was added last. Assertions that a program makes through an Antithesis SDK need no
+//! declaration.
 
 use super::Programs;
 use zabsim_simulator::plan::{
@@ -11,8 +13,9 @@ impl Programs {
         self.host(|host| host.expectations.push(expectation))
     }
 
-    /// Checks the operations that the program appends to the file in `ZABSIM_HISTORY` against a
-    /// model of `zabsim check`, such as `register`.
+    /// Checks the program's operations against `model`, which is a model of `zabsim check` such as
+    /// `register`. The program must append its operations to the file that the environment variable
+    /// `ZABSIM_HISTORY` names.
     pub fn history(self, model: &str) -> Programs {
         self.history_with(HistorySpec::new(model))
     }
@@ -27,7 +30,8 @@ impl Programs {
         self.host(|host| host.logs.push(path.to_string()))
     }
 
-    /// Starts the program only after the recovery period, and requires exit code 0.
+    /// Starts the program only after the faults have ended and the other programs have had time to
+    /// recover. The program must exit with code 0.
     pub fn final_check(self) -> Programs {
         self.host(|host| host.kind = Some(ProgramKind::Check))
     }
