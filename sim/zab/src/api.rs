@@ -1,4 +1,5 @@
-//! The types that a driver exchanges with a [`Peer`](crate::Peer).
+//! The types that a [`Peer`](crate::Peer) exchanges with its driver, the code that provides the
+//! peer's network, disk, timers and application.
 
 mod config;
 mod disk;

@@ -35,6 +35,7 @@ impl MemoryDisk {
         disk
     }
 
+    /// Sets the content of `file`, and makes it durable.
     fn replace(&mut self, file: FileName, bytes: &[u8]) {
         let file = self.files.entry(file).or_default();
         file.bytes = bytes.to_vec();
@@ -97,9 +98,9 @@ impl MemoryDisk {
         }
     }
 
-    /// Simulates a crash. For each file with unsynced bytes, `kept` receives their number and
-    /// returns the length of the prefix that survives. A file that was never synced disappears if
-    /// none of its bytes survive.
+    /// Simulates a crash. For each file with unsynced bytes, calls `kept` with the number of those
+    /// bytes. `kept` returns how many of them survive, counted from the first. A file that was
+    /// never synced disappears if none of its bytes survive.
     pub fn crash(&mut self, mut kept: impl FnMut(usize) -> usize) {
         self.files.retain(|_, file| {
             let durable = file.durable.unwrap_or(0);

@@ -1,7 +1,8 @@
 //! Randomized tests of whole ensembles under faults: variable latency, crashes between any two
 //! effects, broken links, lost notifications, pauses and a wiped disk.
 //!
-//! The oracle checks every step. After the faults end, the ensemble must recover and agree.
+//! The oracle, which implements ZAB's safety invariants, checks every step. After the faults end,
+//! the ensemble must recover and agree.
 
 #![expect(
     clippy::disallowed_methods,
@@ -14,7 +15,7 @@ use common::{Bus, Faults, config, s};
 use std::collections::BTreeMap;
 use zab::{PeerId, QuorumConfig, QuorumRule, Zxid};
 
-/// Prints how to reproduce a run if it panics.
+/// A guard that holds a run's seed, and prints how to reproduce the run if it panics.
 struct Case(u64);
 
 impl Drop for Case {
@@ -25,6 +26,7 @@ impl Drop for Case {
     }
 }
 
+/// Returns stopped servers whose number, settings and fault rates are derived from `seed`.
 fn random_ensemble(seed: u64) -> Bus {
     let mut rng = common::Rng(seed ^ 0x5eed);
     let voters = if seed.is_multiple_of(2) { 3 } else { 5 };
@@ -59,8 +61,8 @@ fn uses_reconfiguration(seed: u64) -> bool {
     seed % 4 == 1
 }
 
-/// Generates a random configuration of voters and observers. If a disk may be wiped, the other
-/// voters must still form a quorum.
+/// Generates a random configuration of voters and observers, or returns `None` if 20 attempts have
+/// too few voters. If a disk may be wiped, the other voters must still form a quorum.
 fn random_configuration(bus: &mut Bus, seed: u64) -> Option<QuorumConfig> {
     let min_voters = if seed.is_multiple_of(5) { 3 } else { 1 };
     for _ in 0..20 {

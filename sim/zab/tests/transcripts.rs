@@ -1,4 +1,5 @@
-//! Protocol tests. Most compare the exchanged messages with a transcript in `snapshots/`.
+//! Tests ZAB's message exchanges in specific situations. Most tests compare the exchanged messages
+//! with a transcript in `snapshots/`.
 //!
 //! Transcripts omit pings, election notifications and disk operations. Regenerate them with
 //! `INSTA_UPDATE=always cargo test -p zab`.
@@ -31,6 +32,7 @@ fn three_servers(txns: u32, adjust: impl Fn(&mut Config)) -> Bus {
     bus
 }
 
+/// Proposes `txns` transactions at the leader, and allows 20 ms for each to commit.
 fn commit(bus: &mut Bus, txns: u32) {
     for _ in 0..txns {
         bus.propose().expect("there is a leader");
@@ -299,7 +301,8 @@ fn newleader_after_an_incomplete_diff_is_illegal() {
     assert_eq!(follower_receives(&history).peer.current_epoch(), Epoch(2));
 }
 
-/// The disk responds immediately, so NEWLEADER is handled in one call. The test checks the order.
+/// A follower must make the history durable, then write currentEpoch, and only then acknowledge
+/// NEWLEADER and the proposals. The transcript shows that order.
 #[test]
 fn newleader_history_then_epoch_then_acknowledgements() {
     let mut solo = Solo::new(|_| {});
@@ -322,11 +325,13 @@ fn newleader_history_then_epoch_then_acknowledgements() {
     assert_snapshot!(solo.take_transcript());
 }
 
+/// Returns the zxid ⟨`epoch`,`counter`⟩.
 fn z(epoch: u32, counter: u32) -> Zxid {
     Zxid::new(Epoch(epoch), counter)
 }
 
-/// Returns s1 as the elected leader, with links from s2 and s3, which the test plays.
+/// Returns s1 as the elected leader, with its links from s2 and s3. The test sends the messages of
+/// s2 and s3.
 fn elected_leader() -> (Solo, [zab::LinkId; 2]) {
     let mut solo = Solo::new(|_| {});
     solo.lead();
@@ -406,7 +411,7 @@ fn blank_server_counts_toward_no_quorum() {
     );
     solo.receive(s3, Message::AckNewLeader { epoch: Epoch(1) });
     assert_eq!(solo.peer.role().phase, zab::Phase::Broadcast);
-    // Only s3's pong proves the leadership. The blank server's own pong does not.
+    // Only the pong from s3 proves that s1 still leads. The blank server's own pong does not.
     solo.take_transcript();
     solo.receive(s2, Message::Pong { round: 1 });
     assert!(!solo.take_transcript().contains("UPTODATE"));
@@ -453,7 +458,7 @@ fn acks_are_discarded_with_their_link() {
         zxid: z(1, 2),
         payload: payload(),
     });
-    // s2 has logged both proposals and s1 neither. Then s2 reconnects and is truncated to the
+    // s2 has both proposals on disk, and s1 has neither. Then s2 reconnects and is truncated to the
     // commit point.
     solo.receive(s2, Message::Ack { zxid: z(1, 2) });
     let new_link = solo.open(2, false);

@@ -1,4 +1,4 @@
-//! Peer configuration.
+//! The settings of a peer, and the reasons why a peer can refuse a reconfiguration.
 
 use super::PeerId;
 use crate::api::quorum::QuorumConfig;
@@ -9,15 +9,16 @@ use zabsim_bugs::InjectedBugs;
 pub struct Config {
     /// This server's ID, from 1 to 127.
     pub id: PeerId,
-    /// The ensemble's initial voters, observers and quorum rule. Servers that join later use the
-    /// same value. They are not members of it, and follow without a vote until a reconfiguration
-    /// adds them.
+    /// The ensemble's initial voters, observers and quorum rule. A server that joins later uses the
+    /// same value, although it is not listed there. Such a server follows without a vote until a
+    /// reconfiguration adds it.
     pub quorum: QuorumConfig,
     /// The length of a tick in microseconds (ZooKeeper's `tickTime`). Must be at least 2.
     pub tick_us: u64,
     /// The time limit for connecting and synchronizing, in ticks (`initLimit`). Must be positive.
     pub init_limit: u32,
-    /// How long a learner may be silent or lag, in ticks (`syncLimit`). Must be positive.
+    /// How long a learner (a follower or an observer) may be silent or lag, in ticks (`syncLimit`).
+    /// Must be positive.
     pub sync_limit: u32,
     /// How long an election waits for a better vote after reaching a quorum, in microseconds
     /// (`finalizeWait`). The default is 200 ms.
@@ -25,8 +26,9 @@ pub struct Config {
     /// The initial and the maximum interval for resending election notifications, in microseconds.
     /// The defaults are 200 ms and 60 s.
     pub notify_us: (u64, u64),
-    /// The number of committed transactions kept in memory to serve DIFFs (`commitLogCount`). The
-    /// default is 500.
+    /// The number of committed transactions kept in memory (`commitLogCount`). A leader sends a
+    /// lagging learner the transactions that it lacks, called a DIFF, from there. The default is
+    /// 500.
     pub commit_log_count: usize,
     /// The maximum size of a DIFF read from the on-disk log, in bytes. Zero disables such DIFFs.
     /// ZooKeeper uses 0.33 times the snapshot size.

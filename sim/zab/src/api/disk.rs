@@ -1,10 +1,12 @@
-//! Disk operations that a peer requests, and their results.
+//! Disk operations that a peer requests from its driver, and their results. "The paper" is
+//! Junqueira, Reed and Serafini, "Zab: High-performance broadcast for primary-backup systems" (DSN
+//! 2011).
 
 use super::{Payload, Ticket, Zxid};
 use std::fmt;
 
-/// A file in a server's data directory. Displays in ZooKeeper's style, with the generation added:
-/// `log.0.100000001`.
+/// A file in a server's data directory. A name is displayed in ZooKeeper's style, with the
+/// generation added: `log.0.100000001`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum FileName {
     /// Stores the highest epoch that this server has promised to follow (`f.p` in the paper).
@@ -20,8 +22,8 @@ pub enum FileName {
     Initialized,
     /// A segment of the transaction log.
     Log {
-        /// The number of times that a SNAP has replaced the database. Files of older generations
-        /// are obsolete.
+        /// The number of times that a snapshot from a leader (SNAP) has replaced the database.
+        /// Files of older generations are obsolete.
         generation: u32,
         /// The lowest zxid that the segment may contain.
         first: Zxid,

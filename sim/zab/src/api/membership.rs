@@ -1,11 +1,11 @@
-//! Dynamic reconfiguration: the configurations that define a peer's quorums (`QuorumPeer`'s quorum
-//! verifier and last seen quorum verifier).
+//! Dynamic reconfiguration: the configurations that define a peer's quorums. They correspond to the
+//! quorum verifier and the last seen quorum verifier in ZooKeeper's `QuorumPeer`.
 //!
 //! A reconfiguration is a transaction. Its configuration is *pending* on a peer from when the peer
-//! logs it until the peer learns that it is committed. During that time, every quorum (of epoch
-//! acknowledgments, histories, commits or votes) must be a quorum of both the active **and** the
-//! pending configuration. After the commit, only the new configuration counts. At most one
-//! reconfiguration is in flight.
+//! logs the transaction until the peer learns that the transaction is committed. During that time,
+//! every quorum (of epoch acknowledgments, histories, commits or votes) must be a quorum of both
+//! the active **and** the pending configuration. After the commit, only the new configuration
+//! counts. At most one reconfiguration is in flight.
 //!
 //! # Safety
 //!
@@ -21,7 +21,8 @@
 //! can disagree with the log after a TRUNC or a crash. Here the pending configuration is the last
 //! reconfiguration in the on-disk history (snapshot and log), so truncating the history removes it.
 //! The `configuration` file records that the last reconfiguration is committed, because the log
-//! does not store commits. Losing that file is harmless: the peer needs both quorums again.
+//! does not store commits. Losing that file is harmless, because the peer then merely requires both
+//! quorums again.
 //!
 //! Source: Shraer, Reed, Malkhi, Junqueira, "Dynamic Reconfiguration of Primary/Backup Clusters"
 //! (USENIX ATC 2012).
@@ -252,7 +253,8 @@ impl Membership {
         is_newer
     }
 
-    /// Returns the membership to store in a snapshot taken at `zxid`.
+    /// Returns the membership to store in a snapshot taken at `zxid`. It omits a pending
+    /// configuration that is later than `zxid`.
     pub(crate) fn up_to(&self, zxid: Zxid) -> Membership {
         let mut known = self.clone();
         known.pending.take_if(|next| next.version > zxid);

@@ -1,4 +1,5 @@
-//! Messages between peers: election notifications, and packets between a learner and its leader.
+//! Messages between peers: election notifications, and packets between a leader and its *learners*,
+//! which are its followers and observers.
 
 use super::{Epoch, Payload, PeerId, SyncId, Txn, Zxid};
 use crate::api::membership::Membership;
@@ -58,8 +59,8 @@ pub struct Notification {
     pub membership: Arc<Membership>,
 }
 
-/// A message between a learner and its leader. Each variant names ZooKeeper's packet type, with the
-/// paper's name in parentheses.
+/// A message between a learner and its leader. Each variant's description starts with ZooKeeper's
+/// packet type. The name in the Zab paper (DSN 2011) follows in parentheses.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
     /// FOLLOWERINFO or OBSERVERINFO (CEPOCH): the learner's first message on a link.
@@ -93,7 +94,7 @@ pub enum Message {
     },
     /// DIFF: the next messages carry the transactions that the learner lacks.
     Diff {
-        /// The leader's last committed zxid at the synchronization point.
+        /// The leader's last committed zxid at the time that it chose to send the DIFF.
         to: Zxid,
     },
     /// TRUNC: the learner must truncate its log.
@@ -175,14 +176,14 @@ pub enum Message {
         /// Whether the leader must first confirm its leadership by pinging a quorum.
         quorum: bool,
     },
-    /// SYNC response. The leader sends it after the commits that the request waited for, on the
-    /// same link.
+    /// SYNC response. The leader sends this message after the commits that the request waited for,
+    /// on the same link.
     Synced {
         /// The ID of the `Sync` request.
         id: SyncId,
     },
-    /// Data between the applications at the two ends, such as session revalidations and touches.
-    /// ZooKeeper sends those in REVALIDATE and PING.
+    /// Data that the applications at the two ends exchange, such as session revalidations and
+    /// keepalives. ZooKeeper sends that data in REVALIDATE and PING packets.
     App(Payload),
 }
 

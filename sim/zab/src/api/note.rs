@@ -4,7 +4,7 @@ use super::{Epoch, IllegalMessage, PeerId, Phase, StepDownReason, Txn, Zxid};
 use crate::api::membership::Configuration;
 use std::sync::Arc;
 
-/// How a leader synchronizes a learner.
+/// How a leader brings a learner (a follower or an observer) up to date.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum SyncKind {
     /// The learner already has the leader's history.
@@ -28,8 +28,8 @@ pub enum SyncSource {
     DiskLog,
 }
 
-/// An event that a peer reports to the simulator. The peer emits it in the step in which it
-/// happens.
+/// An event that a peer reports to the simulator. The peer emits the note in the same step in which
+/// the event happens.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Note {
     /// The peer has loaded its state from disk.
@@ -126,6 +126,7 @@ pub enum Note {
         /// Why the message is illegal.
         why: IllegalMessage,
     },
-    /// The peer reached the coverage mark of this name. [`MARKS`](crate::MARKS) lists them.
+    /// The peer reached the coverage mark of this name. A coverage mark identifies a rare code
+    /// path, and [`MARKS`](crate::MARKS) lists them all.
     Mark(&'static str),
 }

@@ -1,6 +1,6 @@
 //! Reasons why a peer steps down, rejects a message or stops.
 //!
-//! Programs should compare the variants. The message texts are for people.
+//! Code should match on the variants, because the message texts are meant for people.
 
 use std::fmt;
 use std::ops::Deref;

@@ -1,4 +1,8 @@
 //! The inputs and effects of [`Peer::step`](crate::Peer::step).
+//!
+//! The *driver* is the caller that provides a peer's network, disk and timers. The *application* is
+//! the state machine that ZAB replicates. A *learner* is a follower or an observer, and a *link* is
+//! the FIFO connection between a learner and its leader.
 
 use super::{
     DiskData, DiskError, DiskOp, Epoch, FatalReason, FileName, LinkId, Message, Note, Notification,
@@ -12,8 +16,9 @@ use std::sync::Arc;
 pub enum Timer {
     /// Ends an election's finalize wait, or triggers resending the notifications.
     Election,
-    /// Fires every half tick. A leader pings its learners, and on every second firing checks its
-    /// quorum and drops lagging learners. A learner retries connecting.
+    /// Fires every half tick. A leader pings its learners each time. Once per full tick, the leader
+    /// also checks its quorum and drops lagging learners. A learner uses this timer to retry
+    /// connecting.
     Tick,
     /// A learner's timeout for a silent leader (`syncLimit`) or a stalled phase (`initLimit`).
     Deadline,
@@ -123,8 +128,9 @@ pub enum Input {
         /// The data, which arrives as [`Effect::FromLeader`].
         payload: Payload,
     },
-    /// The application requests a sync barrier. [`Effect::SyncDone`] follows the deliveries that
-    /// the barrier waits for.
+    /// The application requests a sync barrier (ZooKeeper's `sync`). The peer emits
+    /// [`Effect::SyncDone`] after it has delivered every transaction that the leader had proposed
+    /// when the request reached the leader.
     Sync {
         /// Identifies the request in the response.
         id: SyncId,
@@ -171,8 +177,8 @@ pub enum Effect {
         /// The message to send.
         message: Message,
     },
-    /// Close a link. Messages in flight may be lost. This end must not receive
-    /// [`Input::LinkBroken`] for it.
+    /// Close a link. Messages in flight may be lost. The driver must not pass [`Input::LinkBroken`]
+    /// for this link to the peer that closed it.
     CloseLink {
         /// The link to close.
         link: LinkId,
@@ -212,8 +218,8 @@ pub enum Effect {
         chunks: Vec<Payload>,
     },
     /// Start serializing the application's state. The application supplies
-    /// [`Input::SnapshotChunk`]s at its own pace and may apply transactions in between, so the
-    /// snapshot is fuzzy.
+    /// [`Input::SnapshotChunk`]s at its own pace and may apply transactions in between. The
+    /// snapshot is therefore *fuzzy*: it may include effects of transactions after `zxid`.
     BeginSnapshot {
         /// Identifies the snapshot in its chunks.
         snapshot: SnapshotId,

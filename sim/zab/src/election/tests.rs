@@ -1,4 +1,5 @@
-//! Election tests. Each records every notification in send order, on a bus with a latency of 10 ms.
+//! Tests elections on a simulated network with a latency of 10 ms. The network records every
+//! notification in a transcript, in the order of sending.
 
 use super::*;
 use crate::QuorumConfig;
@@ -67,10 +68,12 @@ impl Bus {
         writeln!(self.transcript, "{:>6} {text}", self.now.0 / 1000).unwrap();
     }
 
+    /// Starts an election on the peer that `candidate` names, with that vote for itself.
     fn start(&mut self, candidate: Vote) {
         self.start_as(candidate, true);
     }
 
+    /// Like `start`. If `may_vote` is false, the peer follows the election without voting.
     fn start_as(&mut self, candidate: Vote, may_vote: bool) {
         let id = candidate.leader;
         self.record_line(&format!("{id} looks"));
@@ -86,6 +89,7 @@ impl Bus {
         self.peers.get_mut(&PeerId(id)).unwrap()
     }
 
+    /// Sends the notifications and sets the timers that peer `from` has requested.
     fn perform(&mut self, from: PeerId, out: Vec<Effect>) {
         for effect in out {
             match effect {
@@ -248,8 +252,8 @@ fn resend_backoff_doubles_up_to_its_limit() {
     assert_eq!(times, expected);
 }
 
-/// A fourth peer joins three established ones, whose votes have different rounds and zxids
-/// (ZOOKEEPER-1732).
+/// A fourth peer joins an established leader and its two followers, whose votes have different
+/// rounds and zxids (ZOOKEEPER-1732).
 #[test]
 fn a_joiner_finds_the_established_leader() {
     let mut bus = Bus::new(&five_voters());
@@ -289,8 +293,8 @@ fn lagging_peer_learns_the_round() {
     insta::assert_snapshot!(bus.transcript);
 }
 
-/// The leader crashes just after its election. A looking peer must not join it on its followers'
-/// reports alone (ZOOKEEPER-480).
+/// The leader crashes just after its election. A looking peer must not join that leader based only
+/// on the followers' reports (ZOOKEEPER-480).
 #[test]
 fn crashed_leader_is_not_joined() {
     let mut bus = Bus::new(&five_voters());

@@ -1,7 +1,10 @@
-//! Tests that the segment scanner distinguishes torn tails from corruption.
+//! Tests that the log scanner distinguishes a torn tail, which a crash can cause, from corruption
+//! of durable data. A *mark* is a log frame that states how many bytes were durable when it was
+//! written.
 
 use super::*;
 
+/// The first zxid of the test segment, ⟨1,1⟩.
 const FIRST: Zxid = Zxid(0x1_0000_0001);
 
 fn zxid(counter: u32) -> Zxid {
@@ -43,6 +46,7 @@ fn segment() -> (Vec<u8>, Vec<usize>) {
     (bytes, offsets)
 }
 
+/// Scans `bytes` as the last segment, and returns its last valid zxid.
 fn tail_of(bytes: &[u8]) -> Zxid {
     scan(bytes, &spec(true)).unwrap().tail
 }
@@ -114,8 +118,8 @@ fn damage_below_a_mark_is_refused() {
     }
 }
 
-/// The case that requires marks: records 3 and 4 were never fsynced, and the crash lost 3 but
-/// kept 4. Neither was acknowledged, so this is a torn tail.
+/// Records 3 and 4 were never fsynced, and the crash lost 3 but kept 4. Neither was acknowledged,
+/// so this is a torn tail. Only marks can distinguish this case from corruption.
 #[test]
 fn unsynced_hole_before_a_valid_record_is_truncated() {
     let mut bytes = Vec::new();

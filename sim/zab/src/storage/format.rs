@@ -2,9 +2,10 @@
 //! (ZooKeeper's `FileSnap`, `acceptedEpoch`, `currentEpoch` and `initialize`).
 //!
 //! Integers are little-endian. Every part has a CRC-32, which detects short, misdirected and
-//! corrupt reads. In a snapshot the checksum also covers the generation and zxid. Two snapshots of
-//! one database have similar layouts, so a chunk at the same offset of another snapshot would
-//! otherwise pass as valid.
+//! corrupt reads. In a snapshot, the checksum also covers the snapshot's zxid and its generation,
+//! the number of times that a leader's snapshot has replaced the database. Two snapshots of one
+//! database have similar layouts, so a chunk at the same offset of another snapshot would otherwise
+//! pass as valid.
 //!
 //! | Item | Layout, with sizes in bytes |
 //! | --- | --- |
@@ -26,12 +27,14 @@ const SMALL_FILE_MAGIC: u32 = u32::from_le_bytes(*b"ZEPO");
 const SNAPSHOT_MAGIC: u32 = u32::from_le_bytes(*b"ZSNP");
 const TRAILER_MAGIC: u32 = u32::from_le_bytes(*b"ZEND");
 const VERSION: u32 = 1;
+/// The size of an epoch file or the marker, and of the configuration file's header, in bytes.
 const SMALL_LEN: usize = 16;
 const SNAPSHOT_HEADER_LEN: usize = 24;
 const CHUNK_HEADER_LEN: usize = 8;
 const TRAILER_LEN: usize = 16;
-/// Trailer flag: the log contained the snapshot's own transaction when the snapshot was taken.
-/// Neither truncation nor purging removes that record, so a missing log means data loss.
+/// The trailer flag which states that the log contained the transaction with the snapshot's zxid
+/// when the snapshot was taken. Neither truncation nor purging removes that record, so a missing
+/// log means data loss.
 const HAS_LOG: u32 = 1;
 
 /// Returns the tag that identifies a metadata file, so that a misdirected read is detected.
@@ -152,7 +155,8 @@ pub(super) fn chunk_header(snapshot: (u32, Zxid), chunk: &[u8]) -> Payload {
     bytes.as_slice().into()
 }
 
-/// Encodes a snapshot's trailer. `snapshot` is the generation and zxid.
+/// Encodes a snapshot's trailer. `snapshot` is the generation and zxid, and `pieces` is the number
+/// of application chunks.
 pub(super) fn snapshot_trailer(snapshot: (u32, Zxid), pieces: u32, has_log: bool) -> Payload {
     let mut bytes = Vec::with_capacity(TRAILER_LEN);
     bytes.extend_from_slice(&TRAILER_MAGIC.to_le_bytes());
@@ -180,8 +184,9 @@ pub(super) fn empty_snapshot() -> Payload {
 pub(super) struct Snapshot {
     /// The membership as of the snapshot. `None` means the initial configuration.
     pub(super) membership: Option<Membership>,
+    /// The application's chunks, in order.
     pub(super) chunks: Vec<Payload>,
-    /// Whether a log segment must contain the snapshot's own transaction.
+    /// Whether a log segment must contain the transaction with the snapshot's zxid.
     pub(super) has_log: bool,
 }
 

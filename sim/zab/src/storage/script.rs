@@ -1,10 +1,11 @@
-//! Sequences of disk operations. Each starts only after the previous one is durable, so a crash
-//! leaves the effects of a prefix of the script. Appends are issued without waiting.
+//! Runs *scripts*, which are sequences of disk operations. Each operation starts only after the
+//! previous one is durable, so a crash leaves the effects of a prefix of the script. Appends are
+//! the exception: they have no completion, so the script does not wait for them.
 
 use crate::{DiskOp, Effect, FileName, Payload, Ticket};
 use std::collections::VecDeque;
 
-/// A disk operation that has no ticket yet.
+/// A step of a script: a disk operation that has not been assigned a ticket yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     Append(FileName, Payload),
@@ -17,7 +18,7 @@ pub(super) enum Action {
     Write(FileName, Payload),
 }
 
-/// Generates unique tickets.
+/// Generates the unique tickets that match disk operations to their completions.
 #[derive(Debug, Default)]
 pub(super) struct Tickets(u64);
 
@@ -28,8 +29,8 @@ impl Tickets {
     }
 }
 
-/// Issues the script's actions up to the next one that has a completion, and returns its ticket.
-/// Returns `None` if the script has ended.
+/// Issues the script's actions up to and including the next one that has a completion, and returns
+/// that action's ticket. Returns `None` if the script has ended.
 pub(super) fn advance(
     script: &mut VecDeque<Action>,
     tickets: &mut Tickets,

@@ -1,4 +1,5 @@
-//! Test harness for storage: an in-memory disk with several models of crash loss.
+//! The harness for the storage tests. It provides an in-memory disk with several models of how a
+//! crash loses unsynced data.
 
 mod crash;
 mod recovery;
@@ -7,7 +8,8 @@ mod rules;
 use super::*;
 use crate::{PeerId, QuorumConfig};
 
-/// All records from the first one on. Test snapshots store this, and recovery must return it.
+/// A complete history, as encoded log records from the first one on. The snapshots in the crash
+/// tests store a history, and recovery must return one.
 pub(super) type History = Vec<Payload>;
 
 pub(super) fn config() -> Config {
@@ -31,7 +33,9 @@ pub(super) fn config() -> Config {
 /// What happens to unsynced bytes in a crash.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Loss {
+    /// All unsynced bytes are lost.
     All,
+    /// No bytes are lost.
     Nothing,
     /// Keeps this many bytes of each file's last append, and everything before it.
     TornAt(usize),
@@ -61,6 +65,7 @@ impl Disk {
         Disk::with(format_files())
     }
 
+    /// Returns a disk on which `files` are durable.
     pub(super) fn with(files: impl IntoIterator<Item = (FileName, Payload)>) -> Disk {
         let mut disk = Disk::default();
         for (file, bytes) in files {
@@ -69,6 +74,7 @@ impl Disk {
         disk
     }
 
+    /// Creates or replaces a file with durable content.
     pub(super) fn put(&mut self, file: FileName, bytes: &[u8]) {
         let (bytes, durable) = (bytes.to_vec(), bytes.len());
         let last_append = durable;
@@ -82,6 +88,7 @@ impl Disk {
         );
     }
 
+    /// Returns a file's content, so that a test can corrupt it.
     pub(super) fn bytes(&mut self, file: FileName) -> &mut Vec<u8> {
         &mut self
             .files
@@ -196,6 +203,7 @@ impl Disk {
     }
 }
 
+/// Zeroes a random subset of the file's unsynced 16-byte sectors.
 fn lose_sectors(content: &mut File, mut seed: u64) {
     let mut kept = content.durable;
     let mut at = content.durable;
@@ -222,10 +230,12 @@ pub(super) struct Machine {
     pub(super) storage: Storage,
     pub(super) disk: Disk,
     pub(super) queue: VecDeque<DiskOp>,
+    /// The coverage marks that the storage has reported.
     pub(super) marks: Vec<&'static str>,
 }
 
 impl Machine {
+    /// Returns a machine with `disk` that has not run recovery yet.
     pub(super) fn on(disk: Disk) -> Machine {
         Machine {
             storage: Storage::new(&config()),
@@ -328,6 +338,7 @@ impl Machine {
         self.drain()
     }
 
+    /// Installs a leader's snapshot, and returns the resulting events.
     pub(super) fn install(&mut self, zxid: Zxid, chunks: &[&[u8]]) -> Vec<Event> {
         let chunks = chunks.iter().map(|chunk| (*chunk).into()).collect();
         self.call(|storage, out| storage.install_snapshot(zxid, chunks, initial_membership(), out));
@@ -352,11 +363,13 @@ pub(super) fn zxid(epoch: u32, counter: u32) -> Zxid {
     Zxid::new(Epoch(epoch), counter)
 }
 
+/// Returns the name of the log segment whose lowest possible zxid is ⟨`epoch`,`counter`⟩.
 pub(super) fn segment(generation: u32, epoch: u32, counter: u32) -> FileName {
     let first = zxid(epoch, counter);
     FileName::Log { generation, first }
 }
 
+/// Returns the name of the snapshot at ⟨`epoch`,`counter`⟩.
 pub(super) fn snapshot(generation: u32, epoch: u32, counter: u32) -> FileName {
     let zxid = zxid(epoch, counter);
     FileName::Snapshot { generation, zxid }

@@ -1,5 +1,6 @@
-//! Maps in-flight disk operations to their waiters. There are rarely more than two, so this is a
-//! vector. A B-tree adds 1% to the run time.
+//! Maps the ticket of each in-flight disk operation to its *waiter*, which describes what to do
+//! when the operation completes. There are rarely more than two entries, so the map is a vector. A
+//! B-tree would add 1% to the run time.
 
 use crate::Ticket;
 

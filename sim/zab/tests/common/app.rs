@@ -1,4 +1,5 @@
-//! The test application that runs on each server.
+//! The application that each test server replicates. It applies delivered transactions and
+//! serializes snapshots, and reports both to the peer.
 
 use super::{Bus, Event};
 use std::collections::{BTreeMap, VecDeque};
@@ -9,6 +10,7 @@ use zab::{Delivery, Input, Payload, PeerId, SnapshotId, SyncId, Txn, Zxid};
 #[derive(Default)]
 pub struct App {
     pub state: Vec<Arc<Txn>>,
+    /// The deliveries and completed sync barriers that have not been processed yet, in order.
     pub(super) queue: VecDeque<Queued>,
     /// For each snapshot in progress, the number of transactions serialized so far.
     pub(super) snapshots: BTreeMap<SnapshotId, usize>,
@@ -53,6 +55,8 @@ impl Bus {
         }
     }
 
+    /// Serializes the next chunk of `snapshot` on server `id`, passes it to the peer, and schedules
+    /// the following chunk. `incarnation` identifies the server's current process.
     pub(super) fn send_snapshot_chunk(
         &mut self,
         id: PeerId,
@@ -88,6 +92,7 @@ impl Bus {
     }
 }
 
+/// Encodes transactions as a chunk of a snapshot.
 fn encode(txns: &[Arc<Txn>]) -> Payload {
     let mut bytes = Vec::new();
     for txn in txns {

@@ -4,8 +4,9 @@
 use super::{Bus, Event};
 use zab::{Input, LinkId, Message, PeerId};
 
+/// A connection between a learner and a leader. Each array has the learner's end at index 0.
 pub(super) struct Link {
-    /// The learner and the leader, each with its incarnation when the link was opened.
+    /// The server at each end, with its incarnation (restart count) when the link was opened.
     pub(super) ends: [(PeerId, u64); 2],
     /// Whether each end is still open.
     pub(super) open: [bool; 2],
@@ -29,6 +30,7 @@ impl Bus {
         usize::from(ends[0].0 != id)
     }
 
+    /// Schedules `arrival` at the other end of the link, and may break the link at random.
     pub(super) fn send(&mut self, from: PeerId, link: LinkId, arrival: Arrival) {
         let latency = self.sample_latency_us(1_000);
         let breaks = self.rng.one_in(self.faults.breaks);
@@ -108,6 +110,8 @@ impl Bus {
         }
     }
 
+    /// Opens a link from the learner `id` to `peer`, or reports to the learner that connecting
+    /// failed.
     pub(super) fn connect(&mut self, id: PeerId, peer: PeerId) {
         let target = self.nodes.get(&peer);
         let refused = target.is_none_or(|node| node.peer.is_none())
@@ -141,7 +145,7 @@ impl Bus {
         }
     }
 
-    /// Passes `arrival` to the server at `end`, unless it has closed the link or crashed.
+    /// Passes `arrival` to the server at `end`, unless that server has closed the link or crashed.
     pub(super) fn arrive(&mut self, link: LinkId, end: usize, arrival: Arrival) {
         let state = &self.links[&link];
         let (id, incarnation) = state.ends[end];

@@ -35,10 +35,12 @@ impl Rng {
         z ^ (z >> 31)
     }
 
+    /// Returns a random number in `0..n`, or 0 if `n` is 0.
     pub fn below(&mut self, n: u64) -> u64 {
         self.next() % n.max(1)
     }
 
+    /// Returns true with probability 1/`n`, or never if `n` is 0.
     pub fn one_in(&mut self, n: u64) -> bool {
         n > 0 && self.below(n) == 0
     }
@@ -49,17 +51,18 @@ impl Rng {
 pub struct Faults {
     /// Whether latencies vary, with occasional long delays.
     pub jitter: bool,
-    /// A crash, per effect.
+    /// The chance that a server crashes after each effect.
     pub crash: u64,
-    /// A broken link, per message.
+    /// The chance that a link breaks after each message.
     pub breaks: u64,
-    /// A lost election notification, per notification.
+    /// The chance that an election notification is lost.
     pub loss: u64,
-    /// A refused connection, per attempt.
+    /// The chance that a connection attempt is refused.
     pub refuse: u64,
-    /// A pause of a whole server, per event.
+    /// The chance that a server pauses before each event.
     pub pause: u64,
-    /// A disk wipe, per crash. At most one server is ever wiped, so that the damage is survivable.
+    /// The chance that a crash also wipes the disk. At most one server is ever wiped, so that the
+    /// ensemble can survive the damage.
     pub wipe: u64,
 }
 
@@ -74,12 +77,15 @@ pub struct Node {
     /// Increases with each restart. Events for an earlier incarnation are ignored.
     incarnation: u64,
     disk_queue: VecDeque<DiskOp>,
+    /// The time at which the disk finishes its last queued operation.
     disk_free_at_us: u64,
+    /// The current deadline of each timer that is set.
     timers: BTreeMap<Timer, Time>,
     /// The server handles no events before this time, in microseconds.
     paused_until: u64,
     /// The events that arrived during a pause.
     backlog: VecDeque<Event>,
+    /// Whether the server's disk has ever been wiped.
     pub wiped: bool,
     /// Whether the server starts as a non-member with a blank disk.
     pub joiner: bool,
@@ -92,12 +98,14 @@ impl Node {
         self.peer.as_ref().expect("the server is running")
     }
 
+    /// Whether the server is an established leader.
     pub fn leads(&self) -> bool {
         self.peer.as_ref().is_some_and(|peer| {
             peer.role().state == PeerState::Leading && peer.role().phase == Phase::Broadcast
         })
     }
 
+    /// Whether the server is running and in the broadcast phase.
     pub fn serves(&self) -> bool {
         self.peer
             .as_ref()
@@ -109,13 +117,19 @@ impl Node {
 /// incarnation, and a `usize` is the receiving end of a link.
 enum Event {
     AtLink(LinkId, usize, Arrival),
+    /// An election notification arrives from the second server.
     Datagram(PeerId, PeerId, Notification),
+    /// The disk performs its next queued operation.
     Disk(PeerId, u64),
+    /// The application processes the next entry of its apply queue.
     Apply(PeerId, u64),
+    /// The application serializes the next chunk of a snapshot.
     Chunk(PeerId, u64, SnapshotId),
     Timer(PeerId, u64, Timer, Time),
+    /// A connection attempt reaches the second server.
     Connect(PeerId, u64, PeerId),
     Start(PeerId),
+    /// A pause ends.
     Resume(PeerId, u64),
 }
 
@@ -133,6 +147,7 @@ pub struct Bus {
     pub verbose: bool,
     /// The scheduled events, by time and then by `sequence`.
     events: BTreeMap<(u64, u64), Event>,
+    /// The number of events scheduled so far. It orders the events that have the same time.
     sequence: u64,
     links: BTreeMap<LinkId, Link>,
     next_link: u64,
@@ -148,6 +163,7 @@ pub fn s(id: u8) -> PeerId {
     PeerId(id)
 }
 
+/// Returns the settings for server `id`, with short timeouts.
 pub fn config(id: u8, quorum: &QuorumConfig) -> Config {
     Config {
         id: s(id),
@@ -251,6 +267,7 @@ impl Bus {
         self.nodes.keys().copied().collect()
     }
 
+    /// Boots a server from its disk, unless it is already running.
     pub fn start(&mut self, id: PeerId) {
         let node = self.nodes.get_mut(&id).expect("the server exists");
         if node.peer.is_some() {
@@ -267,7 +284,8 @@ impl Bus {
         self.step(id, Input::Boot);
     }
 
-    /// Crashes a server. It loses all unsynced data, or a random part of it with `jitter`.
+    /// Crashes a server. It loses all its unsynced data or, if `Faults::jitter` is set, a random
+    /// suffix of each file's unsynced data.
     pub fn crash(&mut self, id: PeerId) {
         let Bus { nodes, rng, .. } = self;
         let node = nodes.get_mut(&id).expect("the server exists");
@@ -300,6 +318,7 @@ impl Bus {
         node.wiped = true;
     }
 
+    /// Returns `base`, plus a random delay if `Faults::jitter` is set.
     fn sample_latency_us(&mut self, base: u64) -> u64 {
         if !self.faults.jitter {
             return base;
@@ -316,6 +335,7 @@ impl Bus {
         self.events.insert((at, self.sequence), event);
     }
 
+    /// Adds the result of `line` to the transcript, if a transcript is being recorded.
     fn record_line(&mut self, line: impl FnOnce() -> Option<String>) {
         if let Some(lines) = &mut self.transcript {
             lines.extend(line());
@@ -349,6 +369,7 @@ impl Bus {
         }
     }
 
+    /// Performs one effect of server `id`.
     fn perform(&mut self, id: PeerId, incarnation: u64, effect: Effect) {
         if self.transcript.is_some() {
             let peer_of = |link: LinkId| {
@@ -498,6 +519,7 @@ impl Bus {
         true
     }
 
+    /// Whether server `id` is running and has not restarted since `incarnation`.
     fn is_alive(&self, id: PeerId, incarnation: u64) -> bool {
         let node = &self.nodes[&id];
         node.incarnation == incarnation && node.peer.is_some()
@@ -614,7 +636,8 @@ impl Bus {
     ///
     /// # Panics
     ///
-    /// Panics with each server's state if that takes more than `us` microseconds.
+    /// Panics with each server's state if `done` is still false after `us` microseconds. `what`
+    /// describes the condition in that message.
     pub fn run_until(&mut self, us: u64, what: &str, mut done: impl FnMut(&Bus) -> bool) {
         let end = self.now + us;
         while !done(self) {

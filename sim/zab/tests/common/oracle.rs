@@ -20,9 +20,10 @@ pub struct Oracle {
     pub established: BTreeMap<Epoch, PeerId>,
     /// For each server, the number of applied transactions already compared with `committed`.
     compared: BTreeMap<PeerId, usize>,
-    /// For each pending quorum barrier, the zxid that must be applied before it completes.
+    /// For each pending `sync` request with a quorum proof, the zxid that the application must have
+    /// applied when the request completes.
     barriers: BTreeMap<SyncId, Zxid>,
-    /// The number of quorum barriers that have completed.
+    /// The number of `sync` requests with a quorum proof that have completed.
     pub barriers_passed: u64,
     /// The number of occurrences of each kind of event.
     pub counts: BTreeMap<String, u64>,
@@ -53,7 +54,8 @@ impl Oracle {
         *self.counts.entry(what.into()).or_default() += 1;
     }
 
-    /// Checks agreement and total order: all committed transactions form one chain.
+    /// Records that server `by` considers `zxid` committed. Checks agreement and total order: all
+    /// committed transactions must form one chain.
     fn commit(&mut self, by: PeerId, zxid: Zxid) {
         let last = self.last_committed();
         if zxid <= last {
@@ -78,6 +80,7 @@ impl Oracle {
         self.committed.extend(chain.into_iter().rev());
     }
 
+    /// Checks and counts an event that `node` has reported.
     pub fn on_note(&mut self, node: &Node, note: &Note) {
         let id = node.id;
         match note {
@@ -162,6 +165,7 @@ impl Oracle {
         }
     }
 
+    /// Checks that the application `state` restored on server `id` reaches the snapshot's `zxid`.
     pub fn on_restore(&mut self, id: PeerId, zxid: Zxid, state: &[Arc<Txn>]) {
         let last = state.last().map_or(Zxid::ZERO, |txn| txn.zxid);
         assert!(
@@ -177,7 +181,8 @@ impl Oracle {
     /// Checks a delivery. `state` is the application's state up to the transaction just applied.
     pub fn on_applied(&mut self, id: PeerId, state: &[Arc<Txn>], delivery: Delivery) {
         if delivery == Delivery::Replayed {
-            // The transaction may still be truncated, and the application is then restored.
+            // Check nothing, because a replayed transaction may still be truncated. The
+            // application's state is then restored.
             return;
         }
         let zxid = state.last().expect("a transaction was just applied").zxid;
@@ -198,13 +203,15 @@ impl Oracle {
         *compared = state.len();
     }
 
+    /// For a `sync` request with a quorum proof, records the last committed zxid.
     pub fn on_sync_requested(&mut self, id: SyncId, quorum: bool) {
         if quorum {
             self.barriers.insert(id, self.last_committed());
         }
     }
 
-    /// Checks that a quorum barrier reflects everything committed before it was requested.
+    /// Checks that a `sync` request with a quorum proof reflects everything that was committed
+    /// before the request.
     pub fn on_sync_done(&mut self, id: SyncId, applied: Zxid) {
         if let Some(zxid) = self.barriers.remove(&id) {
             assert!(
@@ -246,7 +253,8 @@ impl Oracle {
                 disks_with_config.insert(node.id);
             }
         }
-        // Every quorum of the previous configuration must include a server that has this one.
+        // Every quorum of the previous configuration must include a server that has logged the
+        // latest configuration.
         if let Some(before) = configs.next() {
             assert!(
                 before.is_quorum(disks_with_config),

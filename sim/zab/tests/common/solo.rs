@@ -1,4 +1,4 @@
-//! A harness for a single peer. The test plays the other peers, one message at a time.
+//! A harness for a single peer. The test acts as the other peers, and sends one message at a time.
 
 use super::{config, describe, describe_effect, s};
 use std::collections::VecDeque;
@@ -20,6 +20,7 @@ pub struct Solo {
     links: Vec<PeerId>,
     /// Whether disk operations are held until `release_disk`.
     pub disk_is_stuck: bool,
+    /// The disk operations that are being held.
     stuck: Vec<DiskOp>,
 }
 
@@ -90,6 +91,7 @@ impl Solo {
         assert_eq!(self.peer.role().state, PeerState::Leading, "s1 was elected");
     }
 
+    /// Passes the peer a round-1 notification in which server `from` votes for `leader`.
     fn receive_vote(&mut self, from: u8, leader: u8, state: PeerState, epoch: u32) {
         let notification = Notification {
             vote: Vote {

@@ -30,6 +30,7 @@ fn decode(chunks: &[Payload]) -> History {
     history
 }
 
+/// Returns the records in the snapshot `chunks`, followed by the records of `txns`.
 fn full_history(chunks: &[Payload], txns: &[Arc<Txn>]) -> History {
     let mut history = decode(chunks);
     history.extend(txns.iter().map(|txn| Arc::clone(&txn.record)));
@@ -47,11 +48,13 @@ struct Allowed {
     reported: usize,
 }
 
+/// One step of a randomized test.
 #[derive(Clone, Debug)]
 enum TestAction {
     /// Appends transactions in the current epoch or a new one.
     Append {
         count: u8,
+        /// The number of filler bytes in each payload.
         payload: u8,
         new_epoch: bool,
     },
@@ -64,10 +67,11 @@ enum TestAction {
         last: bool,
     },
     AbandonSnapshot,
-    /// Truncates, keeping this fraction (in 256ths) of the history above the floor.
+    /// Truncates the history. Keeps this fraction (in 256ths) of the transactions after the oldest
+    /// snapshot.
     Truncate(u8),
-    /// Installs a leader's snapshot: `share` 256ths of the local history plus `more` new
-    /// transactions.
+    /// Installs a leader's snapshot that holds the first `share`/256 of the local history, followed
+    /// by `more` new transactions.
     Install {
         share: u8,
         more: u8,
@@ -106,7 +110,8 @@ fn actions() -> impl Strategy<Value = Vec<TestAction>> {
 /// A storage under test, and the histories that recovery may return.
 struct CrashTest {
     machine: Machine,
-    /// The legal states after a crash. There are two during a SNAP, and one otherwise.
+    /// The legal states after a crash. There are two while a leader's snapshot is being installed,
+    /// and one otherwise.
     allowed: Vec<Allowed>,
     /// The epoch of the next transactions.
     epoch: u32,
@@ -133,7 +138,8 @@ impl CrashTest {
         }
     }
 
-    /// Returns the only legal state. Must not be called during a SNAP.
+    /// Returns the only legal state. Must not be called while a leader's snapshot is being
+    /// installed.
     fn expected(&mut self) -> &mut Allowed {
         assert_eq!(
             self.allowed.len(),
@@ -160,6 +166,8 @@ impl CrashTest {
         }
     }
 
+    /// Updates the legal states for a storage event, and checks any history that the event
+    /// contains.
     fn on_event(&mut self, event: Event) {
         match event {
             Event::Logged { zxid } => {
@@ -202,6 +210,7 @@ impl CrashTest {
         }
     }
 
+    /// Checks recovery from a crash at this point, with each model of losing unsynced data.
     fn check_all_crashes(&mut self) {
         let torn = (self.crashes % 7..100).step_by(7).map(Loss::TornAt);
         let sectors = (0..6).map(|seed: u64| Loss::Sectors((self.crashes as u64) << 8 | seed));
@@ -237,7 +246,8 @@ impl CrashTest {
         history
     }
 
-    /// Crashes and restarts. The recovery is itself checked against crashes.
+    /// Crashes and restarts the machine. Also checks a second crash after each disk operation of
+    /// the recovery.
     fn crash(&mut self, loss: Loss) {
         let disk = self.machine.disk.crashed(loss);
         let history = self.check_recovery(&disk, loss);
@@ -324,6 +334,7 @@ impl CrashTest {
         assert!(self.machine.storage.is_idle());
     }
 
+    /// Performs `TestAction::Truncate`.
     fn truncate(&mut self, share: u8) {
         self.settle();
         let floor = self.machine.storage.floor();
@@ -342,6 +353,7 @@ impl CrashTest {
         self.epoch += 1;
     }
 
+    /// Performs `TestAction::Install`.
     fn install(&mut self, share: u8, more: u8) {
         self.settle();
         let own = self.expected().history.clone();
@@ -366,6 +378,7 @@ impl CrashTest {
     }
 }
 
+/// Performs `actions` on a new storage, and ends with a crash and a recovery.
 fn run_actions(actions: &[TestAction]) -> CrashTest {
     let mut test = CrashTest::new();
     for action in actions {

@@ -12,7 +12,7 @@ fn torn_tail_is_truncated_durably_and_counted() {
     machine.sync();
     machine.append(1, 1);
     machine.drain();
-    // The crash keeps the whole mark before the record, and 6 bytes of the record.
+    // Keep 30 bytes of the last append: its 24-byte durability mark and 6 bytes of the record.
     let mut next = Machine::on(machine.disk.crashed(Loss::TornAt(30)));
     let events = next.recover();
     assert!(
@@ -233,8 +233,8 @@ fn missing_or_regressed_epochs_are_rejected() {
     );
 }
 
-/// A crash between writing the history and the epoch. ZooKeeper refuses to start here
-/// (ZOOKEEPER-1653).
+/// Simulates a crash between writing the history and writing currentEpoch. ZooKeeper refuses to
+/// start in this state (ZOOKEEPER-1653).
 #[test]
 fn history_ahead_of_the_epoch_is_accepted() {
     let file = FileName::CurrentEpoch;
@@ -285,8 +285,8 @@ fn a_blank_disk_is_made_usable_but_may_not_vote() {
     ));
 }
 
-/// After a crash between the rename and the deletes, the old generation is ignored even though its
-/// log is longer.
+/// The server crashes after a leader's snapshot is renamed into place, but before the old files are
+/// deleted. Recovery ignores the old files, even though their log is longer.
 #[test]
 fn obsolete_generations_are_ignored_and_deleted() {
     let mut machine = populated_machine();
@@ -330,6 +330,7 @@ fn a_segment_without_its_generations_snapshot_is_refused() {
     );
 }
 
+/// Applies `change` to `disk`, runs recovery, and returns the events.
 fn recover_after_damage(mut disk: Disk, change: impl FnOnce(&mut Disk)) -> Vec<Event> {
     change(&mut disk);
     Machine::on(disk).recover()

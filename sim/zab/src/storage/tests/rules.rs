@@ -1,4 +1,4 @@
-//! One test for each storage guarantee, set up in the state where the guarantee matters.
+//! Tests each guarantee of the storage layer, in the state where that guarantee matters.
 
 use super::*;
 
