@@ -272,8 +272,10 @@ impl Programs {
     /// Runs the test once for each seed, on all CPUs. [Environment variables](crate::testing#seeds)
     /// can override the seeds.
     ///
-    /// # Panics If a run does not pass. The message has the first failing seed, its last events and
-    /// the command that reproduces it. With several seeds, this method also panics if a pattern of
+    /// # Panics
+    ///
+    /// If a run does not pass. The message has the first failing seed, its last events and the
+    /// command that reproduces it. With several seeds, this method also panics if a pattern of
     /// [`claims`](Self::claims) never matches or a property never examines anything.
     #[track_caller]
     pub fn run(self) {

@@ -90,9 +90,9 @@ impl Programs {
         self
     }
 
-    /// Injects a fault at the virtual time `at`, in addition to the random faults. `lasts` is the
-    /// time after which the fault is reverted, or `None` for no fixed duration. Use
-    /// [`HostTarget`](crate::plan::HostTarget) to target programs.
+    /// Injects a fault at the virtual time `at`, in addition to the random faults. The fault is
+    /// reverted after `lasts`. With `None`, it is reverted when the period of random faults ends,
+    /// if it can be undone. Use [`HostTarget`](crate::plan::HostTarget) to target programs.
     pub fn fault(mut self, at: Duration, action: Action, lasts: Option<Duration>) -> Programs {
         let faults = &mut self.setup.plan.faults;
         faults.push(Fault {

@@ -191,16 +191,16 @@ pub enum Output {
         from: Vec<u8>,
         /// The new path.
         to: Vec<u8>,
-        /// The name of the replaced file's copy in the `kept` directory of `DiskSetup`, or 0 if no
-        /// file was preserved.
+        /// The number that names the replaced file in the `kept` directory of `DiskSetup`, or 0 if
+        /// no file was preserved.
         kept: u32,
     },
     /// The program removed a file.
     Removed {
         /// The file's path.
         path: Vec<u8>,
-        /// The name of the file's copy in the `kept` directory of `DiskSetup`, or 0 if the file was
-        /// not preserved.
+        /// The number that names the file in the `kept` directory of `DiskSetup`, or 0 if the file
+        /// was not preserved.
         kept: u32,
     },
     /// A file or directory became durable.
