@@ -224,6 +224,11 @@ impl<T: Hash + Eq> LookupSet<T> {
     {
         self.0.remove(member).is_some()
     }
+
+    /// Removes the members for which `keeps` returns false.
+    pub fn retain(&mut self, keeps: impl Fn(&T) -> bool) {
+        self.0.retain(|member, ()| keeps(member));
+    }
 }
 
 impl<T> Default for LookupSet<T> {

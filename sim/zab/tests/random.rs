@@ -11,7 +11,7 @@
 
 mod common;
 
-use common::{Bus, Faults, config, s};
+use common::{Bus, Faults, config};
 use std::collections::BTreeMap;
 use zab::{PeerId, QuorumConfig, QuorumRule, Zxid};
 
@@ -198,5 +198,4 @@ fn ensembles_agree_and_lose_nothing_under_random_faults() {
     ] {
         assert!(seen.contains_key(what), "{what} never happened");
     }
-    let _ = s(1);
 }

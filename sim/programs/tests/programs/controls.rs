@@ -179,6 +179,14 @@ fn writes_can_be_slow_or_synchronous() {
 }
 
 #[test]
+fn the_last_path_variable_locates_the_executable() {
+    let mut launch = Launch::new(["true"], "/");
+    assert!(Program::start(&launch).is_ok());
+    launch.environment.push(("PATH".into(), "/missing".into()));
+    assert!(Program::start(&launch).is_err());
+}
+
+#[test]
 fn a_spin_loop_ends_at_a_reproducible_time() {
     let [first, second] = [0; 2].map(|_| run_until_idle(&mut start_host_program("spin"), 0, &[]));
     assert_eq!(first.end, Some(End::Exited(0)));

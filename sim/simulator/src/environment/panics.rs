@@ -48,7 +48,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
     } else if let Some(text) = panic.downcast_ref::<String>() {
         text.clone()
     } else {
-        "a panic without words".to_string()
+        "a panic without a message".to_string()
     }
 }
 

@@ -527,8 +527,13 @@ fn crashes_are_deterministic() {
 /// A step of the property test. `log` selects the file: `LOG` if true, otherwise `PART`.
 #[derive(Clone, Debug)]
 enum Step {
-    Append { log: bool, len: usize },
-    Sync { log: bool },
+    Append {
+        log: bool,
+        len: usize,
+    },
+    Sync {
+        log: bool,
+    },
     /// Completes the oldest in-flight sync.
     Complete,
     Crash(Unsynced),

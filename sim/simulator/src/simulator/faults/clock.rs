@@ -17,7 +17,10 @@ impl Simulator {
         by_us: u64,
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.sessions_may_end_early();
+        // Only a server's clock can expire a session early. A program's clock excuses nothing.
+        if !servers.is_empty() {
+            self.sessions_may_end_early();
+        }
         let set = self.apply_to_servers(&servers, "sets the clock of", |simulator, server| {
             simulator.servers[server].clock.jump(simulator.now, by_us);
             simulator.adjust_timers(server);

@@ -297,6 +297,7 @@ impl Simulator {
         let hosts = self.hosts();
         hosts.network.stop(now, host, unsynced != Unsynced::Kept);
         hosts.early_timeouts.retain(|(owner, _), _| *owner != host);
+        hosts.aborting.retain(|(owner, _)| *owner != host);
         let loss = self.host(host).stop(unsynced);
         self.check_disk_io(host, loss)
     }
