@@ -31,6 +31,7 @@ fn main() {
     print_generated();
 }
 
+/// Prints the time to read and to check each history that was recorded from real servers.
 fn print_recorded() {
     println!(
         "{:<28} {:>10} {:>9} {:>10} {:>16}",
@@ -68,6 +69,7 @@ fn check_and_count_operations(recording: &Recording) -> u64 {
     judged.understood.operations
 }
 
+/// Prints the time and memory per operation to check generated histories of several sizes.
 fn print_generated() {
     println!(
         "\n{:<28} {:>10} {:>22} {:>9} {:>20} {:>9}",
@@ -125,7 +127,7 @@ fn generate_history(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
         seed: 1,
     });
     let mut builder = HistoryBuilder::new();
-    // The operation that starts or ends at each position, and its client.
+    // For each history position, the index of the operation that starts or ends there.
     let mut at = vec![0; 2 * operations];
     for (id, done) in history.iter().enumerate() {
         (at[done.call.call as usize], at[done.call.ret as usize]) = (id, id);
@@ -176,6 +178,7 @@ fn generate_history(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
     (builder.events, builder.log)
 }
 
+/// The value that an operation writes, or `None` if the operation only reads.
 fn written_value(done: &Generated) -> Option<u32> {
     match done.call.action {
         RegisterAction::Write(value) | RegisterAction::Swap(_, value) => Some(value),
@@ -183,6 +186,7 @@ fn written_value(done: &Generated) -> Option<u32> {
     }
 }
 
+/// Encodes `value` as node data, in decimal.
 fn data(value: u32) -> Data {
     Some(value.to_string().into_bytes().into())
 }
@@ -192,6 +196,7 @@ struct HistoryBuilder {
     events: Vec<HistoryEvent>,
     log: CommittedLog,
     paths: Vec<ZPath>,
+    /// The current data and `Stat` of each node, in the order of `paths`.
     nodes: Vec<(Data, Stat)>,
     /// The last xid of each client, indexed by client number.
     xids: Vec<i32>,
@@ -235,6 +240,7 @@ impl HistoryBuilder {
         });
     }
 
+    /// Appends a transaction of `client`'s session to the log.
     fn commit(&mut self, zxid: Zxid, (client, cxid): (u32, Xid), what: TxnKind) {
         self.log.txns.push(CommittedTxn {
             zxid,
@@ -304,11 +310,14 @@ impl HistoryBuilder {
         self.paths.push(path);
     }
 
+    /// The reply to a `getData` of the node with index `node`.
     fn get(&self, node: usize) -> Reply {
         let (data, stat) = self.nodes[node].clone();
         Reply::Data { data, stat }
     }
 
+    /// Commits a `setData` of the node with index `node`, and returns the reply. `who` is the
+    /// request's client and xid.
     fn set(&mut self, node: usize, value: u32, zxid: Zxid, who: (u32, Xid)) -> Reply {
         let (held, stat) = &mut self.nodes[node];
         *held = data(value);

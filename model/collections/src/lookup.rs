@@ -1,7 +1,8 @@
-//! Hash tables with a fixed hasher.
+//! Hash tables with a fixed, unseeded hasher, for deterministic code.
 //!
-//! Their iteration order still differs between CPU architectures, and no run or verdict may depend
-//! on it. Callers must therefore choose explicitly between `in_order` and `in_any_order`.
+//! Even with a fixed hasher, the iteration order differs between CPU architectures, so no run or
+//! verdict may depend on that order. Callers must choose explicitly between `in_order` and
+//! `in_any_order`.
 //!
 //! Entries are also dropped in arbitrary order. Store values whose drop has side effects, such as
 //! wakers, in a `BTreeMap`.
@@ -16,7 +17,8 @@ use std::hash::Hash;
 use std::ops::Index;
 use std::vec::IntoIter;
 
-/// A hash map without implicit iteration. Its other methods match the standard library's maps.
+/// A hash map that does not implement `IntoIterator`, so that no caller depends on its order by
+/// accident. Its other methods match the standard library's maps.
 #[derive(Clone)]
 pub struct Lookup<K, V>(HashMap<K, V, FxBuildHasher>);
 
@@ -41,7 +43,8 @@ impl<K, V> Lookup<K, V> {
         self.0.clear();
     }
 
-    /// Iterates over the entries in arbitrary order. The caller's result must not depend on it.
+    /// Iterates over the entries in arbitrary order. The caller's result must not depend on the
+    /// order.
     pub fn in_any_order(&self) -> impl Iterator<Item = (&K, &V)> {
         self.0.iter()
     }
@@ -56,8 +59,8 @@ impl<K, V> Lookup<K, V> {
         self.0.values_mut()
     }
 
-    /// Keeps only the entries for which `keeps` returns true. It is an `Fn` so that it cannot
-    /// easily depend on the order.
+    /// Keeps only the entries for which `keeps` returns true. `keeps` is an `Fn` rather than an
+    /// `FnMut`, so that its result cannot easily depend on the iteration order.
     pub fn retain(&mut self, keeps: impl Fn(&K, &V) -> bool) {
         self.0.retain(|key, value| keeps(key, value));
     }

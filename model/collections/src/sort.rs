@@ -42,7 +42,7 @@ fn sorting_swaps(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) 
     let mut from: Vec<usize> = (0..len).collect();
     from.sort_by(|left, right| compare(*left, *right));
     for index in 0..len {
-        // Earlier swaps have moved the items from lower indices, so follow the chain.
+        // If an earlier swap has moved the wanted item, follow the swaps to its current index.
         while from[index] < index {
             from[index] = from[from[index]];
         }

@@ -7,9 +7,9 @@
 //! visible, and ephemerals end with their session.
 //!
 //! Given a [`CommittedLog`], the checks replay it through the reference model and compare every
-//! response. This verifies the log's order instead of searching for one. Without a log, the checks
-//! that need it report that they examined nothing. All checks take near-linear time in the length
-//! of the history.
+//! response. They thus verify the log's order instead of searching for a valid order. Without a
+//! log, the checks that need one report that they examined nothing. All checks take near-linear
+//! time in the length of the history.
 //!
 //! | Module | Contents |
 //! | --- | --- |
@@ -46,8 +46,8 @@ use zabsim_types::{HistoryEvent, Id, Reply, SessionId, Stat, Time, Unaware, Zxid
 /// Facts about a run that the checks cannot infer from its history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Options {
-    /// Whether the run ended with all faults over, all clients connected and enough time for every
-    /// program to finish. Liveness is checked only if so.
+    /// Whether the run ended with a fault-free period, with all clients connected and enough time
+    /// for every program to finish. Liveness is checked only if this is true.
     pub quiet_end: bool,
     /// Whether clients re-register their watches on a new connection (`SetWatches`). If not,
     /// watches end with their connection.
@@ -60,13 +60,14 @@ pub struct Options {
     pub settings: Settings,
     /// The identities of every connection in addition to `world:anyone`, such as its IP address.
     pub identities: Vec<Id>,
-    /// Whether a leader may complete its own client's sync from its applied tree, which can lag
-    /// what its followers have already shown. Real ZooKeeper does this.
+    /// Whether a leader may complete its own client's sync from its applied tree, even if a
+    /// follower has already served a newer state. Real ZooKeeper does this.
     pub leader_may_lag: bool,
-    /// Whether a reattached session's reads reflect its earlier writes that got no reply. Real
-    /// ZooKeeper orders only the next write after them.
+    /// Whether a session's reads after a reconnect must reflect its earlier writes that took effect
+    /// but got no reply. Real ZooKeeper guarantees only that the session's next write follows them.
     pub own_writes_first: bool,
-    /// The periods in which claim holders could not observe events, sorted by start time.
+    /// The periods in which a claim's holder could not observe events, for example because its
+    /// process was paused. Sorted by start time.
     pub unaware: Vec<Unaware>,
 }
 
@@ -76,8 +77,8 @@ pub struct Options {
 pub struct Staleness {
     /// The bound, in milliseconds of virtual time.
     pub bound_ms: u64,
-    /// The start and end of each disturbance. Responses that arrive during one, or within the bound
-    /// after it, are not checked.
+    /// The start and end of each period with an active fault. Responses that arrive during such a
+    /// period, or within `bound_ms` after it, are not checked.
     pub unrest: Vec<(Time, Time)>,
 }
 
@@ -158,7 +159,8 @@ pub struct Report {
     pub name: &'static str,
     /// The number of items that the check examined. A pass with 0 proves nothing.
     pub examined: u64,
-    /// The violation's message. Without a violation, what was counted or why nothing was examined.
+    /// The violation's message. If there is no violation, describes what `examined` counts, or why
+    /// nothing was examined.
     pub detail: String,
     /// The earliest violation, if any.
     pub violation: Option<Violation>,
@@ -184,8 +186,8 @@ impl From<Report> for CheckReport {
     }
 }
 
-/// Runs every check. If invocations and completions do not match up, returns only the report of
-/// `well-formed`.
+/// Runs every check on `history`. `witness` is the committed log, if available. If invocations and
+/// completions do not match up, returns only the report of the `well-formed` check.
 ///
 /// ```
 /// use zabsim_model::{Options, check_all};
@@ -266,6 +268,7 @@ pub fn first_violation(reports: &[Report]) -> Option<&Violation> {
 }
 
 impl Check {
+    /// Converts this check's finding to a report with the cause of its violation.
     fn diagnose(&self, finding: Finding) -> Diagnosed {
         let cause = finding
             .first
@@ -275,6 +278,7 @@ impl Check {
         Diagnosed { report, cause }
     }
 
+    /// Converts this check's finding to a report.
     fn report(&self, finding: Finding) -> Report {
         let (violation, about) = match finding.first {
             Some(Violated { at, about, found }) => {
@@ -329,8 +333,9 @@ impl<'a> Evidence<'a> {
         Evidence::from_tree(events, witness, options, None, Time::ZERO)
     }
 
-    /// Indexes the history and replays its log from `tree`, or from an empty database for `None`.
-    /// Violations before `since` are ignored.
+    /// Indexes the history and replays the log `witness`, starting from `tree`. `None` is an empty
+    /// database. Violations before `since` are ignored. If the history or the log is malformed,
+    /// returns the finding of the `well-formed` check as an error.
     fn from_tree(
         events: &'a [HistoryEvent],
         witness: Option<&'a CommittedLog>,
@@ -400,7 +405,7 @@ impl Evidence<'_> {
     }
 
     /// The time at which a client first saw a state that includes `zxid`, or the end of the history
-    /// if none did. Used to date violations.
+    /// if no client did. The checks report a transaction's violation at this time.
     fn seen(&self, zxid: Zxid) -> Time {
         self.history.seen(zxid)
     }
@@ -417,6 +422,7 @@ impl Evidence<'_> {
     }
 }
 
+/// The first two adjacent zxids in the log that do not increase, if any.
 fn find_unordered_zxids(witness: &CommittedLog) -> Option<(Zxid, Zxid)> {
     let mut pairs = witness.txns.windows(2);
     pairs
@@ -427,8 +433,11 @@ fn find_unordered_zxids(witness: &CommittedLog) -> Option<(Zxid, Zxid)> {
 /// A check's running result: how much it examined, and the earliest violation.
 #[derive(Clone, Debug, Default)]
 struct Finding {
+    /// The number of items examined so far.
     examined: u64,
+    /// What `examined` counts, or why the check was skipped.
     detail: String,
+    /// The number of violations so far.
     violations: u64,
     first: Option<Violated>,
     /// Violations before this time are ignored.
@@ -439,6 +448,7 @@ struct Finding {
 #[derive(Clone, Debug)]
 struct Violated {
     at: Time,
+    /// The history positions of the events involved.
     about: Vec<At>,
     found: Diagnosis,
 }
@@ -452,18 +462,19 @@ impl Finding {
         }
     }
 
-    /// Records a violation. Calls `found` only if it is the earliest so far.
+    /// Records a violation at time `at`. Calls `found` to describe the violation only if it is the
+    /// earliest so far.
     fn fail(&mut self, at: Time, found: impl FnOnce() -> Diagnosis) {
         self.fail_with_events(at, &[], found);
     }
 
-    /// Like `fail`, with the events involved.
+    /// Like `fail`, and also records `about`, the history positions of the events involved.
     fn fail_with_events(&mut self, at: Time, about: &[At], found: impl FnOnce() -> Diagnosis) {
         self.fail_detected_at(at, at, about, found);
     }
 
     /// Like `fail_with_events`, for a violation that happens at `at` but becomes evident only at
-    /// `shown`. It is ignored if `shown` is before `since`.
+    /// `shown`. The violation is ignored if `shown` is before `self.since`.
     fn fail_detected_at(
         &mut self,
         shown: Time,
@@ -484,6 +495,7 @@ impl Finding {
         }
     }
 
+    /// Sets the description of what the check counted.
     fn with_detail(mut self, detail: String) -> Finding {
         self.detail = detail;
         self

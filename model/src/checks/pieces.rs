@@ -1,13 +1,14 @@
-//! Checks a growing history incrementally, with a separate verdict for each period.
+//! Checks a growing history incrementally, so that each test of a suite gets its own verdict while
+//! the clients stay connected.
 //!
-//! Violations before a period are ignored. After such a violation, the checks resume from the state
-//! that clients observed, and the replay resumes from the log. Each test in a suite thus gets its
-//! own verdict while clients stay connected.
+//! The caller passes the start time of the period to check, and earlier violations are ignored.
+//! After an ignored violation, the checks resume from the state that the clients observed, and the
+//! replay resumes from the log.
 //!
-//! A finished *piece* of the history is never examined again. A piece may end when no session is
-//! open, nothing is in flight and all servers have applied the same zxid. Later events then depend
-//! on it only through the replay's final tree. The history does not show such points, so the caller
-//! must identify them.
+//! To avoid checking the whole history each time, the caller can split it into *pieces*. A finished
+//! piece is never examined again. A piece may end when no session is open, no request is in flight
+//! and all servers have applied the same zxid. Later events then depend only on the piece's final
+//! tree. The history does not show such points, so the caller must identify them.
 
 use super::service::well_formed;
 use super::{ALL, Evidence, Options, Report};
@@ -17,10 +18,12 @@ use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_types::{HistoryEvent, Time};
 
-/// The end of the last finished piece, and the tree at that point.
+/// An incremental checker. Remembers where the last finished piece ended, and the tree there.
 #[derive(Debug, Default)]
 pub struct Pieces {
+    /// The number of history events in finished pieces.
     finished_events: usize,
+    /// The number of transactions in finished pieces.
     finished_txns: usize,
     /// The model after the last finished piece, or `None` if no piece has finished.
     tree: Option<Model>,
@@ -43,7 +46,8 @@ impl Pieces {
     /// ignored, and `examined` counts only what is new since the previous call. Set `ends` if a
     /// piece may end here.
     ///
-    /// Returns the reports and whether the piece ended. It does not end if its log fails to replay.
+    /// Returns the reports and whether the piece ended. A piece does not end if its log contradicts
+    /// the reference model.
     pub fn check(
         &mut self,
         history: &[HistoryEvent],

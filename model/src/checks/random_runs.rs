@@ -12,7 +12,7 @@ const CLIENTS: u32 = 3;
 const REPLICAS: usize = 2;
 const PATHS: [&str; 5] = ["/a", "/b", "/a/x", "/a/y", "/b/z"];
 
-/// Maps a byte to an operation.
+/// Decodes a random byte into a request.
 fn op(byte: u8) -> Op {
     let path = PATHS[usize::from(byte / 16) % PATHS.len()];
     match byte % 16 {
@@ -45,6 +45,8 @@ pub(super) fn generate_run(script: &[(u8, u8)]) -> Run {
     ensemble.quiesce_and_finish()
 }
 
+/// Executes `script` on `ensemble`. In each pair, the first byte selects the step, and the second
+/// byte selects the client and the replica.
 fn run_script(ensemble: &mut TestEnsemble, script: &[(u8, u8)]) {
     for (what, arg) in script {
         let client = u32::from(arg % CLIENTS as u8) + 1;
@@ -83,8 +85,8 @@ fn run_script(ensemble: &mut TestEnsemble, script: &[(u8, u8)]) {
     }
 }
 
-/// Two tests of a suite share connected clients. A violation in the first does not fail the second,
-/// but one in the second is still detected.
+/// Simulates two tests of a suite that share connected clients. A violation in the first test must
+/// not fail the second test, and a violation in the second test must still be detected.
 #[test]
 fn violations_before_the_checked_period_are_ignored() {
     let mut kinds = BTreeSet::new();
@@ -156,6 +158,7 @@ fn violations_before_the_checked_period_are_ignored() {
     assert!(kinds.len() >= 19, "{kinds:?}");
 }
 
+/// Generates random scripts with a length in `len..2 * len`.
 pub(super) fn script(len: usize) -> impl Strategy<Value = Vec<(u8, u8)>> {
     prop::collection::vec(any::<(u8, u8)>(), len..len * 2)
 }
@@ -178,7 +181,7 @@ fn reply_positions(run: &Run, fits: impl Fn(&Reply) -> bool) -> Vec<usize> {
 proptest! {
     #![proptest_config(ProptestConfig {
         failure_persistence: None,
-        // With a high PROPTEST_CASES, many cases are rejected for having nothing to corrupt.
+        // With a high PROPTEST_CASES, proptest rejects many runs that have nothing to corrupt.
         max_global_rejects: 1_000_000,
         ..ProptestConfig::default()
     })]

@@ -3,12 +3,13 @@
 //!
 //! Transactions are matched to requests as follows:
 //!
-//! - A reply names its transaction by the zxid in its header.
+//! - A reply to an update identifies its transaction by the zxid in the reply's header.
 //! - Any other client transaction belongs to a request of its session that got no reply. Session
-//!   order limits the candidates to a *gap*: after all updates that completed at earlier zxids, and
-//!   before all requests that completed at this or a later zxid. The replay takes the first
-//!   candidate that could have this effect. That choice never makes later matches or real-time
-//!   order harder, so no legal history is rejected.
+//!   order limits the candidates to a *gap* in the session's requests. The gap starts after the
+//!   last update that completed at an earlier zxid, and ends before the first request that
+//!   completed at the same or a later zxid. The replay takes the first candidate that could have
+//!   caused the transaction. This choice leaves the most options for later transactions and for
+//!   real-time order, so no legal history is rejected.
 //! - An error transaction belongs to a request that fails with that error in that state. A
 //!   rejection for an expired or moved session may also belong to a request that received that
 //!   error.
@@ -19,8 +20,8 @@
 //! `SessionMovedException`.
 //!
 //! The replay stops at the first transaction that contradicts the model, because later states could
-//! not be compared. If the contradiction precedes the checked period, the replay follows the log
-//! and continues.
+//! not be compared. The exception is a contradiction before the time `since` at which checking
+//! starts: the replay then applies the transaction as logged and continues.
 
 pub(crate) mod addresses;
 pub(crate) mod call;
@@ -60,11 +61,13 @@ pub(crate) enum TxnOrigin {
 /// The most likely explanation of a transaction that matches no call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Blame {
-    /// This call has the same effect, but its reply names another transaction.
+    /// The call with this index has the same effect, but its reply names another transaction. The
+    /// request was apparently applied twice.
     Twice(u32),
-    /// This call has the same effect and no reply, but session order forbids this position.
+    /// The call with this index has the same effect and no reply, but session order forbids the
+    /// transaction's position in the log.
     OutOfOrder(u32),
-    /// This call has the same effect, but was never sent.
+    /// The call with this index has the same effect, but was never sent.
     Unsent(u32),
     /// No call of the session is similar.
     NoSimilarCall,
@@ -78,21 +81,22 @@ pub(crate) struct Unanswered {
     pub position: u32,
     /// The session's index in the history.
     pub slot: u32,
-    /// The start of the gap, as an index into the session's calls.
+    /// The index in the session's calls of the first call that session order allows as the cause.
     pub base: u32,
     /// The calls that match by session order, xid and effect, in invocation order.
     pub fits: Vec<u32>,
 }
 
-/// A change that triggers watches.
+/// A trigger: a change that fires watches.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Fired {
     pub zxid: Zxid,
     pub kind: WatchKind,
     pub path: ZPath,
-    /// Whether it triggers data watches. A delete triggers both lists with a single event.
+    /// Whether the change fires data watches. A delete fires both data and child watches with a
+    /// single event.
     pub data: bool,
-    /// Whether the change triggers child watches.
+    /// Whether the change fires child watches.
     pub child: bool,
     /// The node's ACL, or `None` if anyone may read it. A watcher without read permission gets no
     /// event, but its watch is still consumed.
@@ -102,13 +106,16 @@ pub(crate) struct Fired {
 /// The triggers at a watched path in log order, as (zxid, kind, index in `Replay::fired`).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PathTriggers {
+    /// The triggers of data watches on the path.
     pub data: Vec<(Zxid, WatchKind, u32)>,
+    /// The triggers of child watches on the path.
     pub child: Vec<(Zxid, WatchKind, u32)>,
     /// The triggers in the path's whole subtree. Filled only if it has a recursive watch.
     pub within: Vec<(Zxid, WatchKind, u32)>,
 }
 
 impl PathTriggers {
+    /// The triggers of the one-shot watches in `list`.
     pub fn of(&self, list: WatchList) -> &[(Zxid, WatchKind, u32)] {
         match list {
             WatchList::Data => &self.data,
@@ -120,6 +127,7 @@ impl PathTriggers {
 /// The one-shot watch that a read requests.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WatchRequest {
+    /// Whether the request is for a data watch or a child watch.
     pub list: WatchList,
     /// The path's index in [`Replay::triggers`].
     pub place: u32,
@@ -157,9 +165,10 @@ pub(crate) struct Replay<'a> {
     watched: Lookup<&'a str, u32>,
     /// Each watched path with its triggers.
     pub triggers: Vec<(&'a str, PathTriggers)>,
-    /// The ephemeral children of the recipes' objects, in order of creation.
+    /// The ephemeral children of the paths that recipe steps name, such as locks, in creation
+    /// order.
     pub contenders: Vec<Contender>,
-    /// The tree and the sessions at the end.
+    /// The model's tree and sessions when the replay ended.
     pub tree: Model,
 }
 
@@ -172,7 +181,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// The initial tree, with `sessions` already open.
+    /// Returns an empty database in which `sessions` are already open.
     pub fn tree_with(settings: &Settings, sessions: &[SessionId]) -> Model {
         let mut tree = Model::with(settings.clone());
         for session in sessions {
@@ -269,6 +278,7 @@ impl<'a> Replay<'a> {
         self.triggers[place as usize].0
     }
 
+    /// Matches each answered update to the transaction whose zxid is in its reply.
     fn match_txns_by_reply(&mut self, history: &History<'a>) {
         let mut near = 0;
         for at in &history.answered {
@@ -288,6 +298,8 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Applies each transaction to the model, and checks each read against the state at its zxid.
+    /// Stops at the first contradicting write at or after `since`.
     fn run(&mut self, history: &History<'a>, since: Time) {
         let mut model = std::mem::take(&mut self.tree);
         if since > Time::ZERO {
@@ -353,6 +365,8 @@ impl<'a> Replay<'a> {
         prefetch::txns(txns.map(|txn| &txn.what));
     }
 
+    /// Compares the response to the read with call index `at` with `model`, and records a
+    /// difference in `wrong_reads`.
     fn check_read(&mut self, history: &History<'a>, model: &Model, at: u32) {
         let call = &history.calls[at as usize];
         let Some(observed) = call.observed() else {
@@ -377,6 +391,7 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Records the triggers of `txn`, which `model` has just applied, in `fired` and `triggers`.
     fn record_triggers(&mut self, model: &Model, txn: &CommittedTxn) {
         let first = self.fired.len();
         for Trigger {
@@ -436,8 +451,10 @@ impl<'a> Replay<'a> {
 /// The replay's position in a session's calls.
 #[derive(Clone, Copy, Default)]
 struct Cursor {
-    /// The index after the last update that completed before the current transaction.
+    /// The index in the session's calls just after the last update that completed at a zxid below
+    /// the current transaction's.
     base: usize,
-    /// The index after the last call matched to a transaction.
+    /// The index in the session's calls just after the last unanswered call that was matched to a
+    /// transaction.
     taken: usize,
 }

@@ -1,8 +1,9 @@
 //! Configuration forward: the configuration in use never goes back to an older version.
 //!
-//! A client never follows an older version than before, even in a new session, where the servers do
-//! not guarantee that. Each workflow run is planned with the newest version at its position in the
-//! log. A run's tasks take effect under that version or a newer one.
+//! A client never switches to an older version of the configuration, even in a new session,
+//! although the servers guarantee monotonic reads only within a session. Each workflow run is
+//! planned with the version that is newest when the plan is committed. The run's tasks take effect
+//! under that version or a newer one. A version is the zxid of the configuration's change.
 //!
 //! Source: "monotonic reads" and "writes follow reads" in Terry et al., "Session guarantees for
 //! weakly consistent replicated data" (PDIS'94), applied to processes instead of sessions.
@@ -27,7 +28,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // Keyed by client, because a client follows only one configuration.
+    // The version that each client uses, by client index. A client follows only one configuration.
     let mut followed: Lookup<u32, Zxid> = Lookup::new();
     for record in &history.recipes {
         let client = history.clients()[record.client as usize].0;
@@ -114,7 +115,9 @@ mod tests {
         assert!(detail.contains("client 1 uses version"), "{detail}");
     }
 
-    /// Two clients, and a run planned with the latest or the previous configuration.
+    /// Returns an ensemble with two clients and one planned run, and the newest configuration's
+    /// zxid. The plan uses that configuration if `by_newest` is set, and otherwise the previous
+    /// one.
     fn ensemble_with_planned_run(by_newest: bool) -> (TestEnsemble, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/etl"));

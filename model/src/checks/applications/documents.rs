@@ -1,11 +1,12 @@
 //! Documents: no update to a document is lost, and no deleted document returns.
 //!
-//! An externally stored document never goes back to an older version. A deletion counts as a
-//! version. If the run ended quietly, the document has the version of its last change in the
-//! committed log.
+//! The application stores documents outside ZooKeeper. A stored document never reverts to an older
+//! version. A deletion counts as a version. If the run ended with a fault-free period
+//! (`Options::quiet_end`), each document has the version of its last change in the committed log.
 //!
-//! A change is a queue element whose data starts with the document's path. That path is a child of
-//! the queue's path. The zxid that created the element is the document's version.
+//! Clients submit each change as an element of a ZooKeeper queue. The element's data starts with
+//! the document's path, which is a child of the queue's path. The zxid that created the element is
+//! the document's new version.
 //!
 //! Source: Elasticsearch's resiliency page, on deleted documents that return and on lost updates;
 //! its external versioning.
@@ -81,7 +82,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
-/// The document that a queue element changes, if it is a change.
+/// The path of the document that a queue element changes, or `None` if the node at `element` with
+/// this `data` is not a document change.
 fn changed_document<'a>(element: &str, data: &'a [u8]) -> Option<&'a str> {
     let document = std::str::from_utf8(data).ok()?.split(' ').next()?;
     let queue = parent_of(element).filter(|queue| *queue != "/")?;
@@ -109,6 +111,7 @@ mod tests {
         ensemble.step(1, "/shard/doc", RecipeStep::Stored { version });
     }
 
+    /// Returns whether the check passes, and the report's detail.
     fn run_check(mut run: Run) -> (bool, String) {
         run.options.quiet_end = true;
         let report = report(&run, "documents");

@@ -1,8 +1,10 @@
 //! Every due run: a workflow eventually executes exactly its scheduled runs, including those that
 //! came due while no scheduler was active.
 //!
-//! No run is planned for a date outside the schedule, or before its date. If the simulation ended
-//! quietly and a workflow has an end time, every task of every date due by then has taken effect.
+//! A *date* is a scheduled time, in seconds since the simulation started. No workflow run is
+//! planned for a date outside the schedule, or before its date. If the simulation ended with a
+//! fault-free period (`Options::quiet_end`) and a workflow has an end time, every task that was due
+//! by that end time has taken effect.
 //!
 //! Source: Apache Airflow's `catchup`, which creates a run for each interval that has none.
 

@@ -1,9 +1,10 @@
 //! Exactly once: a pipeline's results equal those of a sequential execution.
 //!
-//! The check reads the pipeline's nodes ([`zabsim_types::pipeline`]) from the committed log.
-//! Whenever the checkpoint moves, each window's result must aggregate the elements before the
-//! checkpoint, in order and once each. If the run ended quietly, the checkpoint is past all
-//! elements.
+//! A pipeline aggregates input elements into time windows, and records its progress in a
+//! checkpoint. The check reads the pipeline's nodes ([`zabsim_types::pipeline`]) from the committed
+//! log. Whenever the checkpoint moves, each window's result must aggregate the elements before the
+//! checkpoint, in order and once each. If the run ended with a fault-free period
+//! (`Options::quiet_end`), the checkpoint must be past all elements.
 //!
 //! Source: Akidau et al., "The dataflow model" (VLDB 2015), and "MillWheel" (VLDB 2013) on
 //! checkpoints and exactly-once delivery.
@@ -25,11 +26,14 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-/// A pipeline's elements, with its actual (`results`) and expected (`expected`) window results.
+/// The state of one pipeline at the current position in the log.
 #[derive(Default)]
 struct Pipeline {
+    /// The input elements, in log order.
     elements: Vec<Element>,
+    /// The result that the pipeline wrote for each window, by window number.
     results: BTreeMap<u64, Aggregate>,
+    /// The result that a sequential execution produces for each window, up to the checkpoint.
     expected: BTreeMap<u64, Aggregate>,
     /// The index of the first element after the checkpoint.
     next: usize,

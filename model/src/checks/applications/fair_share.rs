@@ -1,8 +1,9 @@
 //! Fair share: shards are spread evenly over a cluster's nodes, and move only when necessary.
 //!
-//! In each [`Routing`] table in the committed log, the nodes' shard counts differ by at most one.
-//! Between consecutive tables, a shard moves only from a node that left or to a node that joined. A
-//! failure therefore moves only the failed node's shards.
+//! A [`Routing`] table assigns each shard to a cluster node. In each table in the committed log,
+//! the nodes' shard counts differ by at most one. Between consecutive tables, a shard moves only
+//! from a node that left or to a node that joined. A failure therefore moves only the failed node's
+//! shards.
 //!
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity; Mirrokni,
 //! Thorup and Zadimoghaddam, "Consistent hashing with bounded loads" (SODA'18).
@@ -51,6 +52,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("shard tables".into())
 }
 
+/// Returns a violation if a shard is on a non-member, or if two nodes' shard counts differ by more
+/// than one.
 fn find_imbalance(table: &Routing) -> Option<Diagnosis> {
     let loads = table.nodes.iter().map(|node| (table.load(*node), *node));
     let (most, least) = (loads.clone().max()?, loads.min()?);
@@ -72,6 +75,7 @@ fn find_imbalance(table: &Routing) -> Option<Diagnosis> {
     }
 }
 
+/// Returns a violation if a shard moved between two nodes that are members of both tables.
 fn find_needless_move(before: &Routing, table: &Routing) -> Option<Diagnosis> {
     let shards = before.shards.iter().zip(&table.shards).enumerate();
     let mut needless = shards.filter(|(_, (from, to))| {
@@ -88,6 +92,7 @@ fn find_needless_move(before: &Routing, table: &Routing) -> Option<Diagnosis> {
 mod tests {
     use crate::checks::testing::{TestEnsemble, create, report, set};
 
+    /// Writes `tables` in order. Returns whether the check passes, and the report's detail.
     fn run_check(tables: &[&str]) -> (bool, String) {
         let mut ensemble = TestEnsemble::new(1, 1);
         ensemble.execute(1, create("/routing"));

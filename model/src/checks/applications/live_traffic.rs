@@ -44,7 +44,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => None,
         });
     let session_lifetime_ms = u64::from(granted.max().unwrap_or_default());
-    // For each response: its time, the newest zxid seen so far, and its position.
+    // For each response: its time in milliseconds, the newest zxid seen so far, and its history
+    // position.
     let mut newest = Zxid::ZERO;
     let answers = history.answered.iter().map(|at| {
         let call = &history.calls[*at as usize];
@@ -82,8 +83,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("calls to service instances".into())
 }
 
-/// If the node was never ready between `since` and `until`, returns the change that set its state
-/// at `since`, with a diagnosis.
+/// Returns a violation if a node with these `changes` was not ready at any zxid from `since` to
+/// `until`. The returned zxid is the change that made the node unavailable, or zero if the node
+/// never existed.
 fn find_unavailability(
     changes: &[Change<'_>],
     since: Zxid,
@@ -124,6 +126,7 @@ mod tests {
 
     const NAME: &str = "live-traffic";
 
+    /// Lets client 2 call the instance. Returns whether the check passes, and the report's detail.
     fn check_call_to_instance(ensemble: &TestEnsemble) -> (bool, String) {
         let mut ensemble = ensemble.clone();
         ensemble.step(2, "/service/a", RecipeStep::Called);

@@ -1,8 +1,9 @@
 //! Rollout: a client never installs an older release, and eventually installs the newest.
 //!
-//! Each version that a client installs must have a higher zxid than the version that it installed
-//! before, even in an earlier session. If the run ended quietly, a client that exited normally must
-//! have installed the node's last version.
+//! Releases are published as versions of a node's data. Each version that a client installs must
+//! have a higher zxid than the client's previous version, even if the client installed that one in
+//! an earlier session. If the run ended with a fault-free period (`Options::quiet_end`), each
+//! client that exited normally must have installed the node's last version.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),
 //! monotonic reads, applied to processes instead of sessions; Kubernetes' level-triggered
@@ -50,7 +51,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     if evidence.options.quiet_end && !installed.is_empty() {
-        // Only clients that closed their session count, not those that were killed.
+        // Only clients that closed their session must be up to date. Killed clients are exempt.
         let mut ended: LookupSet<ProcessId> = LookupSet::new();
         for (_, event) in history.notifications() {
             if let HistoryKind::Session { change } = &event.kind {
@@ -94,7 +95,7 @@ mod tests {
         ensemble.step(2, "/release", RecipeStep::Installed { change });
     }
 
-    /// The check's result if client 2 exits now.
+    /// Closes client 2's session. Returns whether the check passes, and the report's detail.
     fn run_check(ensemble: &TestEnsemble) -> (bool, String) {
         let mut ensemble = ensemble.clone();
         ensemble.execute(2, Op::CloseSession);

@@ -1,5 +1,8 @@
-//! Extracts workflows ([`zabsim_types::workflow`]) from the log and their tasks' effects from the
-//! history, for the workflow checks.
+//! Collects the input of the workflow checks: workflow definitions ([`zabsim_types::workflow`]) and
+//! plans from the committed log, and the tasks' effects from the history.
+//!
+//! A *workflow run* is one scheduled execution of a workflow. A scheduler *plans* the run by
+//! creating a child of the workflow's node. The child's data is the configuration version to use.
 
 use crate::checks::replay::history::{At, RecipeRecord};
 use crate::checks::{Evidence, NO_COMMITTED_LOG};
@@ -8,28 +11,29 @@ use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::workflow::Workflow;
 use zabsim_types::{RecipeStep, Zxid, parent_of};
 
-/// The workflows of a run.
+/// All workflows of one simulation.
 pub(crate) struct Workflows<'a> {
     /// The latest definition of each workflow, by path.
     pub definitions: Lookup<&'a str, Workflow>,
     /// The plan of each workflow run, by path.
     pub plans: Lookup<&'a str, Plan>,
-    /// The position of each task's first effect, by path.
+    /// The history position at which each task first took effect, by the task's path.
     pub effects: Lookup<&'a str, At>,
 }
 
 /// How a workflow run was planned.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
-    /// The transaction that created the run's node.
+    /// The transaction that wrote the plan to the run's node.
     pub created: Zxid,
     /// The zxid of the configuration with which the run was planned.
     pub config_used: Zxid,
-    /// The zxid of the newest configuration at that point in the log.
+    /// The zxid of the configuration that was newest when the plan was committed.
     pub newest: Zxid,
 }
 
 impl<'a> Workflows<'a> {
+    /// Collects the workflows. Without a committed log, returns the reason to skip the check.
     pub fn new(evidence: &Evidence<'a>) -> Result<Workflows<'a>, &'static str> {
         let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
         let mut all = Workflows {

@@ -32,12 +32,12 @@ struct Assignment {
 /// The assignments in which all updates match the model, real-time order and session order.
 pub(super) struct Assignments(Vec<Assignment>);
 
-/// Maximum number of transactions to try before abandoning the search.
+/// Maximum number of transactions to try, over all branches, before abandoning the search.
 const TXNS_TRIED_MAX: usize = 100_000;
 
 impl Assignments {
-    /// Searches for valid assignments. Stops early if an assignment also satisfies both read
-    /// properties, or if the search reaches its limit.
+    /// Searches for valid assignments. Stops early at an assignment for which both `reads_match`
+    /// and `no_future_reads` hold, or after `TXNS_TRIED_MAX` transactions.
     pub fn enumerate_all(input: &Input<'_>) -> Assignments {
         let mut reads: Vec<(Zxid, u32)> = input
             .history
@@ -341,7 +341,7 @@ impl Enumerator<'_, '_> {
     }
 }
 
-/// The header with which the model executes `txn`.
+/// The session, zxid and time with which the model executes `txn`.
 fn stamp(txn: &CommittedTxn) -> Stamp {
     Stamp {
         session: txn.session,

@@ -1,5 +1,5 @@
-//! Generates small runs and corrupts them. Most corruptions violate a guarantee, but some are
-//! harmless.
+//! Generates small runs and corrupts them, as input for comparing the checks with their brute-force
+//! definitions. Most corruptions violate a guarantee, but some are harmless.
 
 use crate::checks::Staleness;
 use crate::checks::testing::*;
@@ -7,9 +7,11 @@ use crate::committed_log::TxnKind;
 use proptest::prelude::*;
 use zabsim_types::*;
 
-/// Steps or corruptions, each encoded as a selector byte and an argument byte.
+/// A list of steps or corruptions. In each pair, the first byte selects the kind and the second
+/// byte supplies its arguments.
 pub(super) type Script = Vec<(u8, u8)>;
 
+/// Generates random scripts with a length in `from..to`.
 pub(super) fn script(from: usize, to: usize) -> impl Strategy<Value = Script> {
     prop::collection::vec(any::<(u8, u8)>(), from..to)
 }
@@ -18,11 +20,12 @@ const CLIENTS: u32 = 3;
 const REPLICAS: usize = 2;
 const PATHS: [&str; 4] = ["/a", "/b", "/a/x", "/a/y"];
 
+/// Selects one of `PATHS` with a script's argument byte.
 fn path(arg: u8) -> &'static str {
     PATHS[usize::from(arg / 16) % PATHS.len()]
 }
 
-/// A request of any kind.
+/// Decodes two script bytes into a request of any kind.
 fn any_op(what: u8, arg: u8) -> Op {
     let path = path(arg);
     match what % 20 {
@@ -48,7 +51,7 @@ fn any_op(what: u8, arg: u8) -> Op {
     }
 }
 
-/// A request that manages watches or triggers them.
+/// Decodes two script bytes into a request that manages watches or triggers them.
 fn watching_op(what: u8, arg: u8) -> Op {
     let path = path(arg);
     let mode = match arg % 2 {
@@ -85,7 +88,9 @@ fn watching_op(what: u8, arg: u8) -> Op {
 /// The kinds of requests that a run's clients make.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum RequestMix {
+    /// Requests of all kinds.
     Everything,
+    /// Mostly requests that manage or trigger watches.
     Watches,
 }
 
@@ -111,8 +116,8 @@ pub(super) fn generate_run(script: &Script, about: RequestMix) -> Run {
                     RequestMix::Everything => any_op(byte, *arg),
                     RequestMix::Watches => watching_op(byte, *arg),
                 };
-                // A close waits for the session's other requests, and a sync for the leader's
-                // state.
+                // A close must wait for the session's other requests. A sync must wait until the
+                // replica has caught up with the leader.
                 if op == Op::CloseSession && ensemble.outstanding(client) > 0 {
                     ensemble.deliver_all(client);
                 } else if matches!(op, Op::Sync { .. } | Op::CloseSession) {
@@ -136,8 +141,8 @@ pub(super) fn generate_run(script: &Script, about: RequestMix) -> Run {
     ensemble.quiesce_and_finish()
 }
 
-/// Generates a run whose clients contend, claim, release and write according to `script`, mostly
-/// correctly.
+/// Generates a run whose clients contend for locks and leadership, release them and make fenced
+/// writes according to `script`. Most steps use the client's own token, so many runs are legal.
 pub(super) fn generate_recipe_run(script: &Script) -> Run {
     let mut ensemble = TestEnsemble::new(CLIENTS as usize, 1);
     let objects = ["/a", "/b"];
@@ -222,6 +227,7 @@ fn is_watch(kind: &HistoryKind) -> bool {
     matches!(kind, HistoryKind::Watch { .. })
 }
 
+/// Moves `zxid` up or down by 1 or 2. `by` selects the direction and the distance.
 fn shift_zxid(zxid: &mut Zxid, by: u8) {
     *zxid = match by % 4 {
         0 => Zxid(zxid.0 + 1),
@@ -231,7 +237,8 @@ fn shift_zxid(zxid: &mut Zxid, by: u8) {
     };
 }
 
-/// Applies one corruption to a run. Timestamps stay in order.
+/// Applies one corruption to a run. `what` selects the kind, and `arg` the place and the amount.
+/// Timestamps stay in order.
 pub(super) fn corrupt_run(run: &mut Run, what: u8, arg: u8) {
     let by = arg.wrapping_mul(57);
     let txns = &mut run.witness.txns;
@@ -415,8 +422,9 @@ fn is_response_or_watch(run: &Run, at: usize) -> bool {
     is_response(kind) || is_watch(kind)
 }
 
-/// Moves an event toward `to`. It stops at the other end of its own operation. An invocation also
-/// stops at its client's previous invocation or session event, to preserve the send order.
+/// Moves the event at index `from` toward index `to`. An invocation never passes its own response,
+/// or vice versa. An invocation also stops at its client's previous invocation or session event, to
+/// preserve the send order.
 fn move_event(run: &mut Run, from: usize, to: usize) {
     let to = to.min(run.history.len() - 1);
     let of = |kind: &HistoryKind| match kind {
@@ -447,6 +455,7 @@ fn move_event(run: &mut Run, from: usize, to: usize) {
     }
 }
 
+/// Changes the error code or the reply in a response. `by` selects the change.
 fn corrupt_response(kind: &mut HistoryKind, by: u8) {
     if let HistoryKind::Fail { error, .. } = kind {
         *error = match error {

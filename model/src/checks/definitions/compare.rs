@@ -1,5 +1,5 @@
-//! Tests that each check agrees with its definition on small, mostly corrupted runs. Set
-//! `PROPTEST_CASES` for more runs, as `.ci/nightly` does.
+//! Tests that each check agrees with its brute-force definition on small, mostly corrupted runs.
+//! Set `PROPTEST_CASES` for more runs, as `.ci/nightly` does.
 
 use super::cases::{RequestMix, copy, corrupt_run, generate_recipe_run, generate_run, script};
 use super::{Input, Verdicts, index_history, recipes, service, watches};
@@ -10,10 +10,12 @@ use proptest::test_runner::{TestCaseError, TestRunner};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-/// The number of legal and illegal runs, by check.
+/// The counts `[legal runs, illegal runs]`, by check name.
 type Tally = RefCell<BTreeMap<&'static str, [u64; 2]>>;
 
-/// Asserts that the checks and their definitions agree on `run`.
+/// Asserts that the checks agree with the verdicts that `define` computes for `run`, and counts the
+/// verdicts in `tally`. If `needs_completed_replay` is set, skips a run whose log contradicts the
+/// reference model.
 fn compare(
     run: &Run,
     define: &impl Fn(&Input<'_>) -> Verdicts,
@@ -23,7 +25,7 @@ fn compare(
     let Ok(evidence) = Evidence::new(&run.history, Some(&run.witness), &run.options) else {
         return Ok(());
     };
-    // The checks examine nothing after a wrong transaction.
+    // The checks examine nothing after a transaction that contradicts the model.
     if needs_completed_replay && evidence.completed_replay().is_err() {
         return Ok(());
     }
@@ -54,7 +56,8 @@ fn compare(
     Ok(())
 }
 
-/// Compares `runs` runs, each intact and with ten different corruptions.
+/// Generates `runs` runs with `make`, from scripts whose length is in the range `length`. Calls
+/// `compare` on each run, intact and with ten different corruptions. Returns the tally.
 fn compare_all(
     runs: u32,
     length: (usize, usize),

@@ -1,11 +1,12 @@
 //! Brute-force definitions of the client guarantees, used as test oracles.
 //!
-//! They try every pair of responses and every assignment of unknown outcomes. They share only the
-//! history index and the reference model with the checks, so the two are unlikely to have the same
-//! bug. [`compare`] runs both on small histories. If the checks accept a corrupted recording, the
-//! definitions must confirm that it is legal.
+//! The definitions try every pair of responses, and every way to match requests without a response
+//! to transactions. They share only the history index and the reference model with the checks, so a
+//! definition and its check are unlikely to have the same bug. [`compare`] runs both on small
+//! histories. If the checks accept a corrupted recording, the definitions must confirm that the
+//! recording is legal.
 //!
-//! Source: the header of each check; Herlihy and Wing 1990 for the order of updates.
+//! Source: the module documentation of each check; Herlihy and Wing 1990 for the order of updates.
 
 mod assignments;
 mod cases;
@@ -33,7 +34,8 @@ impl<'a> Input<'a> {
         &self.history.calls[at as usize]
     }
 
-    /// The calls whose responses carry a state's zxid, in response order.
+    /// The calls whose response carries the zxid of the server state that produced it, in response
+    /// order.
     fn answers(&self) -> impl Iterator<Item = &Call<'a>> {
         self.history.answered.iter().map(|at| self.call(*at))
     }
@@ -50,7 +52,8 @@ impl<'a> Input<'a> {
     }
 }
 
-/// For each group of checks, whether the definitions consider the history legal.
+/// Pairs of check names and whether their definition considers the history legal. Checks that share
+/// a definition share an entry.
 type Verdicts = Vec<(&'static [&'static str], bool)>;
 
 /// Indexes a history as the checks do. Returns `None` if it is malformed.
@@ -87,7 +90,8 @@ fn service(input: &Input<'_>) -> Verdicts {
         (&["sequence-names"], responses::sequence_names(input)),
         (&["timeliness"], responses::timeliness(input)),
     ];
-    // Without an order of the updates there is no state to compare with.
+    // The remaining definitions need the tree's states, so they apply only if some assignment of
+    // calls to transactions is valid.
     if !candidates.is_empty() {
         verdicts.push((&["snapshot-reads"], candidates.any_matches_reads()));
         verdicts.push((&["no-future-reads"], candidates.any_avoids_future_reads()));

@@ -1,4 +1,8 @@
-//! Definitions of the recipes' guarantees, over all pairs of claims or all times and states.
+//! Brute-force definitions of the guarantees of locks, elections and semaphores, used as test
+//! oracles for the recipe checks.
+//!
+//! Each public function returns whether the history satisfies its guarantee. It examines all pairs
+//! of claims, or all times and states. An *object* is the path of a lock or election.
 
 use super::Input;
 use super::responses::parent_or_root;
@@ -7,16 +11,17 @@ use zabsim_types::{
     HistoryEvent, HistoryKind, ProcessId, RecipeEvent, RecipeStep, SessionChange, SessionId, Zxid,
 };
 
-/// A contender's ephemeral node.
+/// An ephemeral child of an object, which a client created to compete for that object.
 struct Contender {
     path: String,
     owner: SessionId,
     created: Zxid,
     deleted: Option<Zxid>,
-    /// Whether the end of its session deleted it.
+    /// Whether the node was deleted because its session ended.
     deleted_by_session_end: bool,
 }
 
+/// All contenders for `object` in the log, oldest first.
 fn contenders(input: &Input<'_>, object: &str) -> Vec<Contender> {
     let mut all: Vec<Contender> = Vec::new();
     for (txn, part) in input.parts() {
@@ -52,6 +57,7 @@ fn contenders(input: &Input<'_>, object: &str) -> Vec<Contender> {
 /// A client's claim to hold a lock or to lead.
 struct Claim<'a> {
     object: &'a str,
+    /// The fencing token or term: the zxid that created the claimant's node.
     token: Zxid,
     process: ProcessId,
     session: SessionId,
@@ -63,6 +69,7 @@ struct Claim<'a> {
     known: Zxid,
 }
 
+/// All recipe steps, each with its history position and its event.
 fn steps<'a>(
     input: &Input<'a>,
 ) -> impl Iterator<Item = (usize, &'a HistoryEvent, &'a RecipeEvent)> {
@@ -137,6 +144,9 @@ fn ends_with_the_connection(input: &Input<'_>, claim: &Claim<'_>) -> bool {
     !events[claim.from..claim.until].iter().any(parts)
 }
 
+/// Whether each lock claim is first in line and ends with its connection, and no two claims
+/// conflict. Claims conflict if two sessions use one token, or if they overlap in time and the
+/// older claim's node was deleted explicitly rather than by the end of its session.
 pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
     let claims = claims(
         input,
@@ -172,6 +182,8 @@ pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
             .all(|one| claims.iter().all(|other| are_compatible(one, other)))
 }
 
+/// Whether each leadership claim is first in line and ends with its connection, each term has one
+/// leader, and no client's terms decrease.
 pub(super) fn one_leader(input: &Input<'_>) -> bool {
     let claims = claims(
         input,
@@ -198,7 +210,8 @@ pub(super) fn one_leader(input: &Input<'_>) -> bool {
             .all(|one| claims.iter().all(|other| are_compatible(one, other)))
 }
 
-/// A write is accepted if and only if no write with a greater token was accepted before.
+/// Whether each fenced write was accepted if and only if no write with a greater token had been
+/// accepted before.
 pub(super) fn fencing(input: &Input<'_>) -> bool {
     let writes: Vec<(&str, Zxid, bool)> = steps(input)
         .filter_map(|(_, _, step)| match step.step {
@@ -217,7 +230,8 @@ pub(super) fn fencing(input: &Input<'_>) -> bool {
         })
 }
 
-/// If any client is waiting, the first contender holds the lock or is disconnected.
+/// Whether, for each object that a client still waits for at the end of the run, the oldest
+/// contender holds the object or is disconnected.
 pub(super) fn no_lost_wakeup(input: &Input<'_>) -> bool {
     if !input.options.quiet_end {
         return true;
@@ -281,8 +295,8 @@ pub(super) fn no_lost_wakeup(input: &Input<'_>) -> bool {
     })
 }
 
-/// At every time and state, the number of active claims is within each claim's limit. A repeated
-/// claim counts once.
+/// Whether, at every time and state, the number of active claims is within each claim's limit. A
+/// repeated claim counts once.
 pub(super) fn k_exclusion(input: &Input<'_>) -> bool {
     let claims = claims(
         input,

@@ -1,4 +1,8 @@
-//! Definitions of the properties of single responses and pairs of responses.
+//! Brute-force definitions of the service guarantees that concern single responses or pairs of
+//! responses, used as test oracles for the checks.
+//!
+//! Each function that is named after a check returns whether the history satisfies the property in
+//! the function's comment.
 
 use super::Input;
 use crate::checks::replay::history::{Call, Outcome};
@@ -9,7 +13,7 @@ use zabsim_types::{
     Zxid, parent_of,
 };
 
-/// Every pair of elements, each in list order.
+/// Every pair of elements, with the earlier element first.
 fn pairs<T>(all: &[T]) -> impl Iterator<Item = (&T, &T)> {
     let after = |at: usize| all[at + 1..].iter();
     all.iter()
@@ -17,7 +21,7 @@ fn pairs<T>(all: &[T]) -> impl Iterator<Item = (&T, &T)> {
         .flat_map(move |(at, one)| after(at).map(move |other| (one, other)))
 }
 
-/// Every zxid that a client saw is in the log. A read may also carry the start of an epoch.
+/// Every zxid that a client saw is in the log. A read may also carry ⟨e,0⟩, the start of an epoch.
 pub(super) fn durability(input: &Input<'_>) -> bool {
     let is_there = |zxid: Zxid| input.log.iter().any(|txn| txn.zxid == zxid);
     let answers = input
@@ -45,7 +49,7 @@ pub(super) fn fifo_client_order(input: &Input<'_>) -> bool {
             if first.session != second.session {
                 return true;
             }
-            // A session handed to another client continues on that client's connections.
+            // A session can move to another client, which numbers its connections independently.
             let handed_on = first.process() != second.process();
             let numbered = (first.conn, first.xid) < (second.conn, second.xid);
             let made = first.invoked < second.invoked;
@@ -96,12 +100,14 @@ pub(super) fn sync_barrier(input: &Input<'_>) -> bool {
             Op::Sync { mode, .. } => Some((at, *call, *mode)),
             _ => None,
         });
-    // ZooKeeper's leader serves its own clients from its applied tree. An epoch has one leader.
+    // The epoch and server of each lagging sync. ZooKeeper's leader completes its own clients'
+    // syncs from its applied tree, which may lag. Only the leader may do so, so all lagging syncs
+    // of an epoch must come from one server.
     let mut lagging: Vec<(u32, ServerId)> = Vec::new();
     let held = syncs.all(|(at, sync, mode)| {
         let before = answers.iter().filter(|call| call.done < sync.invoked);
         let promised = before.map(|call| call.zxid).max().unwrap_or_default();
-        // A deposed leader responded (ZOOKEEPER-1675).
+        // A deposed leader may complete a sync from its stale state (ZOOKEEPER-1675).
         let deposed = mode == SyncMode::Leader
             && sync.zxid < promised
             && sync.zxid.epoch() < promised.epoch();
@@ -154,7 +160,7 @@ pub(super) fn timeliness(input: &Input<'_>) -> bool {
     })
 }
 
-/// Under one incarnation of a parent, a later sequential node has a higher number.
+/// A later sequential node has a higher number, unless its parent was recreated in between.
 pub(super) fn sequence_names(input: &Input<'_>) -> bool {
     // Each entry is ((zxid, index in the multi), parent, sequence number).
     let mut named: Vec<((Zxid, usize), &str, i32)> = Vec::new();

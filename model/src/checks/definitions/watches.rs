@@ -1,5 +1,8 @@
-//! The definition of the watch guarantees. For each event that a client receives, it scans all
-//! transactions.
+//! The brute-force definition of the watch guarantees, used as a test oracle for the `watches`
+//! check. For each event that a client receives, the definition scans all transactions.
+//!
+//! A *trigger* is a change that fires watches. A *catch-up event* is an event that a server sends
+//! when a client re-registers a watch and has missed a change while disconnected.
 
 use super::Input;
 use super::responses::parent_or_root;
@@ -11,14 +14,16 @@ use zabsim_types::{
     WatchEvent, WatchKind, WatcherType, ZPath, Zxid,
 };
 
-/// A change that triggers data watches, child watches or both. A delete triggers both with a single
-/// event.
+/// A trigger: a change that fires data watches, child watches or both. A delete fires both with a
+/// single event.
 #[derive(Clone, Debug)]
 struct Fired {
     zxid: Zxid,
     kind: WatchKind,
     path: ZPath,
+    /// Whether the change fires data watches.
     data: bool,
+    /// Whether the change fires child watches.
     child: bool,
 }
 
@@ -76,6 +81,7 @@ fn all_fired(input: &Input<'_>) -> Vec<Fired> {
     fired
 }
 
+/// The kind of a watch. `Data` and `Child` watches are one-shot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Kind {
     Data,
@@ -90,6 +96,7 @@ impl Kind {
     }
 }
 
+/// A watch that a client has set.
 #[derive(Clone, Debug)]
 struct Watch {
     kind: Kind,
@@ -98,7 +105,7 @@ struct Watch {
     since: Zxid,
     /// Whether the node existed when the watch was set.
     present: bool,
-    /// The indexes of the triggers that the watch has reported.
+    /// The triggers that the watch has reported, as indexes into the result of `all_fired`.
     reported: Vec<usize>,
 }
 
@@ -147,7 +154,8 @@ impl Watch {
     }
 
     /// The catch-up event that is due if the watch is re-registered at zxid `now` by a client that
-    /// last saw `seen`. It depends only on the tree at `now`.
+    /// last saw `seen`, or `None` if no event is due. The server derives the event from the tree at
+    /// `now`.
     fn expected_catch_up(&self, fired: &[Fired], seen: Zxid, now: Zxid) -> Option<WatchKind> {
         let seen = seen.max(self.since);
         let of_node = |fired: &&Fired| fired.zxid <= now && fired.data && fired.path == self.path;
@@ -182,7 +190,7 @@ impl Watch {
 #[derive(Default)]
 struct Client {
     session: SessionId,
-    /// Whether the client's watches are not registered on any server.
+    /// Whether the client has disconnected and has not yet re-registered its watches.
     detached: bool,
     watches: Vec<Watch>,
     /// The catch-up events received on this connection, with the watches that they consumed.
@@ -191,7 +199,8 @@ struct Client {
     repeatable_delete: Option<ZPath>,
 }
 
-/// Whether every ACL in the history lets anyone read. Otherwise events may be withheld.
+/// Whether every ACL in the history lets anyone read. Servers withhold events about a node from
+/// clients that may not read it.
 fn all_acls_allow_reads(input: &Input<'_>) -> bool {
     fn restricts_reads(op: &Op) -> bool {
         match op {
@@ -242,7 +251,7 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
                     client.detach();
                     true
                 }
-                // Only external clients produce this event, and the small histories have none.
+                // Only external clients produce this event, and the generated histories have none.
                 SessionChange::WatchesNamed(_) => true,
                 _ => {
                     client.watches.clear();
@@ -263,12 +272,15 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
 }
 
 impl Client {
+    /// Records that the client lost its connection, and with it the server's record of its watches.
     fn detach(&mut self) {
         self.detached = true;
         self.catch_up_events.clear();
         self.repeatable_delete = None;
     }
 
+    /// Handles a new connection. The watches remain only if `survive` is set and the session is the
+    /// same.
     fn on_connected(&mut self, session: SessionId, survive: bool) {
         self.detach();
         if session != self.session || !survive {
@@ -277,7 +289,7 @@ impl Client {
         self.session = session;
     }
 
-    /// Whether no event is due for a zxid that satisfies `of`.
+    /// Whether no watch is still waiting for an event whose zxid satisfies `of`.
     fn none_due(&self, fired: &[Fired], of: impl Fn(Zxid) -> bool) -> bool {
         let mut due = self.watches.iter().flat_map(|watch| watch.due(fired));
         due.all(|at| !of(fired[at].zxid))
@@ -325,6 +337,8 @@ impl Client {
         true
     }
 
+    /// Adds the one-shot watch that the read `op` set at `zxid`, if any. `present` is whether the
+    /// read found its node.
     fn add_watch_from_read(
         &mut self,
         op: &Op,
@@ -358,8 +372,8 @@ impl Client {
         });
     }
 
-    /// Checks that a watch is waiting for this event, and that no earlier transaction's event is
-    /// due.
+    /// Consumes an event. Returns whether a watch was waiting for the event and no event of an
+    /// earlier transaction is still due.
     fn check_event(&mut self, fired: &[Fired], zxid: Zxid, event: &WatchEvent) -> bool {
         if self.detached || !self.none_due(fired, |due| due < zxid) {
             return false;
@@ -383,8 +397,8 @@ impl Client {
         true
     }
 
-    /// Records a catch-up event. It carries no zxid, so `check_restored_watches` verifies it
-    /// against the server's state.
+    /// Records a catch-up event, and returns whether it could be valid. The event carries no zxid,
+    /// so `check_restored_watches` later verifies it against the server's state.
     fn catch_up(&mut self, event: &WatchEvent) -> bool {
         let concerns = |watch: &Watch| {
             watch.path == event.path
@@ -398,7 +412,7 @@ impl Client {
             .into_iter()
             .partition(concerns);
         self.watches = left;
-        // A server may report a delete once for each watch list.
+        // A server may report a delete twice: for the data watch and for the child watch.
         if consumed.is_empty() {
             return self
                 .repeatable_delete

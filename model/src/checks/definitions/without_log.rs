@@ -1,9 +1,9 @@
-//! Tests the checker for histories without a log (`znode`) against the definitions, on small,
-//! mostly corrupted runs.
+//! Tests the `znode` checker, which handles histories without a committed log, against the
+//! brute-force definitions. The inputs are small, mostly corrupted runs.
 //!
-//! If the checker accepts a history, the reconstructed log must satisfy the definitions. If it
-//! rejects a history, the servers' actual log must violate them, even after transactions without a
-//! response are removed. Undecided histories are only counted.
+//! If the checker accepts a history, the log that it reconstructed must satisfy the definitions. If
+//! the checker rejects a history, the servers' actual log must violate the definitions, even after
+//! transactions without a response are removed. Undecided histories are only counted.
 
 use super::cases::{RequestMix, copy, corrupt_run, generate_run, script};
 use super::violated_guarantees;
@@ -20,6 +20,8 @@ use zabsim_types::{HistoryKind, Zxid};
 /// The number of accepted, rejected and undecided histories.
 type Tally = RefCell<[u64; 3]>;
 
+/// Checks `run` without its log, asserts that the definitions confirm the verdict, and counts the
+/// verdict in `tally`. `original` is the run before corruption.
 fn verify(run: &Run, original: &Run, tally: &Tally) -> Result<(), TestCaseError> {
     let mut file = Vec::new();
     znode::write(&mut file, &run.options, &run.history, None).expect("writing to memory succeeds");

@@ -1,8 +1,8 @@
 //! At least once: an element leaves a work queue only after it has been processed.
 //!
 //! The client that deletes an element must have reported it as done. A client that crashes, gives
-//! up or loses its session leaves the element to others. `k-exclusion` checks that no two clients
-//! process it concurrently.
+//! up or loses its session leaves the element to others. The `k-exclusion` check verifies that no
+//! two clients process an element concurrently.
 //!
 //! Source: kazoo's `LockingQueue`; Gray and Reuter, "Transaction Processing" (1993), on queued
 //! requests.
@@ -25,7 +25,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
-    // For each queue and element, the clients that reported it as done, and where.
+    // For each queue and element, the client index and history position of each `ItemDone` step.
     let mut done: Lookup<(u32, Zxid), Vec<(u32, u32)>> = Lookup::new();
     let mut queues: LookupSet<u32> = LookupSet::new();
     for record in &history.recipes {

@@ -1,9 +1,10 @@
-//! Double barrier: no client enters before enough have arrived, and none leaves before all in its
-//! round have finished.
+//! Double barrier: no client enters before enough clients have arrived, and no client leaves before
+//! all clients of its round have finished.
 //!
-//! A client may enter only if the required number of nodes existed at a single zxid. That zxid must
-//! be between the creation of the client's node and the newest zxid that its session has seen.
-//! Nodes left over from earlier rounds do not count.
+//! A client arrives by creating an ephemeral node. It may enter only if the required number of
+//! nodes existed at a single zxid. That zxid must be between the creation of the client's node and
+//! the newest zxid that its session has seen. A *round* is one use of the barrier, and nodes left
+//! over from earlier rounds do not count.
 //!
 //! A client may leave only if each client in its round has reported that it is done, or has lost
 //! its session by the newest zxid that the leaving client has seen.
@@ -27,6 +28,7 @@ pub(crate) const CHECK: Check = Check {
 
 /// A client that entered a barrier.
 struct Entry<'a> {
+    /// The period from entering the barrier to finishing the work.
     hold: Hold<'a>,
     /// The number of participants that the barrier requires.
     size: u32,
@@ -102,6 +104,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("barrier entries and exits".into())
 }
 
+/// Adds the size and round from the `BarrierEntered` step that started `hold`. Returns `None` if
+/// another kind of step started it.
 fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a>> {
     match &evidence.history.events[hold.first].kind {
         HistoryKind::Recipe(RecipeEvent {
@@ -117,8 +121,10 @@ fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a
 }
 
 /// The highest number of barrier nodes that existed at the same time, including the entering
-/// client's node. Considers the states from that client's arrival to the last zxid that it saw. The
-/// count grows only when a client arrives, so only arrivals are examined.
+/// client's node. `rounds` maps each node's creation zxid to its round.
+///
+/// Considers the states from the client's arrival to the last zxid that the client saw. The count
+/// grows only when a client arrives, so only arrivals are examined.
 fn max_concurrent_nodes(
     entry: &Entry<'_>,
     nodes: &[&Contender],
@@ -153,12 +159,13 @@ mod tests {
 
     const NAME: &str = "barrier";
 
+    /// The step of entering a barrier for two participants.
     fn entered(token: Zxid, round: u32) -> RecipeStep {
         let size = 2;
         RecipeStep::BarrierEntered { token, size, round }
     }
 
-    /// Three clients at a barrier for two; returns their tokens.
+    /// Lets three clients arrive at a barrier. Returns the ensemble and the zxids of their nodes.
     fn three_participants() -> (TestEnsemble, [Zxid; 3]) {
         let mut ensemble = TestEnsemble::new(3, 1);
         ensemble.execute(1, create("/start"));

@@ -1,8 +1,9 @@
 //! Extracts and verifies the claims of lock holders and leaders, for the lock and election checks.
 //!
-//! A contender creates an ephemeral sequential child of the contended node, and wins when it has
-//! the lowest number, which is the oldest child. The child's creation zxid is the fencing token or
-//! term. A claim is checked against the newest zxid that the claimant's session has seen.
+//! Each client competes for an *object* (the path of a lock or election) by creating an ephemeral
+//! sequential child, called a *contender*. The oldest contender, which has the lowest number, wins.
+//! Its creation zxid is the fencing token or term. A *claim* is a client's report that it has won.
+//! Each claim is checked against the newest zxid that the claimant's session has seen.
 
 use crate::checks::replay::Replay;
 use crate::checks::replay::contenders::Contender;
@@ -14,21 +15,21 @@ use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::diagnosis;
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId, Time, Zxid};
 
-/// Which recipe's steps to look at.
+/// Selects the recipe steps that start and end a claim.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Recipe {
     Lock,
     Election,
-    /// Anything that several clients may hold concurrently.
+    /// A resource that several clients may hold concurrently, such as a semaphore.
     Share,
     /// The time between entering a barrier and finishing the work.
     Barrier,
-    /// Leaving a barrier, which asserts that all clients have finished.
+    /// Leaving a barrier. The leaving client claims that all clients have finished.
     BarrierExit,
 }
 
 impl Recipe {
-    /// The verb for a winner in messages.
+    /// The verb with which messages describe a claim, as in "client 1 holds /lock".
     pub fn verb(self) -> &'static str {
         match self {
             Recipe::Lock | Recipe::Share => "holds",
@@ -46,6 +47,7 @@ impl Recipe {
         }
     }
 
+    /// The token of the claim that `step` starts, or `None` if it starts no claim of this recipe.
     fn acquired_token(self, step: &RecipeStep) -> Option<Zxid> {
         match (self, step) {
             (Recipe::Lock, RecipeStep::LockAcquired { token }) => Some(*token),
@@ -57,6 +59,7 @@ impl Recipe {
         }
     }
 
+    /// The token of the claim that `step` ends, or `None` if it ends no claim of this recipe.
     fn released_token(self, step: &RecipeStep) -> Option<Zxid> {
         match (self, step) {
             (Recipe::Lock, RecipeStep::LockReleased { token } | RecipeStep::LockLost { token }) => {
@@ -73,12 +76,15 @@ impl Recipe {
 /// A claim to hold a lock or to lead.
 #[derive(Clone, Debug)]
 pub(crate) struct Hold<'a> {
+    /// The path of the lock, election or barrier.
     pub object: &'a str,
     /// The object's index in [`History::objects`].
     pub place: u32,
+    /// The fencing token or term: the zxid that created the claimant's node.
     pub token: Zxid,
     pub process: ProcessId,
     pub session: SessionId,
+    /// The time of the claim.
     pub from: Time,
     /// The history position of the claim.
     pub first: usize,
@@ -86,7 +92,8 @@ pub(crate) struct Hold<'a> {
     pub last: usize,
     /// The newest zxid that the session had seen when it made the claim.
     pub known: Zxid,
-    /// The position of a disconnect notification that the claim outlasted, if any.
+    /// The history position of a disconnect notification after which the client kept the claim for
+    /// some time. `None` if there was no such notification, or if the claim was never released.
     pub outlasted_disconnect: Option<At>,
 }
 
@@ -103,7 +110,7 @@ pub(crate) fn session_close_zxids(replay: &Replay<'_>) -> Lookup<SessionId, Zxid
 /// A claim that its client has not released.
 #[derive(Default)]
 struct OpenClaim {
-    /// The indexes of the claim and its repetitions.
+    /// The indexes in the result of `collect_holds` of the claim and its repetitions.
     claims: Vec<usize>,
     /// The position of the first disconnect notification during the claim, if any.
     disconnected: Option<At>,
@@ -188,7 +195,8 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
     holds
 }
 
-/// The transaction, up to `upto`, that deleted the node created at `token`, if any.
+/// The zxid of the delete that removed the node created at `token`. Returns `None` if the log has
+/// no such delete up to and including `upto`.
 pub(crate) fn deletion_zxid(witness: &CommittedLog, token: Zxid, upto: Zxid) -> Option<Zxid> {
     let created = witness.position(token)?;
     let TxnKind::Create { path, .. } = &witness.txns[created].what else {
@@ -204,11 +212,13 @@ pub(crate) fn deletion_zxid(witness: &CommittedLog, token: Zxid, upto: Zxid) -> 
 
 /// The contenders for each object, oldest first, indexed for predecessor queries.
 pub(crate) struct ContenderIndex<'a> {
+    /// The contenders of each object, by the object's index in the history.
     by_object: Vec<Vec<Entry<'a>>>,
     history: &'a History<'a>,
     replay: &'a Replay<'a>,
 }
 
+/// A contender in the index.
 struct Entry<'a> {
     contender: &'a Contender,
     /// The contender that is deleted last, among this one and all older ones.
@@ -285,6 +295,7 @@ impl<'a> ContenderIndex<'a> {
     }
 }
 
+/// Whether `one` is never deleted, or is deleted no earlier than `other`.
 fn outlives(one: &Contender, other: &Contender) -> bool {
     match (one.deleted, other.deleted) {
         (None, _) => true,
@@ -293,9 +304,10 @@ fn outlives(one: &Contender, other: &Contender) -> bool {
     }
 }
 
-/// Checks a claim against the newest state that its session had seen: the claimant's node existed
-/// and no older one did. The claim must also end as soon as the client is notified of a disconnect,
-/// because its session may then expire and the next contender may win.
+/// Verifies a claim and records any violation in `finding`. In the newest state that the claimant's
+/// session had seen, the claimant's node must exist and no older contender may exist. The claim
+/// must also end as soon as the client is notified of a disconnect, because the session may then
+/// expire and the next contender may win.
 pub(crate) fn verify_claim(
     hold: &Hold<'_>,
     contenders: &ContenderIndex<'_>,

@@ -1,17 +1,19 @@
 //! IP addresses of individual clients, for `ip` ACLs and `whoAmI`.
 //!
-//! Client N's address is stored in [`Options::identities`] under the scheme `ip@N`. All connections
-//! share that list, but no ACL can name the scheme, so the entry grants nothing to other clients.
+//! Client N's address is stored in [`Options::identities`] as an identity with the scheme `ip@N`.
+//! All connections share that list of identities. The entry still grants nothing to other clients,
+//! because no ACL can name such a scheme.
 
 use crate::checks::Options;
 use std::net::Ipv4Addr;
 use zabsim_types::{Id, ProcessId};
 
+/// The start of the scheme that marks one client's address. The client's number follows.
 const PREFIX: &str = "ip@";
 
 impl Options {
-    /// Specifies the IP address that servers see for `client`, instead of the shared one. This adds
-    /// an entry to [`identities`](Self::identities) that applies to that client only.
+    /// Sets the IP address that servers see for `client`, in place of the address that all clients
+    /// share. Adds an entry to [`identities`](Self::identities) that applies only to `client`.
     pub fn set_client_address(&mut self, client: ProcessId, address: Ipv4Addr) {
         let scheme = format!("{PREFIX}{}", client.0);
         self.identities.push(Id::new(&scheme, &address.to_string()));

@@ -1,4 +1,7 @@
-//! A request and its outcome, in a compact form for the checks.
+//! Defines `Call`: a request and its outcome, in a compact form for the checks.
+//!
+//! A call is *definite* if a server computed its response from the tree, whether the response is a
+//! success or an error.
 
 use crate::checks::stat_of;
 use crate::reference::watch_of;
@@ -7,7 +10,7 @@ use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId, Stat, Xid, Zxid,
 };
 
-/// An index into the history, which is in real-time order.
+/// A position in the history: an index into its events, which are in real-time order.
 pub(crate) type At = u32;
 
 /// The position after all events.
@@ -18,9 +21,10 @@ pub(crate) const NEVER: At = At::MAX;
 pub(crate) enum Outcome<'a> {
     /// A success, or the error list of a failed multi.
     Ok(&'a Reply),
-    /// A definite error that the tree's state explains.
+    /// An error that follows from the tree's state, such as `NoNode`.
     Fail(ErrorCode),
-    /// A rejection unrelated to the tree, such as an expired or moved session. It had no effect.
+    /// A rejection unrelated to the tree, such as an expired or moved session. The request had no
+    /// effect.
     Refused,
     /// No reply arrived, so the request may or may not have taken effect.
     Unknown,
@@ -67,13 +71,15 @@ pub(crate) struct Call<'a> {
     pub session: SessionId,
     /// The zxid in the reply's header, or zero if there is none.
     pub zxid: Zxid,
+    /// The history position of the invocation.
     pub invoked: At,
-    /// The position of the outcome, or `NEVER` if there is none.
+    /// The history position of the outcome, or `NEVER` if there is none.
     pub done: At,
-    /// The client's index.
+    /// The client's index in `History::clients`.
     pub client: u32,
     /// The session's index in [`History::sessions`].
     pub slot: u32,
+    /// The client's number for the connection on which the reply arrived, or zero without a reply.
     pub conn: u32,
     /// The request's xid, or zero if unknown.
     pub xid: Xid,
@@ -83,7 +89,7 @@ pub(crate) struct Call<'a> {
 
 const _: () = assert!(size_of::<Call<'_>>() == 64);
 
-/// An outcome without its reply.
+/// An `Outcome` without its reply, which `Call` stores separately to save space.
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum End {
     Ok,
@@ -96,7 +102,7 @@ enum End {
 /// A summary of the `Stat` in a response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StatSummary {
-    /// The call's index.
+    /// The call's index in `History::calls`.
     pub call: u32,
     /// The highest of czxid, mzxid and pzxid.
     pub newest: Zxid,
@@ -113,13 +119,16 @@ impl CallFlags {
     const READ: u16 = 1 << 1;
     /// The response carries the zxid of the state that produced it.
     const HAS_STATE_ZXID: u16 = 1 << 2;
+    /// The request sets, removes or checks watches.
     const WATCHES: u16 = 1 << 3;
     const SYNC: u16 = 1 << 4;
     const ADD_AUTH: u16 = 1 << 5;
     const MULTI: u16 = 1 << 6;
+    /// The request creates a sequential node.
     const SEQUENTIAL: u16 = 1 << 7;
     const CLOSE: u16 = 1 << 8;
-    /// Closes a session that is not in the log, so it is not a transaction.
+    /// The request closes a session that has no createSession in the log, such as a local session.
+    /// Such a close is not a transaction.
     const CLOSES_UNLOGGED: u16 = 1 << 9;
 
     fn of(op: &Op) -> CallFlags {
@@ -150,10 +159,12 @@ impl CallFlags {
         flags
     }
 
+    /// Sets the flag `what` if `condition` is true. Never clears a flag.
     fn set(&mut self, what: u16, condition: bool) {
         self.0 |= if condition { what } else { 0 };
     }
 
+    /// Whether the flag `what` is set.
     fn is(self, what: u16) -> bool {
         self.0 & what != 0
     }
@@ -178,7 +189,8 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Records the outcome, with the session and header that it arrived with.
+    /// Records the outcome at history position `at`, with the session and the reply header that
+    /// accompanied it.
     pub(crate) fn end(
         &mut self,
         at: At,
@@ -195,13 +207,14 @@ impl<'a> Call<'a> {
             Outcome::Unsent => (End::Unsent, None),
         };
         (self.zxid, self.conn, self.xid) = (zxid, conn, xid);
-        // A request queued while disconnected may be sent in a later session, because a read-only
-        // session ends with its connection. A sent request has an xid.
+        // Use the session in which the request was sent. A request that was queued during a
+        // disconnect may be sent in a later session, because a read-only session ends with its
+        // connection. Only a sent request has an xid.
         let was_sent = xid != Xid(0);
         if self.is_definite() || was_sent || self.session == SessionId::NONE {
             self.session = session;
         }
-        // This marker means that the response reflects no state.
+        // `NO_STATE` marks a response that does not reflect any state of the tree.
         if zxid == Zxid::NO_STATE {
             self.zxid = Zxid::ZERO;
             self.flags.0 &= !CallFlags::HAS_STATE_ZXID;
@@ -275,6 +288,7 @@ impl<'a> Call<'a> {
         self.end == End::Ok
     }
 
+    /// Whether a server rejected the request for a reason unrelated to the tree.
     pub fn is_refused(&self) -> bool {
         self.end == End::Refused
     }
@@ -289,12 +303,13 @@ impl<'a> Call<'a> {
         self.is_definite() && self.flags.is(CallFlags::HAS_STATE_ZXID)
     }
 
-    /// The position of the definite response, or `NEVER`. After a connection loss, the request may
-    /// still take effect.
+    /// The history position of the definite response, or `NEVER` if there is none. A connection
+    /// loss does not count, because the request may still take effect afterward.
     pub fn answered(&self) -> At {
         if self.is_definite() { self.done } else { NEVER }
     }
 
+    /// Whether the request becomes a transaction when it executes.
     pub fn is_update(&self) -> bool {
         self.flags.is(CallFlags::UPDATE) && !self.flags.is(CallFlags::CLOSES_UNLOGGED)
     }

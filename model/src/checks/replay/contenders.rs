@@ -1,4 +1,5 @@
-//! Tracks the ephemeral nodes of lock, election and group contenders during the replay.
+//! Tracks contenders during the replay of the committed log. A contender is the ephemeral child
+//! that a client creates to compete for a lock or election, or to join a group.
 
 use super::history::History;
 use crate::committed_log::{CommittedTxn, TxnKind};
@@ -16,14 +17,16 @@ pub(crate) struct Contender {
     pub created: Zxid,
     /// The transaction that deleted the node, or `None` if it still exists.
     pub deleted: Option<Zxid>,
-    /// Whether the end of its session deleted it.
+    /// Whether the node was deleted because its session ended.
     pub deleted_by_session_end: bool,
 }
 
-/// Collects the ephemeral children of the recipes' objects.
+/// Collects the ephemeral children of every path that a recipe step names.
 pub(crate) struct ContenderTracker<'h, 'a> {
     history: &'h History<'a>,
+    /// The index in `all` of each contender that still exists, by path.
     alive: Lookup<ZPath, u32>,
+    /// All contenders so far, in creation order.
     pub all: Vec<Contender>,
 }
 
@@ -36,6 +39,8 @@ impl<'h, 'a> ContenderTracker<'h, 'a> {
         }
     }
 
+    /// Records the contenders that `txn` created or deleted. Call this immediately after `model`
+    /// has applied `txn`.
     pub fn record_txn(&mut self, model: &Model, txn: &CommittedTxn) {
         if self.history.objects.is_empty() {
             return;

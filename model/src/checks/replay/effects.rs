@@ -1,11 +1,12 @@
-//! Compares the model's result for a request with the transaction in the committed log.
+//! Compares the model's result for a request with a transaction in the committed log, and converts
+//! transactions back to requests.
 
 use crate::committed_log::TxnKind;
 use crate::reference::Life;
 use zabsim_types::{Acl, CreateMode, ErrorCode, Op, OpResult, Reply};
 
-/// Whether a transaction is a rejection that the tree cannot explain: the session expired or moved,
-/// or the ensemble could not reconfigure.
+/// Whether a transaction records an error that is unrelated to the tree: the session expired or
+/// moved, or the ensemble could not reconfigure.
 pub(crate) fn is_rejected(what: &TxnKind) -> bool {
     use ErrorCode::{NewConfigNoQuorum, ReconfigInProgress, SessionExpired, SessionMoved};
     matches!(
@@ -16,6 +17,7 @@ pub(crate) fn is_rejected(what: &TxnKind) -> bool {
     )
 }
 
+/// Whether `result` is an error or a failed multi.
 pub(crate) fn is_failure(result: &OpResult) -> bool {
     matches!(result, Err(_) | Ok(Reply::MultiFailed { .. }))
 }
@@ -32,8 +34,8 @@ pub(crate) fn same_error(result: &OpResult, what: &TxnKind) -> bool {
     }
 }
 
-/// Whether the model's result matches the transaction in success or failure, in kind and in created
-/// paths.
+/// Whether the model's result and the transaction `what` both fail, or both make the same kind of
+/// change and create the same paths.
 pub(crate) fn has_effect(result: &OpResult, what: &TxnKind) -> bool {
     match (result, what) {
         (Err(_) | Ok(Reply::MultiFailed { .. }), what) => matches!(what, TxnKind::Error { .. }),
@@ -49,6 +51,7 @@ pub(crate) fn has_effect(result: &OpResult, what: &TxnKind) -> bool {
     }
 }
 
+/// Like `has_effect`, for the reply to a single successful operation.
 pub(crate) fn reply_has_effect(reply: &Reply, what: &TxnKind) -> bool {
     match (reply, what) {
         (Reply::Created { path, .. }, TxnKind::Create { path: logged, .. }) => path == logged,
@@ -61,7 +64,8 @@ pub(crate) fn reply_has_effect(reply: &Reply, what: &TxnKind) -> bool {
     }
 }
 
-/// The request that has exactly this effect.
+/// Returns a request that causes the transaction `what`, with an open ACL and no version condition.
+/// A createSession or error transaction has no such request and maps to `CloseSession`.
 pub(crate) fn as_request(what: &TxnKind) -> Op {
     match what {
         TxnKind::Create {
@@ -108,7 +112,8 @@ pub(crate) fn as_request(what: &TxnKind) -> Op {
     }
 }
 
-/// Like `as_request`, with the ACLs from `asked`, because the log does not record a create's ACL.
+/// Like `as_request`, but copies the ACL of each create from the original request `asked`, because
+/// the log does not record that ACL.
 pub(crate) fn as_requested(what: &TxnKind, asked: &Op) -> Op {
     let mut request = as_request(what);
     match (&mut request, asked) {

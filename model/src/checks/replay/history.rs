@@ -1,4 +1,8 @@
-//! An index of a history: each request with its outcome, and each session's calls in order.
+//! Indexes a history for the checks: pairs each request with its outcome, groups these *calls* by
+//! session, and tracks each client's authenticated identities.
+//!
+//! A *position* is an index into the history's events. A call is *definite* if a server computed
+//! its response from the tree.
 
 pub(crate) use super::call::{At, Call, NEVER, Outcome, StatSummary};
 use super::index::{ById, Clients};
@@ -15,7 +19,7 @@ use zabsim_types::{
     Time, Xid, Zxid,
 };
 
-/// Something that a client received.
+/// An outcome or notification that a client received.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Step<'a> {
     /// The outcome of the call with this index.
@@ -29,7 +33,7 @@ pub(crate) enum Step<'a> {
 pub(crate) struct RecipeRecord {
     /// The step's position in the history.
     pub at: At,
-    /// The client's index.
+    /// The client's index in `History::clients`.
     pub client: u32,
     /// The index of the step's path in [`History::objects`].
     pub object: u32,
@@ -52,7 +56,7 @@ pub(crate) struct History<'a> {
     pub events: &'a [HistoryEvent],
     /// All calls, in invocation order.
     pub calls: Vec<Call<'a>>,
-    /// The position and kind of everything that clients received.
+    /// The position of each outcome, session event and watch event, with its compact encoding.
     marks: Vec<(At, Mark)>,
     /// The time of each event.
     times: Vec<Time>,
@@ -60,24 +64,27 @@ pub(crate) struct History<'a> {
     notified: Vec<At>,
     /// The recipes' steps, in order.
     pub recipes: Vec<RecipeRecord>,
-    /// The positions of claims, in order.
+    /// The positions of the events in which a process claims or releases a resource.
     pub claims: Vec<At>,
-    /// The distinct paths in recipe steps.
+    /// The distinct paths that recipe steps name, such as locks and queues.
     pub objects: Vec<&'a str>,
+    /// The index in `objects` of each path.
     object_places: Lookup<&'a str, u32>,
     /// The indexes of the definite calls that carry a state's zxid, in response order.
     pub answered: Vec<u32>,
     /// A summary of each `Stat` in the responses of `answered`, in response order.
     pub stat_summaries: Vec<StatSummary>,
-    /// Indices of the syncs, in order of invocation.
+    /// The indexes of the sync calls, in invocation order.
     pub syncs: Vec<u32>,
     /// The calls of each session. Sessions are in order of first appearance.
     pub sessions: Vec<SessionCalls>,
-    /// The tree that a search for the log starts from, or `None` for an empty database.
+    /// The servers' initial tree, for use when the log must be reconstructed. `None` is an empty
+    /// database.
     pub initial: Option<&'a crate::reference::InitialTree>,
     /// The identities that every connection has.
     common: Vec<Id>,
-    /// `common` as the caller passed it, including the addresses of individual clients.
+    /// The identities that the caller passed to `new`, including the addresses of individual
+    /// clients, plus the markers of missing authentication providers.
     given: Vec<Id>,
     /// The initial identities of each client that has its own IP address, by client index. They
     /// replace `common` for that client.
@@ -89,14 +96,15 @@ pub(crate) struct History<'a> {
     ever_attempted: Vec<Vec<Id>>,
     /// The index in `sessions` of each session ID.
     slots: Lookup<i64, u32>,
+    /// The index in `calls` of each call ID.
     by_id: ById,
     clients: Clients,
-    /// The zxid and position of each response that set a new highest zxid.
+    /// The zxid and position of each response that set a new highest zxid. Computed on first use.
     zxid_advances: OnceLock<Vec<(Zxid, At)>>,
 }
 
-/// A step in four bytes: the index of a completed call, or `NOTIFICATION`. It lets the checks scan
-/// steps without loading events.
+/// A `Step` encoded in four bytes: the index of a completed call, or `NOTIFICATION` for a session
+/// or watch event. The checks can thus scan steps without loading the events.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Mark(u32);
 
@@ -111,7 +119,7 @@ struct IdentitySet {
     valid_from: At,
     /// The identities that a server confirmed.
     answered: Vec<Id>,
-    /// The confirmed identities, and those whose `addAuth` got no reply.
+    /// The confirmed identities, plus those whose `addAuth` got no reply.
     attempted: Vec<Id>,
 }
 
@@ -248,8 +256,8 @@ impl<'a> History<'a> {
         time.copied().unwrap_or(Time::ZERO)
     }
 
-    /// The time of the first response at or after `zxid`, or the end of the history if there is
-    /// none.
+    /// The time of the first response whose zxid is at least `zxid`, or the end of the history if
+    /// there is none.
     pub fn seen(&self, zxid: Zxid) -> Time {
         let zxid_advances = self.zxid_advances.get_or_init(|| {
             let mut zxid_advances: Vec<(Zxid, At)> = Vec::new();
@@ -273,6 +281,8 @@ impl<'a> History<'a> {
         &self.times
     }
 
+    /// Adds the event at position `at` to the index. Fails if the event reuses a call ID or
+    /// completes no pending call of its client.
     fn index_event(&mut self, at: At, event: &'a HistoryEvent) -> Result<(), Diagnosis> {
         let client = match event.kind {
             // A claim's holder need not be a client.
@@ -346,6 +356,8 @@ impl<'a> History<'a> {
         Ok(())
     }
 
+    /// Records the outcome of call `id`. `header` is the reply's zxid, connection number and xid.
+    /// Fails if `client` has no pending call with this ID.
     fn complete(
         &mut self,
         (at, event, client): (At, &HistoryEvent, u32),
@@ -392,11 +404,12 @@ impl<'a> History<'a> {
     }
 
     /// Returns the smallest and the largest set of identities with which a call may have executed.
-    /// The smallest has the confirmed `addAuth` calls that precede the call's invocation. The
-    /// largest has all those attempted before its response.
+    /// The smallest set counts the confirmed `addAuth` calls that were invoked before this call.
+    /// The largest set counts all `addAuth` calls that were attempted before this call's response.
     ///
-    /// An `addAuth` may overtake earlier requests, and one without a reply may or may not count.
-    /// Clients authenticate again on each connection.
+    /// The sets can differ because an `addAuth` may overtake earlier requests, and an `addAuth`
+    /// without a reply may or may not have executed. Identities survive a reconnect, because
+    /// clients authenticate again on each connection.
     pub fn identities(&self, call: &Call<'_>) -> (&[Id], &[Id]) {
         let early = self.identities_at(call, call.invoked);
         let late = self.identities_at(call, call.done);
@@ -432,7 +445,8 @@ impl<'a> History<'a> {
         &self.common
     }
 
-    /// The identities that were passed to [`History::new`], and those that mark missing providers.
+    /// The identities that were passed to [`History::new`], plus a marker for each authentication
+    /// provider that the servers lack.
     pub fn given_identities(&self) -> &[Id] {
         &self.given
     }
@@ -442,10 +456,12 @@ impl<'a> History<'a> {
         self.base_identities(self.client(process) as u32)
     }
 
+    /// Like `identities_without_auth`, by client index.
     fn base_identities(&self, client: u32) -> &[Id] {
         self.common_overrides.get(&client).unwrap_or(&self.common)
     }
 
+    /// Splits `given` into `common` and, for clients with their own address, `common_overrides`.
     fn fill_addresses(&mut self) {
         let mut own = Lookup::new();
         for id in &self.given {
@@ -464,7 +480,7 @@ impl<'a> History<'a> {
         }
     }
 
-    /// The common identities, and all that a client ever tried to add.
+    /// The identities that a client has without authenticating, plus all that it ever tried to add.
     pub fn all_identities(&self, process: ProcessId) -> &[Id] {
         match &self.ever_attempted[self.client(process)] {
             auth_state if auth_state.is_empty() => self.identities_without_auth(process),
@@ -472,8 +488,9 @@ impl<'a> History<'a> {
         }
     }
 
-    /// The client index and position of each new connection of an external client. Earlier
-    /// identities do not carry over to it.
+    /// The client index and position of each new connection of an external client, which is a
+    /// client outside the simulator's control. Its earlier identities do not carry over to a new
+    /// connection.
     fn external_connects(&self) -> Vec<(u32, At)> {
         let mut is_new = vec![false; self.clients().len()];
         let notified = self
@@ -496,6 +513,8 @@ impl<'a> History<'a> {
         external_connects
     }
 
+    /// Fills `identities` and `ever_attempted` from the `addAuth` calls. A client that
+    /// authenticates with `super_digest` also gains the `super` identity.
     fn fill_identities(&mut self, super_digest: Option<&str>) {
         self.identities.resize_with(self.clients().len(), Vec::new);
         self.ever_attempted
@@ -569,6 +588,7 @@ impl<'a> History<'a> {
         }
     }
 
+    /// Groups the calls by session into `sessions`, and sets each call's `slot`.
     fn fill_sessions(&mut self) {
         // Cache each client's last session, which rarely changes.
         let mut last = vec![(SessionId::NONE, None); self.clients().len()];
@@ -588,7 +608,8 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Marks the successful closes of unlogged sessions, because those closes have no transaction.
+    /// Marks each successful close of a session for which `is_logged` is false, such as a local
+    /// session. Those closes have no transaction.
     pub fn mark_closes(&mut self, is_logged: impl Fn(SessionId) -> bool) {
         for at in &self.answered {
             let call = &mut self.calls[*at as usize];
@@ -598,6 +619,7 @@ impl<'a> History<'a> {
         }
     }
 
+    /// Returns the index of `session` in `sessions`, and adds the session if it is new.
     fn slot_or_insert(&mut self, session: SessionId) -> usize {
         let next = self.sessions.len() as u32;
         let slot = *self.slots.entry(session.0).or_insert(next);
@@ -612,9 +634,11 @@ impl<'a> History<'a> {
     }
 }
 
-/// A value per session, with indexed access for sessions that made calls.
+/// A map from session to value, in which missing values are the default.
 pub(crate) struct BySession<T> {
+    /// The values of the sessions that made calls, in the order of `History::sessions`.
     with_calls: Vec<T>,
+    /// The values of the sessions that made no calls.
     others: BTreeMap<SessionId, T>,
 }
 
@@ -631,6 +655,7 @@ impl<T: Copy + Default> BySession<T> {
         &mut self.with_calls[call.slot as usize]
     }
 
+    /// The value for `session`.
     pub fn of(&mut self, history: &History<'_>, session: SessionId) -> &mut T {
         match history.slot(session) {
             Some(slot) => &mut self.with_calls[slot],

@@ -16,6 +16,7 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
+    /// Process IDs below this limit index a vector. Larger IDs use a hash map.
     const DENSE_ID_LIMIT: usize = 4_096;
 
     pub fn index_or_insert(&mut self, process: ProcessId) -> u32 {
@@ -38,6 +39,7 @@ impl Clients {
         place
     }
 
+    /// The index of `process`. Panics if the process was never inserted.
     pub fn index_of(&self, process: ProcessId) -> usize {
         match self.dense.get(process.0 as usize) {
             Some(place) if *place > 0 => *place as usize - 1,
@@ -46,9 +48,11 @@ impl Clients {
     }
 }
 
-/// Maps call IDs to indexes. An ID holds a per-client counter in its low [`ById::COUNTER_BITS`]
-/// bits and the client's number above them. Most IDs thus index dense lists, and sparse ones fall
-/// back to a map.
+/// Maps call IDs to indexes in the history's list of calls.
+///
+/// An ID holds a per-client counter in its low [`ById::COUNTER_BITS`] bits and the client's number
+/// in the remaining bits. Most IDs can therefore index one dense list per client. Sparse IDs fall
+/// back to a hash map.
 #[derive(Debug)]
 pub(crate) struct ById {
     /// `dense[client][counter]` is the call's index plus one, or 0 if there is no such call.
@@ -65,6 +69,7 @@ impl ById {
     /// The number of bits in a call ID's counter.
     const COUNTER_BITS: u32 = 40;
 
+    /// Returns an empty map whose dense lists are limited in proportion to the number of `events`.
     pub fn for_history(events: usize) -> ById {
         ById {
             dense: Vec::new(),
@@ -74,6 +79,7 @@ impl ById {
         }
     }
 
+    /// Splits `id` into the client's number and the counter.
     fn split_id(id: CallId) -> (usize, usize) {
         let count = id.0 & ((1 << ById::COUNTER_BITS) - 1);
         ((id.0 >> ById::COUNTER_BITS) as usize, count as usize)

@@ -1,4 +1,5 @@
-//! The sequence of changes to each node in the committed log.
+//! Lists each node's creations, data changes and deletions from the committed log, for checks that
+//! need a node's state at a past zxid.
 
 use super::Replay;
 use crate::committed_log::TxnKind;

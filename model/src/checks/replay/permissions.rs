@@ -1,5 +1,5 @@
-//! Determines the permissions with which the replay executes a request, and validates the leader's
-//! sweeps.
+//! Determines the permissions with which the replay of the committed log executes a request. Also
+//! validates *sweeps*: the leader's removals of container and TTL nodes.
 //!
 //! Source: ZooKeeper 3.9 `PrepRequestProcessor` (ACLs come from the applied tree, so an in-flight
 //! setACL does not count), `ContainerManager`.
@@ -14,10 +14,12 @@ pub(crate) struct Mismatch {
     /// The index of the call involved, or `None` if no call matches the transaction.
     pub call: Option<u32>,
     pub zxid: Zxid,
+    /// The model's result, as text for the violation's message.
     pub expected: String,
+    /// The actual result, as text for the violation's message.
     pub observed: String,
-    /// The kinds of the expected and the observed result, as field values: the name of an error,
-    /// `children`, or `value`.
+    /// The kinds of the expected and the observed result, for the violation's structured fields.
+    /// Each kind is the name of an error, `children` or `value`.
     pub kinds: (&'static str, &'static str),
 }
 
@@ -76,10 +78,11 @@ pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(),
     })
 }
 
-/// Executes a write with its client's permissions.
+/// Executes the write `call` on `model` with its client's permissions, and returns the result.
 ///
-/// These can be uncertain, because the leader may not have applied a new ACL yet, and an `addAuth`
-/// may overtake the request. Any possibility whose result satisfies `fits` is accepted.
+/// The permissions can be uncertain, because the leader may not have applied a new ACL yet, and an
+/// `addAuth` may overtake the request. This function uses any possible permissions under which the
+/// result satisfies `fits`.
 pub(crate) fn write_with_permissions(
     model: &mut Model,
     history: &History<'_>,
@@ -116,8 +119,8 @@ pub(crate) fn could_return(
     would(early) || (early != late && would(late))
 }
 
-/// Returns the permissions under which the write's result satisfies `fits`, without changing the
-/// tree. If none do, returns the confirmed identities with the current ACLs.
+/// Returns possible permissions under which the write's result satisfies `fits`, without changing
+/// the tree. If there are none, returns the confirmed identities with the current ACLs.
 pub(crate) fn choose_rights<'h>(
     model: &mut Model,
     history: &'h History<'_>,
@@ -155,8 +158,8 @@ pub(crate) fn choose_rights<'h>(
     then.unwrap_or(now)
 }
 
-/// An upper bound on a leader's in-flight transactions. `zookeeper.globalOutstandingLimit` defaults
-/// to 1,000.
+/// An upper bound on a leader's in-flight transactions, and thus on the age of an ACL that the
+/// leader may still use. `zookeeper.globalOutstandingLimit` defaults to 1,000.
 const IN_FLIGHT_MAX: u64 = 4_096;
 
 #[cfg(test)]
@@ -210,7 +213,7 @@ mod tests {
         run.reports().iter().any(|report| !report.ok())
     }
 
-    /// Client 1 is authenticated, and client 2 is not.
+    /// An ensemble in which both clients access a node that only client 1 has permission to use.
     fn ensemble_with_private_node() -> TestEnsemble {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, add_auth("me:secret"));
@@ -294,7 +297,7 @@ mod tests {
         ensemble.acls_as_of = Some(before);
         ensemble.execute(2, set("/a", "late"));
         assert_accepted(&ensemble.finish());
-        // The node never had another ACL.
+        // The node never had an open ACL, so no older ACL can explain the write.
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create_with("/a", CreateMode::Persistent, closed()));
         ensemble.grant_identity(2, "super");

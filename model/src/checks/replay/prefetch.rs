@@ -1,8 +1,8 @@
 //! Prefetches the data that the replay is about to read into the CPU cache.
 //!
 //! A history's strings are scattered in memory, so a sequential replay would stall on each cache
-//! miss. These functions load a batch independently, which lets the CPU overlap the misses. They
-//! affect only speed.
+//! miss. These functions read one byte of each string in a batch. The reads do not depend on each
+//! other, so the CPU overlaps their misses. Prefetching affects only speed.
 
 use super::history::{Call, Outcome};
 use crate::committed_log::TxnKind;
@@ -50,6 +50,8 @@ pub(crate) fn txns<'h>(txns: impl Iterator<Item = &'h TxnKind>) {
     black_box(sum);
 }
 
+/// Reads the first bytes of a request's path and data. Returns a value that depends on them, so
+/// that the compiler keeps the reads.
 fn touch_op(op: &Op) -> u8 {
     match op {
         Op::Create { path, data, .. } | Op::SetData { path, data, .. } => {
@@ -63,6 +65,7 @@ fn touch_op(op: &Op) -> u8 {
     }
 }
 
+/// Like `touch_op`, for a reply.
 fn touch_reply(reply: &Reply) -> u8 {
     match reply {
         Reply::Created { path, .. } => first_byte(path),
@@ -72,6 +75,7 @@ fn touch_reply(reply: &Reply) -> u8 {
     }
 }
 
+/// Returns the first byte of `data`, or 0 if there is none.
 fn touch_data(data: &Data) -> u8 {
     let first = data.as_deref().and_then(<[u8]>::first);
     first.copied().unwrap_or_default()

@@ -1,8 +1,9 @@
 //! Infers from a history whether the servers have the `sasl` and `x509` authentication providers.
 //!
-//! A real server has them only if its configuration adds them, and otherwise rejects their ACLs.
-//! One such rejection shows that a provider is missing. The replay then expects every other ACL
-//! with that scheme to be rejected too.
+//! A real server has these providers only if its configuration adds them. Without a provider, the
+//! server rejects ACLs that use the provider's scheme, so one rejection shows that the provider is
+//! missing. The replay of the committed log then expects every other ACL with that scheme to be
+//! rejected too.
 
 use super::call::{Call, Outcome};
 use crate::reference::{missing_provider, needed_providers};

@@ -1,4 +1,5 @@
-//! Replays one committed transaction, and matches it to the request that caused it.
+//! Applies one committed transaction to the reference model, and matches the transaction to the
+//! request that caused it.
 
 use super::effects::{as_request, as_requested, has_effect, is_failure, is_rejected, same_error};
 use super::history::{Call, History, Outcome};
@@ -34,11 +35,11 @@ impl<'a> Replay<'a> {
                 model.create_session(stamp);
                 Ok(())
             }
-            // The leader's sweep removed the node.
+            // The leader removed a container or TTL node.
             (TxnKind::Delete { path }, _) if txn.session == SessionId::NONE => {
                 sweep(model, path, stamp)
             }
-            // The leader's sweep failed.
+            // The leader's attempt to remove a container or TTL node failed.
             (TxnKind::Error { .. }, _) if txn.session == SessionId::NONE => {
                 model.skip(stamp);
                 Ok(())
@@ -52,6 +53,8 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Executes the call with index `at`, whose reply carries the zxid of `txn`. Fails if the reply
+    /// or the transaction differs from the model's result.
     fn write_answered(
         &mut self,
         history: &History<'a>,
@@ -185,9 +188,13 @@ impl<'a> Replay<'a> {
     }
 }
 
-/// Finds the session's calls between its last update before `zxid` and its first call that
-/// completed at or after `zxid`. Moves `base` to their start and returns their end. The gap may
-/// contain reads at older zxids, from a lagging server to which the session moved.
+/// Finds the *gap* of calls that session order allows as the cause of the transaction `zxid`. The
+/// gap starts after the session's last update below `zxid`, and ends before its first call that
+/// completed at `zxid` or later. The gap may contain reads at older zxids, from a lagging server to
+/// which the session moved.
+///
+/// Advances `base` to the gap's start and returns its end. Both index the calls of the session with
+/// index `slot`.
 fn gap_around(history: &History<'_>, slot: usize, base: &mut usize, zxid: Zxid) -> usize {
     let invoked_calls = &history.sessions[slot].invoked_calls;
     let mut end = *base;
@@ -206,7 +213,8 @@ fn gap_around(history: &History<'_>, slot: usize, base: &mut usize, zxid: Zxid) 
     end
 }
 
-/// Applies a transaction that was already verified.
+/// Applies the transaction `what`, which the caller has already matched to the call with index
+/// `at`.
 fn execute_request(
     model: &mut Model,
     what: &TxnKind,
@@ -272,11 +280,13 @@ fn could_cause(call: &Call<'_>, txn: &CommittedTxn) -> bool {
         && txn.what.is_effect_of(call.op())
 }
 
+/// Finds the call that most likely explains `txn`, which matched no call, for the violation's
+/// message.
 fn explain_unmatched_txn(history: &History<'_>, txn: &CommittedTxn) -> Blame {
     let Some(slot) = history.slot(txn.session) else {
         return Blame::NoSimilarCall;
     };
-    // Almost any request can fail, so an error suggests no particular call.
+    // Almost any request can fail, so an error transaction points to no particular call.
     if let TxnKind::Error { .. } = txn.what {
         return Blame::NoSimilarCall;
     }

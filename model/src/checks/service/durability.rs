@@ -31,7 +31,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         position.is_some()
     };
     let mut finding = evidence.finding();
-    // Consecutive responses often carry the same zxid.
+    // Cache the last zxid found in the log, because consecutive responses often carry the same
+    // zxid.
     let mut last = None;
     for at in &history.answered {
         let call = &history.calls[*at as usize];

@@ -1,7 +1,7 @@
 //! FIFO client order: a session's requests take effect in the order in which its client made them.
 //!
-//! - On each connection, responses arrive in xid order, which is also invocation order. Xids wrap
-//!   to 1.
+//! - On each connection, responses arrive in xid order, which is also invocation order. After
+//!   `i32::MAX`, xids wrap around to 1.
 //! - An update's zxid is greater than every zxid that the session has seen.
 //! - A read's zxid is at least that of the session's last update.
 //!
@@ -25,8 +25,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     for session in &history.sessions {
         // The highest zxid of any response so far, and of any update.
         let (mut seen, mut written) = (Zxid::ZERO, Zxid::ZERO);
-        // Each client's last response. A session can be handed to another client, which numbers its
-        // own connections.
+        // The client index and call index of each client's last response. Order is checked per
+        // client, because a session can move to another client, which numbers its own connections.
         let mut last: Vec<(u32, u32)> = Vec::new();
         for at in &session.answered {
             let call = &history.calls[*at as usize];
