@@ -55,8 +55,8 @@ pub(crate) fn partition_near<T>(all: &[T], near: usize, is_before: impl Fn(&T) -
 pub struct CommittedTxn {
     /// The transaction's zxid.
     pub zxid: Zxid,
-    /// The session that made the request, or that is created or closed. `NONE` for the leader's
-    /// sweep.
+    /// The session that made the request, or that the transaction creates or closes. `NONE` if the
+    /// leader removes a container or TTL node.
     pub session: SessionId,
     /// The request's xid, or zero if the servers generated the transaction.
     pub cxid: Xid,
@@ -97,7 +97,7 @@ pub enum TxnKind {
         /// The new ACL, deduplicated and with `auth:` entries expanded.
         acl: Acl,
     },
-    /// A node was deleted, by a client or by the leader's sweep.
+    /// A node was deleted, by a client or, for a container or TTL node, by the leader.
     Delete {
         /// The node's path.
         path: ZPath,
@@ -121,7 +121,7 @@ pub enum TxnKind {
     },
     /// A request or multi failed. It has no effect, but takes a zxid.
     Error {
-        /// The error. For a multi, that of the failing operation.
+        /// The error. For a multi, this is the error of the failing operation.
         code: ErrorCode,
     },
 }
@@ -170,8 +170,8 @@ impl fmt::Display for TxnKind {
 const DATA_MAX: usize = 60;
 
 impl TxnKind {
-    /// Whether the transaction is anything other than a session's creation or close. The servers
-    /// may generate those two without a request.
+    /// Whether the transaction is anything other than a createSession or closeSession, which the
+    /// servers may generate without a request.
     pub fn is_of_client(&self) -> bool {
         !matches!(self, TxnKind::CreateSession { .. } | TxnKind::CloseSession)
     }
@@ -252,6 +252,7 @@ impl TxnKind {
     }
 }
 
+/// Whether `mode` creates a container, a TTL node or neither.
 pub(crate) fn life_of(mode: CreateMode) -> Life {
     match mode {
         CreateMode::Container | CreateMode::ContainerSequential => Life::Container,
@@ -261,15 +262,15 @@ pub(crate) fn life_of(mode: CreateMode) -> Life {
     }
 }
 
-/// Whether `logged` contains every entry of `requested`, except `auth:` entries, which are
-/// expanded.
+/// Whether `logged` contains every entry of `requested`. Ignores `auth:` entries, because the
+/// leader replaces them with the client's identities.
 fn acl_matches_request(requested: &Acl, logged: &Acl) -> bool {
     let mut named = requested.entries().iter();
     named.all(|entry| &*entry.id.scheme == "auth" || logged.entries().contains(entry))
 }
 
-/// The sequence number in `path`, or `None` if `path` is not `requested` followed by one. A number
-/// has ten characters, or eleven for large negative values after overflow.
+/// The sequence number in `path`, or `None` if `path` is not `requested` followed by a number. A
+/// sequence number has ten characters, or eleven for large negative values after overflow.
 pub(crate) fn sequence_of(path: &str, requested: &str) -> Option<i32> {
     let suffix = path.strip_prefix(requested)?;
     let digits = suffix.strip_prefix('-').unwrap_or(suffix);

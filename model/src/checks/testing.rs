@@ -1,8 +1,9 @@
-//! Generates legal histories for tests.
+//! Generates legal histories for the tests of the checks. A test corrupts such a history and
+//! expects a check to detect the corruption.
 //!
-//! The ensemble consists of one reference model for the leader and one per replica, which follows
-//! the log at its own pace. Each client connects to a replica and has queues for requests and
-//! responses. A test corrupts the resulting history and expects a check to detect that.
+//! `TestEnsemble` has one reference model for the leader and one per replica. Each client connects
+//! to a replica and has queues for requests and responses. The test decides when the leader
+//! commits, when each replica applies and when each client receives.
 
 mod ops;
 mod run;
@@ -20,6 +21,7 @@ use zabsim_types::*;
 enum Entry {
     CreateSession,
     CloseSession,
+    /// The leader's attempt to remove this container or TTL node.
     Swept(ZPath),
     /// An update with its client's index, its call ID and its permissions.
     Request(Op, usize, CallId, Authorization),
@@ -29,6 +31,7 @@ enum Entry {
 #[derive(Clone, Default)]
 struct Authorization {
     ids: Vec<Id>,
+    /// The earlier zxid whose ACLs the leader used, or `None` for the current ACLs.
     as_of: Option<Zxid>,
 }
 
@@ -55,11 +58,13 @@ struct Pending {
     call: CallId,
     op: Op,
     xid: Xid,
+    /// Whether the leader has committed the update.
     proposed: bool,
     /// An update's result, or `None` until the replica has applied it.
     result: Option<OpResult>,
 }
 
+/// A client's state, including its queues on the replica and in the network.
 #[derive(Clone)]
 struct Client {
     session: SessionId,
@@ -67,20 +72,26 @@ struct Client {
     closed: bool,
     replica: usize,
     connected: bool,
+    /// The number of the current connection, counting from 1.
     conn: u32,
+    /// The xid of the last request on the current connection.
     xid: i32,
-    /// The highest zxid in any reply or event. The client cannot use a server that lags it.
+    /// The highest zxid in any reply or event. A replica with a lower zxid refuses the client.
     seen: Zxid,
-    /// The zxid of the last reply, including that to `SetWatches`. Watches are re-registered
-    /// relative to it.
+    /// The zxid of the last reply, including a reply to `SetWatches`. The client re-registers its
+    /// watches relative to this zxid.
     replied: Zxid,
+    /// The requests that the replica has not responded to, oldest first.
     queue: VecDeque<Pending>,
+    /// The replies and events that the client has not received yet, oldest first.
     inbox: VecDeque<HistoryKind>,
     /// The client's data watches, each with whether the node existed.
     data: BTreeMap<ZPath, bool>,
+    /// The client's child watches.
     child: BTreeMap<ZPath, ()>,
     /// For each path, whether it has a persistent and a recursive watch.
     persistent: BTreeMap<ZPath, [bool; 2]>,
+    /// The requests whose response the client has not received yet.
     in_flight: BTreeMap<CallId, Op>,
     /// The identities that the client has added.
     ids: Vec<Id>,
@@ -90,12 +101,16 @@ struct Client {
 #[derive(Clone)]
 pub(super) struct TestEnsemble {
     leader: Model,
+    /// The committed entries, for the replicas to apply.
     log: Vec<(Stamp, Entry)>,
     replicas: Vec<Replica>,
     clients: Vec<Client>,
     history: Vec<HistoryEvent>,
+    /// The committed log in the form that the checks read.
     witness: CommittedLog,
+    /// The last call ID assigned.
     calls: u64,
+    /// The last session ID assigned.
     sessions: i64,
     now_ms: u64,
     /// The minimum epoch of the next transaction.
@@ -105,8 +120,8 @@ pub(super) struct TestEnsemble {
 }
 
 impl TestEnsemble {
-    /// Clients are numbered from 1 and replicas from 0. Client `i` starts on replica
-    /// `(i − 1) % replicas`.
+    /// Creates an ensemble and opens a session for each client. Clients are numbered from 1 and
+    /// replicas from 0. Client `i` starts on replica `(i − 1) % replicas`.
     pub fn new(clients: usize, replicas: usize) -> TestEnsemble {
         let replica = Replica {
             model: Model::new(),
@@ -204,6 +219,8 @@ impl TestEnsemble {
         self.deliver_all(client);
     }
 
+    /// Sends a request. The replica serves a read as soon as the client's earlier requests
+    /// complete. An update waits for `propose`.
     pub fn invoke(&mut self, client: u32, op: Op) -> CallId {
         self.calls += 1;
         let id = CallId(self.calls);
@@ -252,7 +269,8 @@ impl TestEnsemble {
         self.client_mut(client).ids.push(Id::new(scheme, ""));
     }
 
-    /// Makes the leader's sweep try to remove a node.
+    /// Makes the leader try to remove a node, as it does for empty containers and expired TTL
+    /// nodes.
     pub fn sweep(&mut self, path: &str) {
         let stamp = self.next_stamp(SessionId::NONE);
         let path: ZPath = path.into();
@@ -287,7 +305,8 @@ impl TestEnsemble {
                 None
             }
         };
-        // Only nodes with the open ACL fire events, which is legal for unauthenticated clients.
+        // Send events only for nodes with the open ACL, which is correct for unauthenticated
+        // clients.
         let fired = own
             .watches
             .fire(own.model.triggers(), |_, acl| acl.is_open());
@@ -319,11 +338,12 @@ impl TestEnsemble {
         true
     }
 
+    /// Applies all committed transactions on `replica`.
     pub fn catch_up(&mut self, replica: usize) {
         while self.apply_one(replica) {}
     }
 
-    /// Delivers the client's next pending frame. Returns whether there was one.
+    /// Delivers the client's next reply or event. Returns whether there was one.
     pub fn deliver(&mut self, client: u32) -> bool {
         let own = self.client_mut(client);
         let Some(kind) = own.inbox.pop_front() else {
@@ -392,8 +412,9 @@ impl TestEnsemble {
         self.record(client, HistoryKind::Session { change });
     }
 
-    /// Reconnects the client to `replica`. If its session has expired, only notifies the client,
-    /// and the next call opens a new session. Returns false if the replica lags the client.
+    /// Reconnects the client to `replica`. If the client's session has expired, only notifies the
+    /// client, and the next `reconnect` opens a new session. Returns false if the replica refuses
+    /// the client because the client has seen a newer zxid.
     pub fn reconnect(&mut self, client: u32, replica: usize) -> bool {
         if self.client_mut(client).closed {
             self.open_session(client, replica);
@@ -414,6 +435,8 @@ impl TestEnsemble {
         !behind
     }
 
+    /// Like `reconnect`, but without checking that the session is alive and the replica is up to
+    /// date.
     pub fn reconnect_unchecked(&mut self, client: u32, replica: usize) {
         self.connect(client, replica, true);
         self.set_watches(client, replica);
@@ -433,6 +456,7 @@ impl TestEnsemble {
         self.clients[client as usize - 1].connected
     }
 
+    /// The number of the client's in-flight requests.
     pub fn outstanding(&self, client: u32) -> usize {
         self.clients[client as usize - 1].in_flight.len()
     }
@@ -443,6 +467,7 @@ impl TestEnsemble {
         self.record(client, HistoryKind::Recipe(RecipeEvent { object, step }));
     }
 
+    /// Advances virtual time by `ms` milliseconds.
     pub fn pause(&mut self, ms: u64) {
         self.now_ms += ms;
     }
@@ -482,6 +507,8 @@ impl TestEnsemble {
         own.inbox.push_back(HistoryKind::Session { change });
     }
 
+    /// Re-registers the client's watches on `replica`, and queues an event for each change that the
+    /// client missed.
     fn set_watches(&mut self, client: u32, replica: usize) {
         let server = &mut self.replicas[replica];
         let own = &mut self.clients[client as usize - 1];
@@ -530,7 +557,8 @@ impl TestEnsemble {
         for (path, kind, op) in notices {
             match kind {
                 Some(kind) => {
-                    // The client library reports one event for both lists.
+                    // The client library reports one delete event for a node's data watch and child
+                    // watch.
                     if kind == WatchKind::NodeDeleted && deleted(&path, &own.inbox) {
                         continue;
                     }
@@ -553,7 +581,8 @@ impl TestEnsemble {
         own.inbox.push_back(HistoryKind::Session { change });
     }
 
-    /// Responds to the client's queued requests, up to the first blocked one.
+    /// Responds to the client's queued requests, up to the first update that the replica has not
+    /// applied.
     fn serve(&mut self, client: u32) {
         let own = &mut self.clients[client as usize - 1];
         let server = &mut self.replicas[own.replica];
@@ -630,6 +659,7 @@ impl TestEnsemble {
         while self.deliver(client) {}
     }
 
+    /// Appends an event to the history, 1 ms after the previous one.
     fn record(&mut self, client: u32, kind: HistoryKind) {
         self.now_ms += 1;
         self.history.push(HistoryEvent {
@@ -650,6 +680,7 @@ impl TestEnsemble {
         });
     }
 
+    /// The session, zxid and time of the leader's next transaction.
     fn next_stamp(&self, session: SessionId) -> Stamp {
         let next = Zxid(self.leader.last_zxid().0 + 1);
         Stamp {
@@ -665,7 +696,7 @@ impl TestEnsemble {
 }
 
 impl Client {
-    /// Updates the client library's state for a received frame.
+    /// Updates the client library's state for a received reply or event.
     fn on_frame(&mut self, kind: &HistoryKind) {
         match kind {
             HistoryKind::Ok { id, zxid, .. } | HistoryKind::Fail { id, zxid, .. } => {
@@ -714,6 +745,8 @@ impl Client {
         }
     }
 
+    /// Updates the client's watches after an addWatch or removeWatches. `done` is whether the
+    /// request succeeded.
     fn apply_watch_request(&mut self, op: &Op, done: bool) {
         match op {
             Op::AddWatch { path, mode } if done => {

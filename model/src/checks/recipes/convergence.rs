@@ -1,12 +1,12 @@
-//! Convergence: a cached view of nodes never reverts to an older version, and is up to date when it
-//! reports itself fresh.
+//! Convergence: a client's cached view of a subtree never reverts to an older version, and is up to
+//! date when it reports itself fresh. A version is the zxid of a change to a node.
 //!
 //! - Each version that a view shows for a node is a transaction that changed that node, and is
-//!   later than the versions shown before.
+//!   newer than the versions shown before.
 //! - A view that reports itself fresh reflects the newest state that any client had seen when the
-//!   refresh was requested. It shows no replaced version or deleted node, and omits no node that
-//!   has existed since.
-//! - A setting read from a view has the version that the view shows.
+//!   refresh was requested. The view shows no version that had been replaced or deleted by then,
+//!   and omits no node that has existed continuously since then.
+//! - A configuration setting that a client reads from a view has the version that the view shows.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),
 //! monotonic reads; Shapiro et al., "Conflict-free replicated data types" (SSS'11), eventual
@@ -29,6 +29,7 @@ pub(crate) const CHECK: Check = Check {
 
 /// The state of a view at the current position in the history.
 struct View<'a> {
+    /// The path of the subtree that the view caches.
     root: &'a str,
     /// The number of levels below `root` that the view covers.
     levels: u32,
@@ -208,6 +209,8 @@ mod tests {
         ensemble.step(2, path, RecipeStep::ViewShown { view: 1, version });
     }
 
+    /// Lets client 2 report its view as fresh. Returns whether the check passes, and the report's
+    /// detail.
     fn check_freshness(ensemble: &TestEnsemble) -> (bool, String) {
         let mut ensemble = ensemble.clone();
         ensemble.step(2, "/tree", RecipeStep::ViewFresh { view: 1 });
@@ -215,7 +218,8 @@ mod tests {
         (report.ok(), report.detail)
     }
 
-    /// Client 1 creates a tree of two nodes, which client 2 follows one level deep.
+    /// Client 1 creates `/tree` and `/tree/leaf`, and client 2 starts a view that is one level
+    /// deep. Returns the ensemble and the zxids of the two creates.
     fn tree() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
         let tree = ensemble.execute(1, create("/tree"));

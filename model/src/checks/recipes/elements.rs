@@ -12,19 +12,21 @@ use zabsim_types::{Zxid, parent_of};
 pub(crate) struct Change<'a> {
     /// The queue's index in the history's objects.
     pub queue: u32,
+    /// The path of the element's node.
     pub path: &'a str,
-    /// The transaction that created the element.
+    /// The zxid that created the element, which identifies it.
     pub item: Zxid,
     pub what: ChangeKind<'a>,
 }
 
 pub(crate) enum ChangeKind<'a> {
     Created,
-    /// The element is deleted, by this call if it is known.
+    /// The element was deleted. Holds the call that deleted it, or `None` if that call is unknown.
     Deleted(Option<&'a Call<'a>>),
 }
 
-/// Calls `visit` with each change of these queues, in the order of the log.
+/// Calls `visit` with each creation and deletion of an element, in log order. `queues` selects the
+/// queues by their index in the history's objects.
 pub(crate) fn each_change<'a>(
     evidence: &'a Evidence<'a>,
     replay: &'a Replay<'a>,

@@ -1,9 +1,9 @@
 //! Fencing: once a resource has accepted a write with a newer lock token, it accepts none with an
 //! older one.
 //!
-//! Taking a resource's writes in arrival order, a write is accepted if and only if its token is at
-//! least the greatest one accepted before. This makes side effects exclusive, which a lock alone
-//! cannot do, because a paused client may still assume that it holds the lock.
+//! A resource must accept a write if and only if the write's token is at least the greatest token
+//! that the resource has accepted so far. Fencing makes side effects exclusive. A lock alone cannot
+//! do that, because a paused client may still assume that it holds the lock.
 //!
 //! Source: Burrows, "The Chubby lock service" (OSDI'06), sequencers; Kleppmann, "How to do
 //! distributed locking" (2016); CURATOR-537.

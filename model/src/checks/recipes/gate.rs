@@ -1,8 +1,9 @@
-//! Gate: a client finds a gate open or closed only if it was in that state at some point during the
-//! client's visit.
+//! Gate: a client finds a gate open or closed only if the gate was in that state at some point
+//! during the client's visit.
 //!
-//! A visit spans the states between the newest zxids that any client had seen at its start and at
-//! its end. The gate is closed while its node holds [`GATE_CLOSED`].
+//! A gate is a node that blocks waiting clients while its data is [`GATE_CLOSED`]. A *visit* lasts
+//! from a client's arrival until the client reports the gate's state. The visit covers all states
+//! from the newest zxid that any client had seen at its start to the newest at its end.
 //!
 //! Source: the barrier in ZooKeeper's recipes; Curator's `DistributedBarrier`.
 
@@ -73,6 +74,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("observations of a gate".into())
 }
 
+/// Whether a gate whose node has the data `holds` is closed. `None` is a missing node, which counts
+/// as open.
 fn is_closed(holds: Option<&Data>) -> bool {
     let data = holds.and_then(|data| data.as_deref());
     data == Some(GATE_CLOSED.as_bytes())
@@ -84,6 +87,7 @@ mod tests {
     use zabsim_types::RecipeStep;
 
     /// Checks a visit that starts at a closed gate, runs `meanwhile` and reports the gate open.
+    /// Returns whether the check passes, how much it examined and the report's detail.
     fn visit(meanwhile: impl FnOnce(&mut TestEnsemble)) -> (bool, u64, String) {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/gate"));

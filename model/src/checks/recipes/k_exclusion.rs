@@ -1,8 +1,9 @@
 //! k-exclusion: a resource never has more holders than its limit in any state of the service.
 //!
-//! Each claim specifies the maximum number of concurrent holders: a semaphore's permits, one for a
-//! lock or writer, or unlimited for a reader. A paused or partitioned client cannot know that it
-//! has lost its hold, so real time alone is not decisive (see `mutual-exclusion`).
+//! A *claim* is a client's report that it holds the resource. Each claim specifies the maximum
+//! number of concurrent holders: a semaphore's permits, one for a lock or writer, or unlimited for
+//! a reader. An overlap in real time is not in itself a violation, because a paused or partitioned
+//! client cannot know that it has lost the resource (see `mutual-exclusion`).
 //!
 //! A claim becomes active at the newest zxid that its session has seen. It stays active until the
 //! program releases it or the session ends. The number of active claims must never exceed the
@@ -29,6 +30,7 @@ pub(crate) const CHECK: Check = Check {
 
 /// A claim that its program has not released.
 struct Claim<'a> {
+    /// The claim's client, token and period.
     hold: &'a Hold<'a>,
     /// The maximum number of concurrent holders that the claim allows, or `None` for no limit.
     most: Option<u32>,
@@ -37,6 +39,7 @@ struct Claim<'a> {
 }
 
 impl Claim<'_> {
+    /// Whether the claim is active in the state at zxid `state`.
     fn is_active_at(&self, state: Zxid) -> bool {
         self.hold.known <= state
             && self
@@ -105,6 +108,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail(format!("claims on {} resources", by_object.len()))
 }
 
+/// The limit in the `ShareHeld` step that started `hold`, or `None` for no limit.
 fn holder_limit(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
     match &evidence.history.events[hold.first].kind {
         HistoryKind::Recipe(RecipeEvent {
@@ -115,9 +119,9 @@ fn holder_limit(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
     }
 }
 
-/// Finds a state in which the newest claim exceeds a limit. Returns that state, the claims active
-/// in it and the limit. The count grows only where a claim starts, so only those states are
-/// examined.
+/// Finds a state in which the last claim in `open` is active and the active claims exceed a limit.
+/// Returns that state, the active claims and the limit. The count grows only where a claim starts,
+/// so only those states are examined.
 fn find_excess_holders<'c, 'a>(open: &'c [Claim<'a>]) -> Option<(Zxid, Vec<&'c Claim<'a>>, u32)> {
     let newest = open.last()?;
     let states = open.iter().map(|claim| claim.hold.known);
@@ -142,7 +146,7 @@ mod tests {
         RecipeStep::ShareHeld { token, most }
     }
 
-    /// Three clients, each with a node; returns their tokens.
+    /// Lets three clients each create a node. Returns the ensemble and the clients' tokens.
     fn three_contenders() -> (TestEnsemble, [Zxid; 3]) {
         let mut ensemble = TestEnsemble::new(3, 1);
         ensemble.execute(1, create("/hall"));
@@ -198,8 +202,8 @@ mod tests {
         assert!(!report(&ensemble.finish(), NAME).ok());
     }
 
-    /// Client 1 does not know that its session has ended. A client that has seen the close may take
-    /// its place.
+    /// Client 1 does not know that its session has ended. Another client that has seen the close
+    /// may take over.
     #[test]
     fn a_hold_ends_with_its_session_even_if_its_holder_is_unaware() {
         let (mut ensemble, [one, two, _]) = three_contenders();

@@ -1,7 +1,8 @@
 //! Lock sets: a client that claims a set of locks holds each one, and acquired them in path order.
 //!
-//! Each lock was acquired with the claimed token and has not been released or lost since. A lock
-//! with a greater path has a greater token. A global order prevents deadlock cycles.
+//! Each lock must have been acquired with the claimed fencing token, and not released or lost
+//! since. A lock with a greater path must have a greater token, which shows that it was acquired
+//! later. Acquiring locks in one global order prevents deadlock.
 //!
 //! Source: Havender, "Avoiding deadlock in multitasking systems" (IBM Systems Journal 1968).
 
@@ -25,7 +26,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if !history.recipes.iter().any(|record| in_set(record.step)) {
         return Finding::skipped("no lock set was held");
     }
-    // The token by client and lock, and the most recent lock by client and set.
+    // `held` maps (client, lock) to the current token. `last` maps (client, set) to the most
+    // recently reported lock of the set, with its token.
     let mut held: Lookup<(u32, u32), Zxid> = Lookup::new();
     let mut last: Lookup<(u32, u64), (&RecipeRecord, Zxid)> = Lookup::new();
     for record in &history.recipes {
@@ -78,7 +80,8 @@ mod tests {
     use crate::checks::testing::{TestEnsemble, report};
     use zabsim_types::{RecipeStep, Zxid};
 
-    /// A client takes two locks in the given order, performs `between`, and claims both.
+    /// Checks a client that takes two locks in the given order, performs the step `between` on the
+    /// first lock, and then claims both.
     fn run_check(paths: [&str; 2], between: Option<RecipeStep>) -> Report {
         let mut ensemble = TestEnsemble::new(1, 1);
         let locks = [(paths[0], Zxid::new(1, 5)), (paths[1], Zxid::new(1, 6))];

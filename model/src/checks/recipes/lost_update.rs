@@ -1,8 +1,9 @@
 //! No lost update: a counter equals the sum of its increments, each applied once.
 //!
-//! Every change to the counter in the committed log must match an increment that its client
-//! announced, and each announcement is used once. A client that reports a completed increment must
-//! have produced the reported value. A client may have several increments in flight.
+//! A client announces each increment in the history before it writes the counter. Every change to
+//! the counter in the committed log must match an announcement by the writing client, and each
+//! announcement may be used only once. A client that reports a completed increment must have
+//! produced the reported value. A client may have several increments in flight.
 //!
 //! Source: Berenson et al., "A critique of ANSI SQL isolation levels" (SIGMOD'95), phenomenon P4;
 //! Curator's `DistributedAtomicLong`.
@@ -26,6 +27,7 @@ pub(crate) const CHECK: Check = Check {
 struct Increment {
     /// The history position of the announcement.
     at: At,
+    /// The amount to add.
     by: i64,
     /// The counter's value after the increment, or `None` if it has not been applied.
     result: Option<i64>,
@@ -33,9 +35,10 @@ struct Increment {
 
 /// A counter at the current position in the log.
 struct Counter {
+    /// The counter's index in the history's objects.
     object: u32,
     value: i64,
-    /// The history position of the request for its last change, if any.
+    /// The history position of the request that last changed the counter, if any.
     last: Option<At>,
 }
 
@@ -162,7 +165,8 @@ fn written_data(what: &TxnKind) -> Option<(&ZPath, &Data)> {
     }
 }
 
-/// The number at the start of `data`, or 0. A tag that identifies the writer may follow it.
+/// Parses the number at the start of `data`, and returns 0 if there is none. A tag that identifies
+/// the writer may follow the number.
 fn parse_counter(data: &Data) -> i64 {
     let text = std::str::from_utf8(data.as_deref().unwrap_or_default()).unwrap_or_default();
     let number = text.split(' ').next().unwrap_or_default();
@@ -180,7 +184,7 @@ mod tests {
         ensemble.step(client, "/count", RecipeStep::AddWanted { by });
     }
 
-    /// Two clients, of which the first has added 3.
+    /// An ensemble with two clients, in which client 1 has added 3 to the counter.
     fn counter_at_three() -> TestEnsemble {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/count"));

@@ -1,10 +1,12 @@
-//! No lost wakeup: after a quiet end, no client is still waiting for a lock or leadership that it
-//! has won.
+//! No lost wakeup: at the end of a run, no client is still waiting for a lock or leadership that it
+//! has won. The check applies only if the run ended with a fault-free period
+//! (`Options::quiet_end`).
 //!
-//! If any client is waiting, the owner of the oldest contender node must hold the lock or be
-//! disconnected. A crashed or partitioned client keeps its place until its session expires. If a
-//! connected owner is still waiting, it missed its wakeup. If it has stopped or given up, its node
-//! is an orphan that blocks all other clients until the session ends.
+//! Each waiting client has an ephemeral *contender* node. If any client is waiting, the owner of
+//! the oldest contender must hold the lock or be disconnected, because a crashed or partitioned
+//! client keeps its place until its session expires. If a connected owner is still waiting, it
+//! missed its wakeup. If the owner has stopped or given up, its node is an orphan that blocks all
+//! other clients until the session ends.
 //!
 //! Source: ZooKeeper's recipes (watch the next lower node, and recheck when it fires). CURATOR-45,
 //! CURATOR-79 and kazoo #732 are orphans, and kazoo 4a2dce8 is a watch set too late.
@@ -23,11 +25,12 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-/// The last state that a program reported for an object.
+/// The last state that a client reported for a lock or election.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum ClientState {
     Waits(Recipe),
     Holds,
+    /// The client released or lost the lock, or resigned as leader.
     Stopped,
 }
 
@@ -40,7 +43,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Err(why) => return Finding::skipped(&why),
     };
     let history = &evidence.history;
-    // Keyed by the object's path and index.
+    // The clients' final states for each lock or election, keyed by its path and its object index.
     let mut states: Lookup<(&str, u32), Lookup<ProcessId, ClientState>> = Lookup::new();
     let mut owners: Lookup<SessionId, ProcessId> = Lookup::new();
     let mut connected: Lookup<ProcessId, bool> = Lookup::new();

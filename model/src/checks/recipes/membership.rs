@@ -1,8 +1,9 @@
 //! Membership: a client that has joined a group has a node in it, and one that has left does not.
 //!
-//! A member's token must be the transaction that created an ephemeral node of its own session. When
-//! it reports that it has left, the node must be gone in the newest state that any client has seen.
-//! `sessions` checks that the node ends with its session.
+//! A client reports joining and leaving with a *token*, which must be the zxid that created an
+//! ephemeral node of the client's session. When the client reports that it has left, that node must
+//! be gone in the newest state that any client has seen. The `sessions` check verifies that the
+//! node is deleted when its session ends.
 //!
 //! Source: group membership in ZooKeeper's recipes; Curator's `GroupMember`.
 
@@ -78,6 +79,7 @@ mod tests {
     use crate::checks::testing::{TestEnsemble, create, delete, ephemeral, list, report};
     use zabsim_types::{RecipeStep, Zxid};
 
+    /// Returns whether the check passes, and the report's detail.
     fn run_check(ensemble: &TestEnsemble) -> (bool, String) {
         let report = report(&ensemble.clone().finish(), "membership");
         (report.ok(), report.detail)

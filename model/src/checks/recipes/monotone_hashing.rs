@@ -2,8 +2,7 @@
 //!
 //! Each client routes keys by its own view of the group, and only to members in that view. If two
 //! routes for a key differ, one of the two targets must be missing from the other route's view.
-//! Clients with equal views therefore agree, and a membership change moves only the keys that it
-//! must.
+//! Clients with equal views therefore agree, and a membership change moves as few keys as possible.
 //!
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity.
 
@@ -20,7 +19,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-/// Precedes the member's name in the name of its node.
+/// The separator before the member's name in the path of the member's node.
 const MARKER: &str = "-member-";
 
 /// The member to which a client routed a key, and the members in its view at the time.

@@ -1,9 +1,10 @@
 //! Mutual exclusion: two clients never hold one lock in the same state of the service, and a holder
 //! does not delete its node while it still uses the lock.
 //!
-//! A paused or partitioned client may assume that it holds a lock that has passed to another. No
-//! lock service can prevent that, and `fencing` makes it harmless. The property is therefore
-//! defined on the service's states rather than in real time:
+//! A paused or partitioned client may assume that it holds a lock that has passed to another
+//! client. No lock service can prevent that, and `fencing` makes it harmless. The property is
+//! therefore defined on the service's states rather than in real time. A *claim* is a client's
+//! report that it holds the lock, and must follow these rules:
 //!
 //! - A claim's token is the zxid that created the claimant's ephemeral child of the lock node, in
 //!   the claimant's session.
@@ -11,8 +12,8 @@
 //! - A claim ends when the client is notified of a disconnect. It may resume if the session
 //!   reattaches.
 //! - Different sessions never claim the same token.
-//! - If two claims overlap in real time, the older node must have ended with its *session*. If it
-//!   was deleted instead, its holder released the lock while still acting.
+//! - If two claims overlap in real time, the older node must have been deleted by the end of its
+//!   *session*. An explicit delete means that the holder released the lock while still using it.
 //!
 //! Source: ZooKeeper's lock recipe and Curator's tech note on session loss; CURATOR-498,
 //! ZOOKEEPER-2931; Burrows, "The Chubby lock service" (OSDI'06).
@@ -53,6 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
+/// Reports each token that more than one session claimed. All `claims` are for one lock.
 fn check_tokens_unshared(
     claims: &[&Hold<'_>],
     contenders: &ContenderIndex<'_>,
@@ -75,8 +77,8 @@ fn check_tokens_unshared(
     }
 }
 
-/// Checks overlapping claims and returns the number of legal overlaps. `claims` must be sorted by
-/// start.
+/// Reports the illegal overlaps among the `claims` for one lock, and returns the number of legal
+/// overlaps. `claims` must be sorted by start.
 fn check_overlaps(
     claims: &[&Hold<'_>],
     contenders: &ContenderIndex<'_>,
@@ -133,7 +135,8 @@ mod tests {
         RecipeStep::LockAcquired { token }
     }
 
-    /// Two contenders; returns their tokens.
+    /// Lets two clients contend, and client 1 acquire the lock. Returns the ensemble and both
+    /// tokens.
     fn two_contenders() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/lock"));

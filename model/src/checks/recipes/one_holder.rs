@@ -1,9 +1,9 @@
 //! One holder: no two parties claim the same resource at the same time.
 //!
-//! A claim is the period in which a party assumes that it holds something (see `claim.rs` in
-//! `zabsim-types`). It has no token or node, so only virtual time orders claims. An overlap is
-//! excused while either holder is paused or has just resumed, because that holder cannot yet know
-//! that it lost the claim.
+//! A claim is the period in which a party, such as a program under test, assumes that it holds a
+//! resource (see `claim.rs` in `zabsim-types`). A claim has no fencing token or node, so claims are
+//! compared only in virtual time. An overlap is *excused* while either holder is paused, and for a
+//! grace period after it resumes, because that holder cannot yet know that it lost the resource.
 //!
 //! Source: Gray and Cheriton, "Leases" (SOSP'89); Curator's tech note on session loss;
 //! apache/samza#499.
@@ -45,7 +45,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
-/// The start time and description of each excused overlap of claims, in order of start.
+/// Returns the start time and description of each overlap of claims that is excused, because a
+/// holder could not yet know that it had lost its claim. `unaware` lists the periods in which
+/// holders could not observe events. The result is sorted by start time.
 pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(Time, String)> {
     let mut excused = Vec::new();
     each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
@@ -60,12 +62,15 @@ pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(T
 #[derive(Clone, Debug)]
 struct ClaimPeriod<'a> {
     claim: &'a ClaimEvent,
+    /// The history position of the event that started the claim.
     at: At,
     from: Time,
+    /// The time of the release or the lease's expiry, or `TO_THE_END` if there is neither.
     until: Time,
 }
 
 impl ClaimPeriod<'_> {
+    /// How long the holder stays excused after a pause ends, in microseconds.
     fn grace_us(&self) -> u64 {
         self.claim.grace_us.unwrap_or(GRACE_US)
     }
@@ -79,7 +84,8 @@ impl fmt::Display for ClaimPeriod<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.from)?;
         match &self.claim.line {
-            // Replace inner quotes, which would end the quotation early for a parser.
+            // Replace double quotes in the line, because a parser of the message would take them
+            // for the end of the quotation.
             Some(line) => write!(f, " by \"{}\"", short(line.replace('"', "'"), LINE_MAX)),
             None => Ok(()),
         }
@@ -98,11 +104,13 @@ struct Overlap<'s, 'a> {
     /// The first time at which neither holder is excused, or `None` if the whole overlap is
     /// excused.
     unexcused: Option<Time>,
-    /// Like `unexcused`, but no earlier than the start of the checked period.
+    /// Like `unexcused`, but ignoring times before the checked period. The overlap is a violation
+    /// if this is `Some`.
     counts_from: Option<Time>,
 }
 
 impl Overlap<'_, '_> {
+    /// The history positions of the two claims.
     fn claims(&self) -> [At; 2] {
         [self.older.at, self.newer.at]
     }
@@ -153,7 +161,8 @@ impl fmt::Display for Overlap<'_, '_> {
 }
 
 /// Calls `visit`, in order, for each overlap that lasts past `since`, and returns the number of
-/// claims. For each new claim, stops at its first unexcused overlap.
+/// claims. Once a claim has an unexcused overlap with one older claim, its overlaps with the
+/// remaining older claims are skipped.
 fn each_overlap<'a>(
     events: impl Iterator<Item = (At, &'a HistoryEvent)>,
     unaware: &[Unaware],
@@ -225,7 +234,7 @@ fn periods<'a>(events: impl Iterator<Item = (At, &'a HistoryEvent)>) -> Vec<Clai
                     until,
                 });
             }
-            // A release of a lease that has already expired.
+            // Ignore the release of a claim that is not active, such as an expired lease.
             (None, false) => {}
         }
     }
@@ -267,7 +276,8 @@ impl<'a> UnawareSpans<'a> {
         None
     }
 
-    /// If `who` is excused at time `at`, returns the end of the excuse, including the grace period.
+    /// If `who` is excused at time `at`, returns the time at which the excuse ends, including the
+    /// grace period. For a `who` of `None`, considers the periods that apply to all holders.
     fn excused_until(&self, who: Option<&str>, at: Time, grace_us: u64) -> Option<Time> {
         let spans = self.0.get(&who)?;
         let begun = spans.partition_point(|(from, _)| *from <= at);
@@ -282,8 +292,9 @@ mod tests {
     use crate::checks::{Options, Report, check_all};
     use zabsim_types::{ProcessId, SessionId};
 
-    /// Checks claims given as (time in ms, holder, action). The action is `+`, `-` or a lease
-    /// duration in ms.
+    /// Checks claims given as (time in ms, holder, action). The action is `+` to acquire, `-` to
+    /// release, or a lease duration in ms. `unaware` lists pauses as (holder, start in ms, end in
+    /// ms).
     fn run_check(claims: &[(u64, &str, &str)], unaware: &[(Option<&str>, u64, u64)]) -> Report {
         let events = claims.iter().map(|(at_ms, who, how)| HistoryEvent {
             time: Time::from_ms(*at_ms),

@@ -1,6 +1,7 @@
-//! One leader per term: each term has one leader, which was first in line.
+//! One leader per term: each term has one leader, whose candidate node was the oldest.
 //!
-//! As for `mutual-exclusion`, the property is defined on the service's states:
+//! A paused or partitioned client may assume that it still leads. As for `mutual-exclusion`, the
+//! property is therefore defined on the service's states rather than in real time:
 //!
 //! - A term is the zxid that created the leader's candidate node, and has one leader.
 //! - In the newest state that the leader's session has seen, that node exists and no older
@@ -50,7 +51,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 )
             });
         }
-        // The same session may lead again in its term after it was disconnected for a while.
+        // An equal term is legal, because a session may resume leading after a disconnect.
         let before = terms.insert((object, hold.process), term);
         if let Some(before) = before.filter(|before| *before > term) {
             let about = contenders.evidence_positions(&hold, Recipe::Election, &[before, term]);

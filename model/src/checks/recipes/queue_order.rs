@@ -1,9 +1,10 @@
-//! Queue order: each element is taken at most once, in order of rank and then of age.
+//! Queue order: each element is taken at most once, lowest rank first and then oldest first. The
+//! *rank* is an optional priority in the element's name.
 //!
-//! A client that reports taking an element must be the one that deleted it, and no other client may
-//! report it. The client must not skip an element that it has seen. An element counts as seen if it
-//! is older than the taken one or was in the client's listing. Processing is not guaranteed,
-//! because a client may crash after taking an element.
+//! A client that reports taking an element must have deleted it, and no other client may report the
+//! same element. The client must not skip an element that it has seen. An element counts as seen if
+//! it is older than the taken element, or was in the client's listing of the queue. The check does
+//! not require that an element is processed, because a client may crash after taking it.
 //!
 //! Source: Herlihy and Wing, "Linearizability" (TOPLAS 1990), with the order given by the log;
 //! ZooKeeper's queue recipe.
@@ -25,9 +26,10 @@ pub(crate) const CHECK: Check = Check {
 
 /// The deletion of an element.
 struct Deletion {
-    /// The index of the client that deleted it, if known.
+    /// The index of the client that deleted the element, if known.
     by: Option<u32>,
-    /// A preceding element that still existed and that the client had seen, if any.
+    /// The creation zxid of an element that the client had seen and should have taken first, if
+    /// any.
     before: Option<Zxid>,
 }
 
@@ -90,8 +92,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail(format!("elements dequeued from {} queues", queues.len()))
 }
 
-/// The deletion of each element of `queues`. `seen` maps (client, queue, element) to the zxid at
-/// which the client chose the element.
+/// The deletion of each element of `queues`, keyed by queue index and creation zxid. `seen` maps
+/// (client, queue, element) to the zxid at which the client chose the element. Without a completed
+/// replay of the log, returns the reason to skip the check.
 fn collect_deletions(
     evidence: &Evidence<'_>,
     queues: &LookupSet<u32>,
@@ -120,7 +123,7 @@ fn collect_deletions(
     Ok(deletions)
 }
 
-/// The rank in an element's name, or 0 if it has none.
+/// The number after `-rank-` in an element's path, or 0 if there is none.
 fn rank(path: &str) -> u32 {
     let rest = path.split_once("-rank-").map_or("", |(_, rest)| rest);
     let rank = rest.split('-').next().unwrap_or_default();
@@ -134,7 +137,7 @@ mod tests {
 
     const NAME: &str = "queue-order";
 
-    /// Two clients, and a queue of two elements.
+    /// Returns an ensemble with two clients and a queue of two elements, and the elements' zxids.
     fn queue() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/queue"));
@@ -147,6 +150,7 @@ mod tests {
         record_take_as_of(ensemble, client, item, item);
     }
 
+    /// Records that `client` took `item` after listing the queue at zxid `seen`.
     fn record_take_as_of(ensemble: &mut TestEnsemble, client: u32, item: Zxid, seen: Zxid) {
         ensemble.step(client, "/queue", RecipeStep::ItemTaken { item, seen });
     }

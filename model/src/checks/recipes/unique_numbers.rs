@@ -1,5 +1,7 @@
-//! Unique numbers: no number is issued twice for one path, and the numbers from each of a client's
-//! sources increase.
+//! Unique numbers: an ID generator never issues a number twice.
+//!
+//! Numbers must be unique among all clients that use the same path. A client may have several
+//! generator instances, called *sources*, and the numbers from each source must increase.
 //!
 //! Source: the ticket numbers in Lamport, "A new solution of Dijkstra's concurrent programming
 //! problem" (CACM 1974).

@@ -3,15 +3,16 @@
 //!
 //! The check replays the committed log through the reference model and verifies that:
 //!
-//! 1. Each completed update is the transaction that its response names, in its own session. No
-//!    transaction belongs to two updates, and none lacks a request.
+//! 1. Each completed update is the transaction whose zxid is in its response, and that transaction
+//!    belongs to the update's session. No transaction belongs to two updates, and no client
+//!    transaction lacks a request.
 //! 2. The model returns the same result: error code, path with sequence number, every `Stat` field
 //!    and each part of a multi.
 //! 3. An update that completed before another was invoked has the lower zxid.
 //! 4. Rule 3 also holds if the second update is in the log but got no response.
 //!
-//! One scan in zxid order, keeping the latest invocation, checks rules 3 and 4 for all pairs.
-//! `no-future-reads` covers reads.
+//! One scan in zxid order checks rules 3 and 4 for all pairs, by remembering the latest invocation
+//! so far. The `no-future-reads` check covers the real-time order of reads.
 //!
 //! Source: ZooKeeper's consistency guarantees; Herlihy and Wing 1990, verifying a witness order
 //! instead of searching for one.
@@ -50,6 +51,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
+/// Checks rule 1: reports updates that share a zxid, requests that were applied twice, and
+/// transactions without a request.
 fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
     let history = &evidence.history;
     let replay = evidence.replay.as_ref().expect("checked by the caller");
@@ -106,6 +109,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
     }
 }
 
+/// Reports the violation of rule 2 at which the replay stopped.
 fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mut Finding) {
     let history = &evidence.history;
     let (at, who) = match wrong.call {
@@ -138,8 +142,8 @@ fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mu
     });
 }
 
-/// Describes a conditional write that succeeded despite a version mismatch. The node's previous
-/// version is inferred from the result.
+/// Describes `call` if it is a conditional setData that succeeded despite a version mismatch, and
+/// otherwise returns `None`. The node's previous version is inferred from the result.
 fn describe_stale_write(call: &Call<'_>, wrong: &Mismatch) -> Option<String> {
     let (Op::SetData { path, version, .. }, Ok(Reply::Set { stat })) =
         (call.op(), call.observed()?)
@@ -187,7 +191,8 @@ fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
     }
 }
 
-/// Adds the kind of a transaction, and its error if it is one, to the fields of a diagnosis.
+/// Adds the kind of the transaction `what` to the fields of `found`. For an error transaction, also
+/// adds the error code.
 pub(super) fn with_transaction(found: Diagnosis, what: &TxnKind) -> Diagnosis {
     let kind = match what {
         TxnKind::CreateSession { .. } => "create-session",
@@ -211,7 +216,7 @@ pub(super) fn with_transaction(found: Diagnosis, what: &TxnKind) -> Diagnosis {
 /// Maximum number of characters of an operation to show in a message.
 const OP_MAX: usize = 200;
 
-/// Describes a call for a message.
+/// Describes a call for a violation's message, by its ID, client and operation.
 pub(crate) fn describe_call(call: &Call<'_>) -> String {
     format!(
         "{} ({})",
@@ -273,7 +278,7 @@ mod tests {
         assert!(broken.iter().any(|report| !report.ok()));
     }
 
-    /// Two updates that do not overlap, with their zxids swapped.
+    /// Swaps the zxids of two updates that do not overlap in time.
     #[test]
     fn real_time_order_is_the_order_of_zxids() {
         let mut ensemble = TestEnsemble::new(2, 1);

@@ -1,13 +1,14 @@
 //! Monotonic session: a session never sees an older state than before, even after moving to another
 //! server.
 //!
-//! The zxid of each reply, including that to `SetWatches`, is at least that of every earlier reply
-//! and watch event in the session. For external clients, watch events count only until the next
-//! connection. A session created in read-only mode ends with its connection, and the client's next
-//! session counts as its continuation.
+//! The zxid of each reply, including the reply to `SetWatches`, is at least the zxid of every
+//! earlier reply and watch event in the session. For external clients, which use their own client
+//! library, watch events count only until the next connection. A session created in read-only mode
+//! ends with its connection, and the client's next session counts as its continuation.
 //!
-//! Differs from ZooKeeper: its client tracks only the zxids of replies, so it can receive an event
-//! and then read the earlier state from a lagging server. The built-in client also tracks events.
+//! Differs from ZooKeeper: ZooKeeper's client tracks only the zxids of replies, so it can receive
+//! an event and then read the earlier state from a lagging server. zabsim's built-in client also
+//! tracks the zxids of events.
 //!
 //! Source: ZooKeeper's guarantee of a single system image; `ZooKeeperServer.processConnectRequest`,
 //! which refuses a client that is ahead of the server; `ClientCnxn.readResponse`.
@@ -24,7 +25,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-/// The zxids that a session has seen, each `None` before the first.
+/// The highest zxids that a session has seen. A field is `None` until the session sees one.
 #[derive(Clone, Copy, Default)]
 struct Seen {
     /// The highest zxid in a reply or watch event.
@@ -49,7 +50,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let (source, what, seen, zxid) = match step {
             Step::Done(call) => {
                 let call = &history.calls[call as usize];
-                // Skip responses that reflect no state, such as that to `addAuth`.
+                // Skip responses that reflect no state of the tree, such as the response to
+                // `addAuth`.
                 let stateless = call.zxid == Zxid::ZERO && !call.has_state_zxid();
                 if !call.is_definite() || call.is_add_auth() || stateless {
                     continue;
@@ -189,8 +191,8 @@ mod tests {
         assert!(!report(&run, NAME).ok());
     }
 
-    /// A client receives an event, then reads the earlier state from a server that ZooKeeper would
-    /// let it use.
+    /// A client receives an event, and then reads the earlier state from a lagging server. Real
+    /// ZooKeeper would allow that connection.
     #[test]
     fn an_event_counts_on_the_next_connection() {
         let mut ensemble = TestEnsemble::new(2, 2);

@@ -1,11 +1,12 @@
 //! Multi atomicity: all operations of a multi take effect under one zxid, or none does.
 //!
-//! - The response has one result per operation. On success, their kinds match. On failure, they are
-//!   0 before the failing operation, its error, and −2 after it.
+//! - The response has one result per operation. On success, each result's kind matches its
+//!   operation. On failure, the results are error codes: `Ok` (0) before the failing operation,
+//!   that operation's error, and `RuntimeInconsistency` (−2) after it.
 //! - The log holds one transaction with the same number of operations, or one error transaction.
-//! - No zxid in a response's `Stat` is above the zxid in its header.
+//! - No zxid in a response's `Stat` is above the zxid in the response's header.
 //! - A response at or after a multi's zxid shows no older `Stat` for a path that the multi changed.
-//!   `snapshot-reads` detects a node that is missing entirely.
+//!   The `snapshot-reads` check detects a node that is missing entirely.
 //!
 //! Source: ZooKeeper's guarantee of atomicity; `MultiOperationRecord`, `DataTree.processTxn`.
 
@@ -71,6 +72,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// For each path, the zxids of the multis that created, set or deleted it.
 type Touched<'a> = Lookup<&'a str, Vec<Zxid>>;
 
+/// Returns a violation if `reply` does not have one well-formed result for each of `ops`.
 fn find_malformed_reply(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
     let fits = match reply {
         Reply::Multi { results } => {
@@ -119,6 +121,8 @@ fn reply_matches_op(op: &Op, reply: &Reply) -> bool {
     )
 }
 
+/// Returns a violation if the logged transaction of the multi with call index `at` disagrees with
+/// `reply` about success, or has a different number of operations.
 fn find_log_mismatch(
     evidence: &Evidence<'_>,
     at: u32,
@@ -144,6 +148,7 @@ fn find_log_mismatch(
     })
 }
 
+/// The path that a successful operation created, set or deleted, or `None` for a version check.
 fn path_changed<'a>(op: &'a Op, reply: &'a Reply) -> Option<&'a str> {
     match (op, reply) {
         (_, Reply::Created { path, .. }) => Some(path),
@@ -152,6 +157,8 @@ fn path_changed<'a>(op: &'a Op, reply: &'a Reply) -> Option<&'a str> {
     }
 }
 
+/// Checks that the `Stat` in a response shows no change after the response's zxid, and includes the
+/// last multi up to that zxid that changed the node.
 fn check_visibility(
     evidence: &Evidence<'_>,
     shown: &StatSummary,
@@ -207,8 +214,8 @@ fn check_visibility(
     }
 }
 
-/// Whether `stat` predates a multi that changed the node. A node recreated after a delete is newer
-/// too.
+/// Whether `stat` predates the multi with zxid `multi`, which changed the node. This also works if
+/// the multi deleted the node, because a recreated node has a newer mzxid.
 fn is_older(stat: &Stat, multi: Zxid) -> bool {
     stat.mzxid < multi
 }
@@ -220,6 +227,7 @@ mod tests {
 
     const NAME: &str = "multi-atomicity";
 
+    /// A legal run with one successful multi, a read and one failed multi.
     fn run() -> Run {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/a"));
@@ -234,6 +242,7 @@ mod tests {
         report(run, NAME).detail
     }
 
+    /// Calls `change` on the successful responses in order, until it returns true.
     fn change(run: &mut Run, change: impl Fn(&mut Zxid, &mut Reply) -> bool) {
         let changed = run.history.iter_mut().any(|event| match &mut event.kind {
             HistoryKind::Ok { zxid, result, .. } => change(zxid, result),

@@ -1,9 +1,10 @@
 //! No future reads: no response shows an update that was invoked only later.
 //!
 //! If a response, watch event or `SetWatches` reply carries zxid `h`, every client update up to `h`
-//! must have been invoked before it arrived. Sequential consistency alone does not require this,
-//! but causality does. The check computes the latest invocation in each prefix of the log, and
-//! looks it up once per response. Without a log, it uses the completed updates.
+//! must have been invoked before that message arrived. Sequential consistency alone does not
+//! require this, but causality does. The check computes the latest invocation in each prefix of the
+//! log, so each response needs only one lookup. Without a log, the check uses the completed
+//! updates.
 //!
 //! Source: Herlihy and Wing's real-time order, applied to reads.
 
@@ -25,7 +26,8 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let updates = updates_in_order(evidence);
-    // For each prefix of the log, the latest call in it.
+    // For each prefix of the updates: its last zxid, and the position and call index of its latest
+    // invocation.
     let mut latest: Vec<(Zxid, At, u32)> = Vec::with_capacity(updates.len());
     for (zxid, at) in updates {
         let invoked = history.calls[at as usize].invoked;

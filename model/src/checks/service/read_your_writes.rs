@@ -1,18 +1,18 @@
 //! Read your writes: a session's reads reflect its earlier writes, even those that got no response.
 //!
-//! `fifo-client-order` covers completed writes. This check covers writes whose connection broke.
-//! After the connection loss, no response in the session may carry a zxid below that of such a
-//! write's transaction. A client that reads after reconnecting thus learns the write's final
-//! outcome.
+//! The `fifo-client-order` check covers completed writes. This check covers *lost* writes, which
+//! took effect but whose connection broke before the response. After the connection loss, every
+//! response in the session must carry at least the lost write's zxid. A client that reads after
+//! reconnecting thus learns the write's final outcome.
 //!
-//! Two kinds of responses are exempt: those from an earlier epoch than the write's, because a
-//! deposed leader cannot know of the write, and those from read-only servers, which consult no
-//! leader.
+//! Two kinds of responses are exempt. A response from an epoch before the write's is exempt,
+//! because a deposed leader cannot know of the write. A response from a read-only server is exempt,
+//! because such a server has no leader.
 //!
-//! Differs from ZooKeeper: there, the write precedes only the session's next *write*, so a read in
-//! between may miss it. The built-in servers delay a reattach until they have applied the leader's
-//! earlier proposals. The check runs only if [`Options::own_writes_first`](crate::checks::Options)
-//! is set.
+//! Differs from ZooKeeper: ZooKeeper orders a lost write only before the session's next *write*, so
+//! a read in between may miss it. zabsim's built-in servers delay a session's reconnect until they
+//! have applied the leader's earlier proposals. The check runs only if
+//! [`Options::own_writes_first`](crate::checks::Options) is set.
 //!
 //! Source: "read your writes" in Terry et al., "Session guarantees for weakly consistent replicated
 //! data" (PDIS'94).
@@ -102,7 +102,8 @@ mod tests {
 
     const NAME: &str = "read-your-writes";
 
-    /// A session moves to the second replica, which has applied its lost write if `applied` is set.
+    /// A run in which a session loses a write's response, moves to the second replica and reads.
+    /// `applied` is whether that replica has applied the write.
     fn run_with_moved_session(applied: bool) -> Run {
         let mut ensemble = TestEnsemble::new(1, 2);
         ensemble.execute(1, create("/a"));

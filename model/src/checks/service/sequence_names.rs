@@ -1,11 +1,12 @@
 //! Sequence names: under one parent, sequence numbers are unique and increase in zxid order.
 //!
 //! The check covers the sequential nodes returned to clients, and allows 32-bit wraparound. It does
-//! not use the model. `linearizable-writes` verifies the exact numbers.
+//! not use the reference model. The `linearizable-writes` check verifies the exact numbers.
 //!
-//! A recreated parent restarts at 0, so each incarnation is checked separately. Incarnations come
-//! from the log. Without a log they come from completed requests, and a parent is skipped if a
-//! request with an unknown outcome may have created or deleted it.
+//! A recreated parent restarts its numbers at 0, so each *incarnation* of a parent is checked
+//! separately. The check finds the incarnations in the log. Without a log, it uses the completed
+//! requests, and skips any parent that a request with an unknown outcome may have created or
+//! deleted.
 //!
 //! Source: ZooKeeper's sequence nodes (`PrepRequestProcessor`, the parent's `cversion`);
 //! ZOOKEEPER-1046.
@@ -28,11 +29,13 @@ pub(crate) const CHECK: Check = Check {
 
 /// A sequential node, as returned to its client.
 struct SequentialNode<'a> {
+    /// The transaction that created the node.
     zxid: Zxid,
     /// The create's index within a multi, or 0.
     part: usize,
     call: &'a Call<'a>,
     path: &'a str,
+    /// The sequence number at the end of `path`.
     number: i32,
 }
 
@@ -72,7 +75,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         .collect();
     let made = incarnations(evidence, &parents);
     let mut finding = evidence.finding();
-    // For each parent, its latest child and the incarnation in which that was created.
+    // For each parent, the incarnation of its latest sequential child, and that child.
     let mut last: Vec<Option<(usize, &SequentialNode<'_>)>> = vec![None; made.len()];
     let mut incarnations = 0;
     for (node, above) in named.iter().zip(above) {
@@ -105,8 +108,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail(format!("sequential nodes under {incarnations} parents"))
 }
 
-/// Calls `visit` with the index, requested path and created path of each successful sequential
-/// create in a call.
+/// Calls `visit` for each successful sequential create in `call`, with the create's index in the
+/// multi (or 0), the requested path and the created path.
 fn each_create<'a>(call: &Call<'a>, visit: &mut impl FnMut(usize, &'a str, &'a str)) {
     let mut one = |part, op: &'a Op, reply: &'a Reply| {
         if let (Op::Create { path, mode, .. }, Reply::Created { path: made, .. }) = (op, reply)
@@ -133,18 +136,22 @@ fn parent(path: &str) -> &str {
 /// Assigns an index to each parent of sequential nodes.
 #[derive(Default)]
 struct Parents<'a> {
+    /// The index of each parent, by path.
     places: Lookup<&'a str, usize>,
-    /// A bit set of the paths' lengths modulo 64, which filters out most lookups.
+    /// Bit `n` is set if some parent's path length is `n` modulo 64. This filter avoids hashing
+    /// most other paths.
     lengths: u64,
 }
 
 impl<'a> Parents<'a> {
+    /// Returns the index of `path`, and adds the path if it is new.
     fn add(&mut self, path: &'a str) -> usize {
         let next = self.places.len();
         self.lengths |= 1 << (path.len() % 64);
         *self.places.entry(path).or_insert(next)
     }
 
+    /// The index of `path`, or `None` if it was never added.
     fn place(&self, path: &str) -> Option<usize> {
         if self.lengths & 1 << (path.len() % 64) == 0 {
             return None;
@@ -153,8 +160,9 @@ impl<'a> Parents<'a> {
     }
 }
 
-/// The zxid and multi index of each creation of a parent, or `None` if they are unknown. The index
-/// matters because one multi can delete a parent, recreate it and add children.
+/// The zxid and the index within the multi of each creation of one parent, or `None` if the
+/// creations are unknown. The index matters because one multi can delete a parent, recreate it and
+/// add children.
 type Incarnations = Option<Vec<(Zxid, usize)>>;
 
 /// The incarnations of each parent, by parent index.
@@ -173,7 +181,8 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
             txn.what.each_part(&mut |what| {
                 match what {
                     TxnKind::Create { path, .. } => note(path, txn.zxid, part),
-                    // A rewound node numbers its children like a new one.
+                    // A special setACL can rewind a node to an earlier state, which resets its
+                    // sequence numbers. Treat that as a new incarnation.
                     TxnKind::SetAcl { path, acl } if rewinds_to(acl).is_some() => {
                         note(path, txn.zxid, part);
                     }

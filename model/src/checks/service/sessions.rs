@@ -1,23 +1,24 @@
 //! Sessions: a session acts only during its lifetime, and its ephemerals end with it.
 //!
-//! A session lives from its createSession to its closeSession.
+//! A session lives from its createSession transaction to its closeSession transaction.
 //!
 //! - Its ID is created once, with the timeout that its client was granted.
-//! - It has no transaction outside its lifetime, except `SessionExpired` errors. That includes a
-//!   second close, which ZooKeeper would let through as a no-op.
-//! - No response carries a zxid at or after its end, and no watch event one after it. Exceptions
-//!   are the close itself, reads in flight during the close, and read-only servers, which cannot
-//!   know whether a session is alive.
-//! - An ephemeral node is visible only while its owner lives. `snapshot-reads` verifies that it
-//!   does not vanish earlier.
-//! - If a client is told that its session expired and the run ends quietly, the close is in the
-//!   log.
-//! - A client that gets `NotReadOnly` was told on connecting that the server is read-only, because
-//!   such a server's responses can be arbitrarily stale.
+//! - It has no transaction outside its lifetime, except `SessionExpired` errors. A second close is
+//!   a violation too, although ZooKeeper would commit it as a no-op.
+//! - No response carries a zxid at or after the session's close, and no watch event carries a zxid
+//!   after the close. The close itself and reads in flight during the close are exempt. Read-only
+//!   servers are exempt too, because they cannot know whether a session is alive.
+//! - An ephemeral node is visible only while its owner lives. The `snapshot-reads` check verifies
+//!   that the node does not vanish earlier.
+//! - If a client is notified that its session expired, the close is in the log. This rule applies
+//!   only if the run ended with a fault-free period (`Options::quiet_end`).
+//! - A client that gets `NotReadOnly` was notified on connecting that the server is read-only. The
+//!   client needs to know, because such a server's responses can be arbitrarily stale.
 //!
-//! Two kinds of sessions are not in the log. A *local* session is served by one server until it is
-//! upgraded, and the replay verifies that it has no ephemerals before that. A *provisional* session
-//! is created by a read-only server, stays on that server and has no transactions.
+//! Two kinds of sessions are not in the log. A *local* session exists on one server until it is
+//! upgraded to a global session, and the replay verifies that it has no ephemerals before the
+//! upgrade. A *provisional* session is created by a read-only server, stays on that server and has
+//! no transactions.
 //!
 //! The server invariant `session-timeout` checks that sessions do not expire early.
 //!
@@ -81,6 +82,7 @@ struct Handshakes {
     timeouts_ms: Lookup<SessionId, u32>,
     /// Sessions created in read-only mode.
     provisional: LookupSet<SessionId>,
+    /// Whether the servers are configured with local sessions.
     local_sessions: bool,
 }
 
@@ -132,7 +134,8 @@ fn collect_lifetimes(
         let (created, closed) = (evidence.initial_zxid, None);
         lifetimes.insert(session.0, Lifetime { created, closed });
     }
-    // Skip the leader's sweeps, which have no session. The replay validates them.
+    // Skip the leader's removals of container and TTL nodes, which have no session. The replay
+    // validates them.
     let of_sessions =
         |what: &TxnKind| !matches!(what, TxnKind::Delete { .. } | TxnKind::Error { .. });
     let txns = witness.txns.iter();
@@ -218,6 +221,8 @@ fn collect_lifetimes(
     lifetimes
 }
 
+/// Checks that each response's session, and the owner of each ephemeral node in a response, were
+/// alive at the response's zxid.
 fn check_responses(
     evidence: &Evidence<'_>,
     lifetimes: &Lifetimes,
@@ -382,7 +387,7 @@ fn check_notifications(
             SessionChange::Expired if event.session != SessionId::NONE => {
                 // A client declares its own session expired after 4/3 of the timeout without
                 // contact (ZOOKEEPER-4508). The leader may close the session later, so the close is
-                // required only after a quiet end.
+                // required only if the run ended with a fault-free period.
                 let closed = life().is_some_and(|life| life.closed.is_some());
                 (!closed && evidence.options.quiet_end).then_some("expired")
             }
@@ -390,7 +395,8 @@ fn check_notifications(
         };
         finding.examined += 1;
         if let Some(reported_state) = false_state {
-            // These names of session states are field values, so they must not be reworded.
+            // `reported_state` is also the value of a structured field, so do not reword its
+            // values.
             finding.fail_with_events(event.time, &[now], || {
                 let (client, session) = (event.process.0, event.session);
                 diagnosis!(

@@ -1,7 +1,8 @@
 //! Snapshot reads: a read returns the state at exactly the zxid in its response header.
 //!
-//! The response must equal the reference model's after replaying the log up to that zxid: data,
-//! children, every `Stat` field, or the node's absence.
+//! The response must equal the reference model's response after the committed log has been replayed
+//! up to that zxid. The comparison covers data, children, every `Stat` field, and the node's
+//! absence.
 //!
 //! Source: ZooKeeper's guarantee of atomicity. The header carries the last applied zxid
 //! (`FinalRequestProcessor`), and no write applies during a read (`CommitProcessor`).

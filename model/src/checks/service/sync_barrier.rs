@@ -1,16 +1,17 @@
 //! Sync barrier: after a `sync`, a session sees everything that any client had seen when the sync
 //! was invoked.
 //!
-//! Let `Z` be the highest zxid in any response before the invocation. The sync's response and all
-//! later ones in its session must carry at least `Z`. With [`SyncMode::Quorum`] this always holds,
-//! so together with `no-future-reads` a following read is linearizable. With [`SyncMode::Leader`],
-//! as in ZooKeeper, a deposed leader may respond from an earlier epoch than `Z`'s (ZOOKEEPER-1675).
+//! Let `Z` be the highest zxid in any response before the sync's invocation. The sync's response
+//! and all later responses in its session must carry at least `Z`. With [`SyncMode::Quorum`] this
+//! always holds, so together with `no-future-reads` a read after a sync is linearizable. With
+//! [`SyncMode::Leader`], which is ZooKeeper's behavior, a deposed leader may respond from an epoch
+//! before `Z`'s (ZOOKEEPER-1675).
 //!
-//! ZooKeeper 3.9.5 is also weaker within an epoch. A sync on the leader is a local read, and a
-//! follower may already have shown a commit that the leader has not applied. A recorded history
-//! shows this just after an election. The built-in leader queues its own syncs after its commits.
-//! [`Options::leader_may_lag`](crate::checks::Options) excuses such a lag on one server per epoch,
-//! because an epoch has only one leader.
+//! ZooKeeper 3.9.5 can also miss `Z` within an epoch. A sync on the leader is a local read, and a
+//! follower may already have served a commit that the leader has not applied. A recorded history
+//! shows this just after an election. [`Options::leader_may_lag`](crate::checks::Options) allows
+//! such a lag on one server per epoch, because an epoch has only one leader. zabsim's built-in
+//! leader does not lag, because it queues its own clients' syncs after its commits.
 //!
 //! Source: ZooKeeper's documentation of `sync`, and its internals page; `Leader.processSync`.
 
@@ -30,9 +31,9 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // `newest` is the highest zxid in any response so far, and `newest_at_sync` is its value at
-    // each sync's invocation. Both include the index of the call that returned it. `floors` holds
-    // each session's minimum zxid.
+    // `newest` is the highest zxid in any response so far, with the index of the call that returned
+    // it. `newest_at_sync` holds the value of `newest` at each sync's invocation. `floors` holds
+    // the lowest zxid that each session may still see, with the sync that guaranteed it.
     let mut newest = (Zxid::ZERO, 0);
     let mut newest_at_sync: Lookup<u32, (Zxid, u32)> = Lookup::default();
     let mut syncs = history.syncs.iter().peekable();
@@ -86,7 +87,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.examined += 1;
         if call.zxid < floor {
             let is_own_response = sync == *at;
-            // If the sync's own response is stale, the evidence is the earlier, newer response.
+            // Cite the call that set the floor: the earlier response with the newer zxid if the
+            // sync itself is stale, and otherwise the sync.
             let earlier = match is_own_response {
                 true => &history.calls[newest_at_sync[at].1 as usize],
                 false => &history.calls[sync as usize],
@@ -145,6 +147,7 @@ mod tests {
         assert!(report(&run, NAME).ok(), "{}", report(&run, NAME).detail);
     }
 
+    /// A legal run in which client 1 writes, and then client 2 syncs and reads.
     fn run(mode: SyncMode) -> Run {
         let mut ensemble = TestEnsemble::new(2, 2);
         ensemble.execute(1, create("/a"));
@@ -154,6 +157,7 @@ mod tests {
         ensemble.finish()
     }
 
+    /// Maps the zxids of the last `replies` successful responses through `to`.
     fn rewrite_last_zxids(run: &mut Run, replies: usize, to: impl Fn(Zxid) -> Zxid) {
         let zxids = run
             .history
@@ -217,7 +221,8 @@ mod tests {
         assert_ne!(report.about[0], report.about[1]);
     }
 
-    /// ZOOKEEPER-1675 is legal for ZooKeeper's sync, but not for a quorum sync.
+    /// A stale response from a deposed leader (ZOOKEEPER-1675) is legal for ZooKeeper's sync, but
+    /// not for a quorum sync.
     #[test]
     fn a_deposed_leader_may_answer_only_the_weaker_sync() {
         for (mode, ok) in [(SyncMode::Leader, true), (SyncMode::Quorum, false)] {

@@ -1,12 +1,13 @@
-//! Timeliness: without faults, a response is never staler than a bound.
+//! Timeliness: while no fault is active, a response is stale by at most a fixed time.
 //!
-//! Let `b` be the run's bound. If no fault was active between `t − b` and `t`, a response at time
-//! `t` must be at least as new as every response by `t − b`. Read-only connections are exempt. No
-//! bound holds under faults, because a paused server can serve arbitrarily old state.
+//! Let `b` be the bound in `Options::staleness`. If no fault was active between `t − b` and `t`, a
+//! response at time `t` must be at least as new as every response that arrived by `t − b`.
+//! Read-only connections are exempt. No bound holds under faults, because a paused server can serve
+//! arbitrarily old state.
 //!
 //! Source: ZooKeeper's guarantee of timeliness, which gives no number ("within a certain time
-//! bound"). The run derives it from syncLimit, within which a server that has lost its leader or
-//! quorum stops serving.
+//! bound"). The simulator derives the bound from `syncLimit`, because a server that has lost its
+//! leader or quorum stops serving within that time.
 
 use super::linearizable_writes::describe_call;
 use crate::checks::{Check, Evidence, Finding};

@@ -1,18 +1,19 @@
-//! Bounded unknown outcomes: a request without a reply takes effect at most once, and in session
-//! order.
+//! Bounded unknown outcomes: a *lost* request, which got no reply, takes effect at most once and in
+//! session order.
 //!
-//! - A client transaction that no reply names belongs to a request of its session that got no
-//!   reply.
-//! - It follows the session's earlier completed requests, and precedes its later completed updates,
-//!   because requests from an old connection are rejected once the session has moved. A lagging
-//!   server may still serve a later *read* before it.
+//! - A client transaction whose zxid is in no update's reply belongs to a lost request of the same
+//!   session.
+//! - That transaction follows the session's earlier completed requests and precedes its later
+//!   completed updates, because servers reject requests from an old connection once the session has
+//!   moved. A lagging server may still serve a later *read* from before the transaction.
 //! - A request that was never sent never takes effect.
-//! - The lost requests of one connection that executed form a prefix. Each is a separate
+//! - A connection executes a prefix of its lost requests. Each executed request is a separate
 //!   transaction, even if it failed.
 //!
-//! The check decides exactly whether requests can be assigned to transactions under these rules. It
-//! examines the transactions between two completed updates of a session. Adding one connection at a
-//! time, it computes how many of those transactions the lost requests can explain.
+//! The check decides exactly whether lost requests can be assigned to transactions under these
+//! rules. It examines the transactions between each two consecutive completed updates of a session.
+//! It adds the session's connections one at a time, and computes how many of those transactions
+//! their lost requests can explain.
 //!
 //! Source: ZooKeeper's session order with `SessionMovedException`
 //! (`PrepRequestProcessor.checkSession`). The ordering of a lost write before later writes is
@@ -121,10 +122,10 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
     }
 }
 
-/// The connection of each call without a reply, by call index. `Info` does not record it, but it is
-/// the client's most recent connection.
+/// The connection number of each call without a reply, by call index. The `Info` event that ends
+/// such a call does not record the connection, so this uses the client's most recent one.
 fn connections(history: &History<'_>) -> Lookup<u32, u32> {
-    // Merge the losses with the connection events, in history order.
+    // Scan the lost calls and the connection events together, in history order.
     let calls = (0..).zip(&history.calls);
     let lost = calls.filter(|(_, call)| call.is_unknown() && call.done != NEVER);
     let mut lost: Vec<(At, u32)> = lost.map(|(at, call)| (call.done, at)).collect();
@@ -148,7 +149,8 @@ fn connections(history: &History<'_>) -> Lookup<u32, u32> {
     conns
 }
 
-/// The session's updates without a reply, from index `base` to its next completed update.
+/// The call indexes of the updates without a reply in the session with index `slot`. Covers the
+/// session's calls from index `base` to its next completed update.
 fn unanswered_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
     let invoked_calls = &history.sessions[slot as usize].invoked_calls[base as usize..];
     let call = |at: &u32| &history.calls[*at as usize];
@@ -202,7 +204,8 @@ fn prefixes_explain_txns(
     reached[txns.len()]
 }
 
-/// For the message, finds an unmatched call that precedes a matched one on the same connection.
+/// Finds a call without a transaction that directly precedes an executed call on the same
+/// connection. Returns both calls and the executed call's zxid, for the violation's message.
 fn find_skipped_call<'h, 'a>(
     history: &'h History<'a>,
     replay: &Replay<'_>,
@@ -360,8 +363,9 @@ mod tests {
         assert!(writes.contains("matches no client request"), "{writes}");
     }
 
-    /// An identical request is lost twice, and executes only the second time. Matching the first
-    /// one, which follows an unexecuted request, would wrongly report a gap.
+    /// Two identical requests are lost, and only the second executes. The first follows an
+    /// unexecuted request on its connection, so matching the transaction to it would wrongly report
+    /// a skip.
     #[test]
     fn a_transaction_may_match_the_later_of_two_equal_requests() {
         let mut ensemble = ensemble_with_lost_requests(&[set("/a", "0"), set("/a", "1")], 0);
@@ -373,7 +377,7 @@ mod tests {
         assert!(detail(&run).contains("1 of them took effect"));
     }
 
-    /// An earlier equal request explains one transaction, not two.
+    /// An identical request on an earlier connection explains one transaction, but not two.
     #[test]
     fn an_equal_request_excuses_one_skip_only() {
         let mut ensemble = ensemble_with_lost_requests(&[set("/a", "1")], 1);

@@ -2,20 +2,21 @@
 //! sees the new data.
 //!
 //! A read at zxid `z0` sets a data watch (`getData`, `exists`) or a child watch (`getChildren`).
-//! The watch is *due* at the first later transaction that triggers it. For each client:
+//! The watch is *due* at the first transaction after `z0` that triggers it. For each client:
 //!
-//! 1. An event needs a watch that is set. It reports the due change and its zxid, and consumes the
-//!    watch.
-//! 2. It arrives before any reply at or after the due zxid, including the reply to the client's own
-//!    write.
+//! 1. Each event belongs to an active watch. The event reports the due change and its zxid, and
+//!    consumes the watch.
+//! 2. The event arrives before any reply at or after the due zxid, including the reply to the
+//!    client's own write.
 //! 3. Events arrive in zxid order.
-//! 4. After a quiet end, no connected client is still waiting for a due event.
+//! 4. If the run ended with a fault-free period (`Options::quiet_end`), no connected client is
+//!    still waiting for a due event.
 //!
 //! # Reconnecting
 //!
 //! Watches belong to a connection. After reconnecting, the client re-registers them with `r`, the
-//! zxid of its last reply. The server, at zxid `s`, sends these catch-up events without a zxid,
-//! and sets the other watches at `s`:
+//! zxid of its last reply. Let `s` be the server's zxid. The server sends the following *catch-up*
+//! events, which have no zxid, and sets the remaining watches at `s`:
 //!
 //! | Watch | State at `s` | Event |
 //! | --- | --- | --- |
@@ -24,20 +25,20 @@
 //! | Data, on an absent node | The node exists | Created |
 //! | Child | A child was created or deleted after `r` | ChildrenChanged |
 //!
-//! Only the state at `s` matters, so a watch on an absent node may miss its creation and deletion.
-//! External clients list their watches in one or more `SetWatches` requests, and have only those on
-//! the new connection.
+//! Only the state at `s` matters, so a watch on an absent node may miss a creation that is followed
+//! by a deletion. External clients, which use their own client library, list their watches in one
+//! or more `SetWatches` requests. They have only the listed watches on the new connection.
 //!
 //! # Other rules
 //!
 //! - A persistent watch (`addWatch`) reports every change to its node, in order. A recursive one
 //!   reports every create, setData and delete in its subtree. Neither gets catch-up events. A
 //!   change that matches several watches of a session yields one event.
-//! - A client without read permission gets no event, but its one-shot watch is consumed. It will
-//!   re-register that watch after reconnecting, and may or may not get an event then.
-//! - checkWatches and removeWatches succeed exactly if a matching watch exists (`queries`).
-//! - Before ZooKeeper 3.9, events have no zxid. Each is matched to the earliest due change that
-//!   fits.
+//! - A client without read permission gets no event, but its one-shot watch is *silently consumed*.
+//!   The client re-registers that watch after reconnecting, and may or may not get an event then.
+//! - checkWatches and removeWatches succeed if and only if a matching watch exists (see `queries`).
+//! - Before ZooKeeper 3.9, events have no zxid. The check matches such an event to the earliest due
+//!   change with the same kind and path.
 //!
 //! Source: ZooKeeper's guarantees on watches; `WatchManager`, `DataTree.setWatches`;
 //! ZOOKEEPER-1412.
@@ -117,11 +118,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail(format!("{watch_count} watches set, {events} events"))
 }
 
-/// Whether a client's permissions let it receive an event. `Perhaps` covers the uncertainty about
-/// when an `addAuth` took effect.
+/// Whether a client's permissions let it receive an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Visibility {
     Yes,
+    /// The client needs an identity from an `addAuth`, which may not have taken effect in time.
     Perhaps,
     No,
 }
@@ -135,15 +136,16 @@ struct Scan<'r, 'a> {
     /// Whether events carry the triggering zxid.
     events_have_zxids: bool,
     finding: Finding,
-    /// The position of the current event.
+    /// The history position of the event that the scan is handling.
     now: At,
     /// The number of watches that clients set.
     watch_count: u64,
     /// The number of watch events that clients received.
     events: u64,
-    /// Violations before this time are ignored, and the watches involved become uncertain.
+    /// Violations before this time are ignored. The scan then treats the watches involved as
+    /// uncertain: they may or may not be set.
     since: Time,
-    /// The indexes of the reads whose responses contradict the model.
+    /// The call indexes of the reads whose responses contradict the model.
     wrong: LookupSet<u32>,
 }
 
@@ -154,9 +156,9 @@ impl<'a> Scan<'_, 'a> {
             HistoryKind::Watch { zxid, event: e, .. } => {
                 self.events += 1;
                 self.finding.examined += 1;
-                // An event without a zxid is normally a catch-up event. If clients never restore
-                // watches or no event has a zxid, it may be a regular event from a server before
-                // 3.9.
+                // An event without a zxid is normally a catch-up event. It may instead be a regular
+                // event from a server before 3.9, if clients never restore watches or events carry
+                // no zxids.
                 let zxid = match zxid {
                     None if !(self.watches_survive_reconnect && self.events_have_zxids) => {
                         self.due_for(client, e)
@@ -207,6 +209,8 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
+    /// Handles a new connection, and discards the client's watches unless they carry over.
+    /// `provisional` is whether a read-only server has just created the session.
     fn on_connected(&mut self, client: &mut Client<'a>, session: SessionId, provisional: bool) {
         client.detach();
         // Watches from a provisional session carry over to the next session.
@@ -309,7 +313,8 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    /// Adds or removes the watches that a request specifies, if its result allows that.
+    /// Adds or removes the watches that `op` specifies, unless `observed` is an error that prevents
+    /// the change.
     fn apply_watch_request(
         &mut self,
         client: &mut Client<'a>,
@@ -347,6 +352,8 @@ impl<'a> Scan<'_, 'a> {
         self.add_watch(client, key, present, zxid);
     }
 
+    /// Sets a watch at `zxid`, unless the client already has it. `present` is whether the node
+    /// exists.
     fn add_watch(&mut self, client: &mut Client<'a>, key: Key, present: bool, zxid: Zxid) {
         if client.active.contains_key(&key) {
             return;
@@ -409,8 +416,8 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    /// The positions involved in a violation: the read that set the watch, the triggering request
-    /// and the current event.
+    /// The history positions to cite for a violation: `set_at`, where the watch was set, the
+    /// request that caused the transaction `change`, and the current event.
     fn evidence_positions(&self, set_at: At, change: Option<Zxid>) -> Vec<At> {
         let made = change.and_then(|zxid| self.replay.author(self.history, zxid));
         let mut about = vec![set_at];
@@ -419,7 +426,7 @@ impl<'a> Scan<'_, 'a> {
         about
     }
 
-    /// Reports the events that are still due after a quiet end as lost.
+    /// Reports each event that is still due at the end of the run as lost.
     fn report_lost_events(&mut self, client: &Client<'a>, end: Time) {
         let process = client.process;
         if client.detached {
@@ -505,7 +512,8 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    /// The earliest due zxid that matches an event without a zxid, if any.
+    /// The zxid of the earliest due change with the same kind and path as `event`, if any. Used for
+    /// events that carry no zxid.
     fn due_for(&self, client: &Client<'a>, event: &WatchEvent) -> Option<Zxid> {
         let matches_event = |due: &Due| {
             let fired = &self.replay.fired[due.trigger_index as usize];
@@ -526,7 +534,7 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    /// Advances a persistent watch to its next change.
+    /// Advances a persistent watch past the change `due`.
     fn rearm(&self, client: &mut Client<'a>, key: Key, due: Due) {
         client.due.remove(&(due, key));
         let watch = client
@@ -561,6 +569,8 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
+    /// Reports that no watch was due to report the event `e`. `at` is the history event that holds
+    /// `e`.
     fn report_unexpected_event(
         &mut self,
         client: &Client<'a>,
@@ -608,7 +618,8 @@ impl<'a> Scan<'_, 'a> {
         });
     }
 
-    /// Sets the watch's due changes to the first ones after `zxid`.
+    /// Sets the watch's due changes to its first trigger after `zxid`. For a persistent watch, also
+    /// adds the other triggers of the same transaction.
     fn update_due_changes(&self, key: Key, zxid: Zxid, process: ProcessId, watch: &mut Watch) {
         let Watch {
             due, search_hints, ..

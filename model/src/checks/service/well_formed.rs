@@ -1,7 +1,8 @@
 //! Well-formedness of the history itself, on which all other checks depend.
 //!
 //! Every completion matches one invocation by the same client, and time never decreases. A client's
-//! connection numbers increase, and it receives frames only on its current, open connection.
+//! connection numbers increase, and the client receives replies and watch events only on its
+//! current, open connection.
 //!
 //! Source: the definition of a history in Herlihy and Wing, "Linearizability" (TOPLAS 1990).
 

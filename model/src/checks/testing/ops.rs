@@ -1,4 +1,4 @@
-//! Shorthand constructors for requests, and their effects in the log.
+//! Shorthand constructors for the requests in tests, and the transactions that requests produce.
 
 use crate::committed_log::{TxnKind, life_of};
 use zabsim_types::{Acl, CreateMode, ErrorCode, Op, OpResult, Reply, SyncMode};
@@ -99,7 +99,8 @@ pub(in crate::checks) fn multi<const N: usize>(ops: [Op; N]) -> Op {
     Op::Multi { ops: ops.into() }
 }
 
-/// The transaction for a request and its result. `None` assumes success.
+/// The transaction that the update `op` produces with this `result`. A `result` of `None` means
+/// success, and is not supported for a multi.
 pub(in crate::checks) fn effect_of(op: &Op, result: Option<&OpResult>) -> TxnKind {
     let error = match result {
         Some(Err(code)) => Some(*code),

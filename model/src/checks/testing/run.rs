@@ -5,7 +5,7 @@ use crate::checks::{Options, Report, check_all};
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use zabsim_types::*;
 
-/// A finished run.
+/// The input of the checks: a history, its committed log (`witness`) and the options.
 pub(in crate::checks) struct Run {
     pub history: Vec<HistoryEvent>,
     pub witness: CommittedLog,
@@ -13,6 +13,7 @@ pub(in crate::checks) struct Run {
 }
 
 impl Run {
+    /// Runs every check.
     pub fn reports(&self) -> Vec<Report> {
         check_all(&self.history, Some(&self.witness), &self.options)
     }
@@ -66,7 +67,7 @@ impl Run {
     }
 }
 
-/// The report of one check.
+/// The report of the check `name` on `run`. Panics if there is no such check.
 pub(in crate::checks) fn report(run: &Run, name: &str) -> Report {
     let reports = run.reports();
     let report = reports.iter().find(|report| report.name == name);

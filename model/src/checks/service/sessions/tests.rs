@@ -1,4 +1,5 @@
-//! Tests of the session check.
+//! Tests of the `sessions` check. Each test corrupts a legal run and expects a violation, or
+//! verifies an exemption.
 
 use crate::checks::testing::{Run, TestEnsemble, create, ephemeral, exists, report};
 use crate::committed_log::TxnKind;
@@ -6,6 +7,8 @@ use zabsim_types::{ErrorCode, HistoryKind, ProcessId, Reply, ServerId, SessionCh
 
 const NAME: &str = "sessions";
 
+/// A legal run in which client 1 creates an ephemeral node and its session expires. Client 2 reads
+/// the node before and after the expiry.
 fn run() -> Run {
     let mut ensemble = TestEnsemble::new(2, 1);
     ensemble.execute(1, create("/a"));
@@ -29,7 +32,7 @@ fn a_legal_session_is_accepted() {
     assert!(report.detail.contains("1 of them closed"));
 }
 
-/// Sets the zxid of the client's first successful read to that of the session's close.
+/// A run in which `client`'s first successful read carries the zxid that closed client 1's session.
 fn run_with_read_after_close(client: u32) -> Run {
     let mut run = run();
     let close = run.witness.txns.last().expect("the log is not empty").zxid;
@@ -122,8 +125,8 @@ fn a_reported_expiry_must_be_in_the_log() {
         change: SessionChange::Expired,
     };
     run.history.push(notification);
-    // A client may declare its session expired first. The log must agree only after a quiet
-    // end.
+    // A client may declare its session expired before the leader does. The log must contain the
+    // close only if the run ended with a fault-free period.
     assert!(run.reports().iter().all(|report| report.ok()));
     run.options.quiet_end = true;
     assert!(detail(&run).contains("is expired"));
@@ -176,7 +179,7 @@ fn an_event_after_the_session_ended_is_found() {
     assert!(detail(&run).contains("had ended at"), "{}", detail(&run));
 }
 
-/// The second client's session is in no log.
+/// A run whose log has no transaction of client 2's session.
 fn run_with_unlogged_session() -> Run {
     let mut run = run();
     let session = run.session_of(2);
@@ -185,6 +188,7 @@ fn run_with_unlogged_session() -> Run {
     run
 }
 
+/// Appends an event in which client 2 resumes its session on `server`.
 fn connect_again(run: &mut Run, server: u8, only_reading: bool) {
     let (time, session) = (
         run.history.last().expect("the history is not empty").time,

@@ -1,4 +1,9 @@
-//! Checks the catch-up events that a client receives when it restores its watches on reconnect.
+//! Checks catch-up events. When a client reconnects, it restores its watches with a `SetWatches`
+//! request, and the server sends a catch-up event for each watch whose node changed meanwhile.
+//!
+//! The request carries the *relative zxid*, which is the zxid of the client's last reply. The
+//! events carry no zxid, so they are verified when the `SetWatches` reply reveals the server's
+//! zxid.
 
 use super::client::{Client, Due, Key, Kind, Watch, keys_of};
 use super::{Scan, Visibility};
@@ -7,7 +12,8 @@ use zabsim_types::diagnosis;
 use zabsim_types::{HistoryEvent, WatchEvent, WatchKind, Zxid};
 
 impl<'a> Scan<'_, 'a> {
-    /// Records a catch-up event. `check_restored_watches` verifies it once the server's zxid is
+    /// Records the catch-up event `e`, which the history event `at` holds, and consumes the
+    /// matching watches. `check_restored_watches` verifies the event once the server's zxid is
     /// known.
     pub(super) fn on_catch_up_event(
         &mut self,
@@ -18,7 +24,8 @@ impl<'a> Scan<'_, 'a> {
         let keys: Vec<Key> = keys_of(self.replay, e)
             .filter(|key| client.active.contains_key(key))
             .collect();
-        // The event may belong to a silently consumed watch or to its replacement.
+        // The server may have consumed a watch without an event, because the client lacked read
+        // permission. The event may then belong to that watch or to a newer one on the same path.
         let mut silently_consumed = keys_of(self.replay, e);
         if let Some(key) = silently_consumed.find(|key| client.silently_consumed.contains_key(key))
             && client.detached
@@ -34,7 +41,7 @@ impl<'a> Scan<'_, 'a> {
         {
             return;
         }
-        // A server may report a delete once for each watch list.
+        // A server may report a delete twice: for the data watch and for the child watch.
         if keys.is_empty()
             && client
                 .repeatable_delete
@@ -171,7 +178,7 @@ impl<'a> Scan<'_, 'a> {
             let triggers = triggers.of(list);
             &triggers[..triggers.partition_point(|(zxid, ..)| *zxid <= server_zxid)]
         };
-        // Without any trigger, the node is absent or is an unchanged initial node.
+        // A node without any logged change is either absent or unchanged since the initial tree.
         let last = upto(WatchList::Data).last();
         let gone = last.is_some_and(|(_, kind, _)| *kind == WatchKind::NodeDeleted);
         let is_unseen = |last: Option<&(Zxid, WatchKind, u32)>| {
@@ -184,7 +191,8 @@ impl<'a> Scan<'_, 'a> {
             _ if gone => Some(WatchKind::NodeDeleted),
             WatchList::Data => is_unseen(last).then_some(WatchKind::NodeDataChanged),
             WatchList::Child => {
-                // A recreated node's pzxid is that of its creation.
+                // Recreating a node also sets its pzxid, so the server treats that as a change of
+                // children.
                 let made = upto(WatchList::Data)
                     .iter()
                     .rfind(|(_, kind, _)| *kind == WatchKind::NodeCreated);

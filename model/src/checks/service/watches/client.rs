@@ -1,7 +1,8 @@
 //! The expected watch state of one client: its active watches, and the changes that they must
 //! report.
 //!
-//! The parent module defines *due* changes and *catch-up* events.
+//! A change is *due* if a watch must report it next. A *catch-up* event reports a change that the
+//! client missed while disconnected. An *external* client uses its own client library.
 
 use crate::checks::replay::Replay;
 use crate::checks::replay::history::At;

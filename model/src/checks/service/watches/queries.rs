@@ -1,9 +1,10 @@
-//! Checks that checkWatches and removeWatches succeed exactly if a matching watch exists.
+//! Checks that checkWatches and removeWatches succeed if and only if a matching watch exists.
 //!
-//! By then, all due events have arrived or been reported as late. The check skips watches whose
-//! state is uncertain: those that an unreadable change may have consumed, and those being
-//! re-registered. It also skips servers before 3.9, whose events have no zxid, because they do not
-//! distinguish a client's watch types on a path (ZOOKEEPER-4466).
+//! When such a response arrives, the events for all earlier changes have arrived or been reported
+//! as late, so the client's set of watches is known. The check skips two kinds of watches whose
+//! state is uncertain: those being re-registered, and those that a change to an unreadable node may
+//! have consumed. It also skips servers before 3.9, recognizable by events without a zxid, because
+//! those servers do not distinguish a client's watch types on a path (ZOOKEEPER-4466).
 
 use super::Scan;
 use super::client::{Client, kinds_of};
@@ -65,6 +66,7 @@ impl<'a> Scan<'_, 'a> {
     }
 }
 
+/// The watcher type's value for a violation's `watcher` field, and its name in the message.
 const fn code_and_name(kind: WatcherType) -> (&'static str, &'static str) {
     match kind {
         WatcherType::Children => ("children", "child watches"),

@@ -1,4 +1,4 @@
-//! Tests that violate each watch rule, and tests of reconnecting.
+//! Tests of the `watches` check: a violation of each rule, and the events after a reconnect.
 
 use crate::checks::testing::{
     Run, TestEnsemble, create, delete, get, report, set, watch, watch_children, watch_exists,
@@ -25,7 +25,7 @@ fn is_event(event: &HistoryEvent) -> bool {
     matches!(event.kind, HistoryKind::Watch { .. })
 }
 
-/// Client 1 watches, client 2 writes, client 1 reads.
+/// A legal run in which client 1 sets three watches and client 2's writes trigger them.
 fn run() -> Run {
     let mut ensemble = TestEnsemble::new(2, 1);
     ensemble.execute(1, create("/a"));
@@ -109,7 +109,8 @@ fn events_come_in_the_order_of_their_transactions() {
     assert!(detail(&run).contains("received an event at"));
 }
 
-/// The connection breaks; meanwhile the watched nodes change.
+/// A run in which client 1 sets watches and disconnects, `change` modifies the tree, and the client
+/// reconnects to another replica.
 fn run_with_reconnect(change: impl Fn(&mut TestEnsemble)) -> Run {
     let mut ensemble = TestEnsemble::new(2, 2);
     ensemble.execute(1, create("/a"));
@@ -124,6 +125,7 @@ fn run_with_reconnect(change: impl Fn(&mut TestEnsemble)) -> Run {
     ensemble.finish()
 }
 
+/// The kind and path of each event that reports a change missed during a disconnect.
 fn catch_up_events(run: &Run) -> Vec<(WatchKind, String)> {
     let caught = |event: &HistoryEvent| match &event.kind {
         HistoryKind::Watch {
@@ -139,6 +141,7 @@ fn missed_changes_yield_catch_up_events() {
     let quiet = run_with_reconnect(|_| {});
     assert_eq!(catch_up_events(&quiet), []);
     assert!(report(&quiet, NAME).ok(), "{}", detail(&quiet));
+    /// The requests made during the disconnect, and the expected catch-up events.
     type Change<'a> = (&'a [Op], &'a [(WatchKind, &'a str)]);
     let changes: [Change<'_>; 5] = [
         (&[set("/a", "1")], &[(WatchKind::NodeDataChanged, "/a")]),
@@ -228,8 +231,9 @@ fn a_new_connection_without_its_watches_is_found() {
     assert!(report(&run, NAME).ok(), "{}", detail(&run));
 }
 
-/// A node watched while absent is created and deleted during a disconnect, which is a permitted
-/// loss. The client then moves to replica `second`. Replica 1 has applied only the create.
+/// A run in which client 1 watches an absent node, which is created and deleted while the client is
+/// disconnected. The client may miss both changes. It reconnects to replica 0, and then moves to
+/// replica `second`. Replica 1 has applied only the create.
 fn two_connections(second: usize) -> Run {
     let mut ensemble = TestEnsemble::new(2, 2);
     ensemble.execute(1, watch_exists("/a"));
@@ -349,7 +353,8 @@ fn at_a_quiet_end_no_event_is_outstanding() {
     assert!(report(&run, NAME).ok(), "{}", detail(&run));
 }
 
-/// The client does not know that the server consumed its watch, and re-registers it.
+/// The server consumes a watch without an event, because the client lacks read permission. The
+/// client does not know that, and re-registers the watch.
 #[test]
 fn a_silently_consumed_watch_may_fire_after_a_reconnect() {
     let mut ensemble = TestEnsemble::new(2, 1);
@@ -380,7 +385,8 @@ fn a_silently_consumed_watch_may_fire_after_a_reconnect() {
     );
 }
 
-/// removeWatches succeeds for a watch that has fired, or fails for one that is set.
+/// Corrupts the result of removeWatches, so that it succeeds for a watch that has fired, or fails
+/// for a watch that is still set.
 #[test]
 fn a_wrong_result_of_remove_watches_is_found() {
     for (fires, says) in [
